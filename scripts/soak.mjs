@@ -1,4 +1,4 @@
-// `npm run soak -- ...`: the build, then tests/soak/main.mjs with the same arguments.
+// `npm run soak -- ...`: the build, then tests/soak/stores.test.mjs with the same arguments.
 import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
@@ -7,7 +7,7 @@ import { program, root } from "./shell.mjs";
 
 await program(async () => {
   await build({ quiet: true });
-  const main = join(root, "tests/soak/main.mjs");
+  const main = join(root, "tests/soak/stores.test.mjs");
   process.argv = [process.argv[0], main, ...process.argv.slice(2)];
   await import(pathToFileURL(main));
 });

@@ -1,58 +1,49 @@
 // @ts-check
-// Finds the test files, and assigns each to a tier and a queue. A file that no tier lists is an integration test.
+// Finds the files `tests/*/*.test.mjs`, and assigns each to a tier and a queue.
+// A file that no tier lists is an integration test.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { exemptFiles } from "./checked-files.mjs";
 import { Advice, root } from "./shell.mjs";
 
 /** @typedef {{ path: string, tier: string, needs: string[] }} TestFile */
 
-/** Which files of each directory are tests. The others are helpers. */
-const TEST_FILES = {
-  cargo: /^[^_].*\.mjs$/,
-  checks: /^[^_].*\.mjs$/,
-  clients: /^[^_].*\.mjs$/,
-  contract: /\.test\.mjs$/,
-  js: /^run-.*\.mjs$/,
-  packaging: /^[^_].*\.mjs$/,
-  projects: /^run\.mjs$/,
-  scripts: /^[^_].*\.mjs$/,
-  simulator: /\.test\.mjs$/,
-  soak: /^(?:main|backups|chains|endurance|memory|reconnection|resync|simulator|tabs)\.mjs$/,
-};
+/** The lint-exempt tests, which predate the name `*.test.mjs`. In these folders, other exempt files are helpers. */
+const EXEMPT_TEST = /^(?:js\/run-|clients\/[^_]|packaging\/)/;
 
 /**
  * Path prefixes below tests/, by tier. `check` and `core` need only Node and Rust.
  * @type {Record<string, string[]>}
  */
 const TIERS = {
-  check: ["checks/", "packaging/generated.mjs", "packaging/rooms.mjs"],
+  check: ["checks/", "packaging/generated.mjs"],
   core: [
-    "cargo/native.mjs",
-    "cargo/wasm-node.mjs",
+    "cargo/native.test.mjs",
+    "cargo/wasm-node.test.mjs",
     "js/run-deno.mjs",
-    "js/run-fake-timers.mjs",
-    "js/run-lessons.mjs",
+    "api/fake-timers.test.mjs",
+    "playground/lessons.test.mjs",
     "js/run-node.mjs",
-    "js/run-released-data.mjs",
-    "js/run-released-programs.mjs",
-    "js/run-slim.mjs",
+    "compatibility/released-data.test.mjs",
+    "compatibility/released-programs.test.mjs",
+    "api/slim.test.mjs",
     "js/run-workerd.mjs",
     "scripts/",
   ],
   full: [
-    "cargo/fuzz.mjs",
-    "cargo/valgrind.mjs",
-    "clients/rdb-objects.mjs",
-    "js/run-denokv.mjs",
-    "js/run-endurance.mjs",
-    "js/run-firefox.mjs",
-    "js/run-learner.mjs",
-    "js/run-lessons-redis.mjs",
-    "js/run-optimized.mjs",
-    "js/run-shared-costs-large.mjs",
-    "js/run-storage-cleared.mjs",
-    "js/run-webkit.mjs",
-    "packaging/examples.mjs",
+    "cargo/fuzz.test.mjs",
+    "cargo/valgrind.test.mjs",
+    "cloudflare/object-rdb.test.mjs",
+    "deno/denokv.test.mjs",
+    "memory/endurance.test.mjs",
+    "browser/firefox.test.mjs",
+    "playground/keyboard.test.mjs",
+    "playground/lessons-redis.test.mjs",
+    "cargo/optimized.test.mjs",
+    "deno/shared-costs-large.test.mjs",
+    "browser/storage-cleared.test.mjs",
+    "browser/webkit.test.mjs",
+    "packaging/examples.test.mjs",
     "projects/",
     "soak/",
   ],
@@ -66,13 +57,13 @@ const MOSTLY_WAITING = [
   "js/run-storage-browser.mjs",
   "js/run-tabs.mjs",
   "js/run-oracle.mjs",
-  "clients/workers.mjs",
-  "clients/cluster.mjs",
-  "clients/sentinel.mjs",
-  "clients/object-replica.mjs",
-  "clients/object-billing.mjs",
+  "cluster/worker-threads.test.mjs",
+  "cluster/redis-cluster.test.mjs",
+  "sentinel/failover.test.mjs",
+  "cloudflare/object-replica.test.mjs",
+  "cloudflare/object-billing.test.mjs",
   "js/run-transcripts.mjs",
-  "js/run-deno-store.mjs",
+  "deno/kv-store.test.mjs",
 ];
 
 /** Files whose short timeouts suffer most from load. They run last, when the waiting files are done, longest first. */
@@ -98,11 +89,11 @@ export function testQueues(paths, concurrency) {
 
 /** @returns {TestFile[]} */
 export function testFiles() {
-  const names = Object.entries(TEST_FILES).flatMap(([directory, pattern]) =>
-    readdirSync(join(root, "tests", directory))
-      .filter((file) => pattern.test(file))
-      .map((file) => `${directory}/${file}`),
-  );
+  const exempt = exemptFiles();
+  const names = readdirSync(join(root, "tests"), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .flatMap(({ name: folder }) => readdirSync(join(root, "tests", folder)).map((file) => `${folder}/${file}`))
+    .filter((name) => name.endsWith(".test.mjs") || (exempt.has(`tests/${name}`) && EXEMPT_TEST.test(name)));
   const stale = [...Object.values(TIERS), MOSTLY_WAITING, LOAD_SENSITIVE]
     .flat()
     .find((prefix) => !names.some((name) => name.startsWith(prefix)));

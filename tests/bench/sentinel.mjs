@@ -1,6 +1,6 @@
 // Sentinels: how long after its master is killed a group of three tells clients of a new one, beside three real sentinels.
 import { startRedis } from "../clients/_redis.mjs";
-import { startGroup } from "../clients/_sentinels.mjs";
+import { startGroup } from "../sentinel/groups.mjs";
 import { Raw } from "../clients/_server.mjs";
 import { median, table } from "./measure.mjs";
 

@@ -1,10 +1,10 @@
 // Extra memory and time of recovery, SAVE, full sync and slot migration. The target is less than 8 MB in wasm and
-// JavaScript together, whatever the size of the data. tests/js/memory-rule/extra-memory.mjs defines the columns.
+// JavaScript together, whatever the size of the data. tests/memory/support/extra-memory.mjs defines the columns.
 //
 //   npm run bench -- streaming              scales 1 and 10
 //   node tests/bench/streaming.mjs 0.1 2    other scales
 import { fileURLToPath } from "node:url";
-import { measure, OPERATIONS, TARGET_BYTES } from "../js/memory-rule/extra-memory.mjs";
+import { measure, OPERATIONS, TARGET_BYTES } from "../memory/support/extra-memory.mjs";
 import { table } from "./measure.mjs";
 
 /** The data sets, with their numbers of 1,000-byte values at scale 1. */

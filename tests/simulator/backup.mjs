@@ -1,5 +1,5 @@
 // Imports an exported file into a new database.
-import { built } from "../js/memory-rule/build.mjs";
+import { built } from "../memory/support/build.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { EngineConnection } from "./wire.mjs";

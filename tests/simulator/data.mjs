@@ -1,5 +1,5 @@
 // Reproducible data. Plans contain short placeholders, such as `<bytes:7:300000>`, which are expanded when a step runs.
-import { MB, noise, range } from "../js/memory-rule/values.mjs";
+import { MB, noise, range } from "../memory/support/values.mjs";
 import { Random } from "./random.mjs";
 
 export const DATABASES = 3;

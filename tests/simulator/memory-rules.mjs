@@ -1,6 +1,6 @@
 // When the database may evict keys or refuse a request. The bounds are generous, so that they hold for any reasonable
 // implementation, but they never depend on the size of the keys that a command only reads.
-import { MB } from "../js/memory-rule/values.mjs";
+import { MB } from "../memory/support/values.mjs";
 import { Failure, kilobytes } from "./failure.mjs";
 
 /**

@@ -1,8 +1,8 @@
 // What the database should contain: an engine without limits, storage or restarts. It is compared with Redis in turn.
 // Nothing expires in it. The simulator deletes keys and fields before their deadlines pass, so the expected contents
 // do not depend on the code under test.
-import { built } from "../js/memory-rule/build.mjs";
-import { range } from "../js/memory-rule/values.mjs";
+import { built } from "../memory/support/build.mjs";
+import { range } from "../memory/support/values.mjs";
 import { contentsOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { ask, askAll, EngineConnection, infoOf } from "./wire.mjs";

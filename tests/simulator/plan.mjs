@@ -1,6 +1,6 @@
 // Turns a seed into settings and a list of steps. Steps do not depend on each other's results, so any subset can run.
-import { STORES } from "../js/memory-rule/stores.mjs";
-import { MB, range } from "../js/memory-rule/values.mjs";
+import { STORES } from "../memory/support/stores.mjs";
+import { MB, range } from "../memory/support/values.mjs";
 import {
   changesTtl,
   CommandGenerator,

@@ -1,6 +1,6 @@
 // A replica of the database under test, which may have less memory than its master.
-import { built } from "../js/memory-rule/build.mjs";
-import { connectReplica } from "../js/memory-rule/link.mjs";
+import { built } from "../memory/support/build.mjs";
+import { connectReplica } from "../memory/support/link.mjs";
 import { contentsOf } from "./contents.mjs";
 import { Failure } from "./failure.mjs";
 import { limitsOf } from "./subject.mjs";

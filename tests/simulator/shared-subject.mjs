@@ -1,5 +1,5 @@
 // The database under test, as `cachelet/deno` shares it through a log in KV. It has the methods of Subject.
-import { built } from "../js/memory-rule/build.mjs";
+import { built } from "../memory/support/build.mjs";
 import { FakeKv } from "../support/fake-kv.mjs";
 import { contentsOfBackup } from "./backup.mjs";
 import { Random } from "./random.mjs";

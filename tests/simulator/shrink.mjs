@@ -1,5 +1,5 @@
 // Shortens a failing plan, and prints it.
-import { MB } from "../js/memory-rule/values.mjs";
+import { MB } from "../memory/support/values.mjs";
 import { declarationOf } from "./commands.mjs";
 
 /** Settings that a failure may not depend on. */

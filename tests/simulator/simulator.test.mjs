@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { range } from "../js/memory-rule/values.mjs";
+import { range } from "../memory/support/values.mjs";
 import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";

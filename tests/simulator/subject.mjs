@@ -1,7 +1,7 @@
 // The database under test: one engine with the seed's limits and store.
 import assert from "node:assert/strict";
-import { built } from "../js/memory-rule/build.mjs";
-import { STORES } from "../js/memory-rule/stores.mjs";
+import { built } from "../memory/support/build.mjs";
+import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";

@@ -2,7 +2,7 @@
 //
 // The database runs a request first. The model and Redis then repeat what it accepted, and delete what it evicted.
 // Where a limit or a known difference leaves a key's contents open, the key is deleted on all three.
-import { Simulation } from "../js/memory-rule/simulation.mjs";
+import { Simulation } from "../memory/support/simulation.mjs";
 import { hasMixedScores } from "../js/oracle/differences.mjs";
 import { explainBy } from "../js/oracle/compare.mjs";
 import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";

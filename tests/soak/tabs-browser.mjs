@@ -1,4 +1,4 @@
-// The web server and the browser of tests/soak/tabs.mjs, with one interface for Chromium and Firefox.
+// The web server and the browser of tests/soak/tabs.test.mjs, with one interface for Chromium and Firefox.
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";

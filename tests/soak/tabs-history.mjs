@@ -1,4 +1,4 @@
-// The history of one round of tests/soak/tabs.mjs, and its check for linearizability. Each key is checked separately.
+// The history of one round of tests/soak/tabs.test.mjs, and its check for linearizability. Each key is checked separately.
 //
 // Pages are compared by Date.now(). They all read it from the system clock, whereas `performance.timeOrigin` has another
 // error in each page. Operations of the same page are also ordered exactly, by its logical clock.

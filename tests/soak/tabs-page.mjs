@@ -1,4 +1,4 @@
-// One page of tests/soak/tabs.mjs. Its workers send commands, and record each call and its result for tabs-history.mjs.
+// One page of tests/soak/tabs.test.mjs. Its workers send commands, and record each call and its result for tabs-history.mjs.
 import { openShared } from "cachelet/slim/tabs";
 import { indexedDB } from "cachelet/storage/indexeddb";
 

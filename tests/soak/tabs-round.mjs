@@ -1,4 +1,4 @@
-// One round of tests/soak/tabs.mjs: four tabs share a new database under load, suffer faults, and then clear it.
+// One round of tests/soak/tabs.test.mjs: four tabs share a new database under load, suffer faults, and then clear it.
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { sleep, until } from "../support/wait.mjs";

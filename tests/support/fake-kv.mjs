@@ -1,6 +1,6 @@
 // @ts-check
 // An in-memory Deno KV for tests in Node. It enforces the real limits, and lets tests delay or lose requests and
-// replies. tests/js/run-fake-kv.mjs compares it with the real one.
+// replies. tests/deno/fake-kv.test.mjs compares it with the real one.
 import { Buffer } from "node:buffer";
 import { deserialize, Serializer } from "node:v8";
 

@@ -1,4 +1,4 @@
-//! `tests/clients/write-pause.mjs` compares with Redis which commands wait. These tests cover what else a pause stops.
+//! `tests/replication/write-pause.test.mjs` compares with Redis which commands wait. These tests cover what else a pause stops.
 
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;

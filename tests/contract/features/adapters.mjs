@@ -1,4 +1,4 @@
-// The Keyv and unstorage adapters. Keyv 5 needs Node's Buffer, so tests/clients/keyv.mjs covers that version.
+// The Keyv and unstorage adapters. Keyv 5 needs Node's Buffer, so tests/cache/keyv.test.mjs covers that version.
 import { keyvStore } from "cachelet/keyv";
 import { unstorageDriver } from "cachelet/unstorage";
 import Keyv from "keyv6";

@@ -1,4 +1,4 @@
-// The page of run-quota-browser.mjs. For OPFS, it runs again as a worker.
+// The page of tests/browser/quota.test.mjs. For OPFS, it runs again as a worker.
 import { open } from "cachelet";
 import { open as openSlim } from "cachelet/slim";
 import { openShared as openSlimShared } from "cachelet/slim/tabs";

@@ -1,0 +1,21 @@
+// The suites of run-browser, run-storage-browser and run-tabs in another browser than Chromium.
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+
+/** Runs them one after the other; words on the command line choose, as in `node tests/browser/firefox.test.mjs tabs`. */
+export function suitesIn(browser) {
+  const words = process.argv.slice(2);
+  const suites = ["browser", "storage-browser", "tabs"].filter((name) => words.length === 0 || words.includes(name));
+  // Node 20 has WebSocket by this option only.
+  const options = globalThis.WebSocket ? [] : ["--experimental-websocket"];
+  for (const suite of suites) {
+    const begun = performance.now();
+    const file = fileURLToPath(new URL(`../js/run-${suite}.mjs`, import.meta.url));
+    const { status } = spawnSync(process.execPath, [...options, file], {
+      stdio: "inherit",
+      env: { ...process.env, CACHELET_BROWSER: browser },
+    });
+    console.log(`${suite} in ${browser}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
+    if (status !== 0) process.exitCode = 1;
+  }
+}

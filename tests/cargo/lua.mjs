@@ -1,5 +1,0 @@
-// Generated Lua programs, compared with Lua 5.1 and with Redis.
-// needs: lua, redis-server
-import { cargo } from "./_cargo.mjs";
-
-await cargo(["test", "--test", "lua", "--", "--nocapture"]);

@@ -1,4 +1,0 @@
-// The engine's unit tests, integration tests and transcripts, compiled for this machine. Arguments go to `cargo test`.
-import { cargo } from "./_cargo.mjs";
-
-await cargo(["test", ...process.argv.slice(2)]);

@@ -1,4 +1,0 @@
-// The tests of the wasm boundary, in Node.
-import { wasmTests } from "./_cargo.mjs";
-
-await wasmTests({ WASM_BINDGEN_TEST_ONLY_NODE: "1" });

@@ -1,0 +1,72 @@
+// The rooms of js/, lowest first, and files with a place of their own: a file imports only from its own room and from those before it, and files never in a circle. Types
+// count as well. (tests/layers.rs holds the same for src/.)
+import { readFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
+import { filesBelow, root } from "../../scripts/shell.mjs";
+
+const ROOMS = [
+  "errors",
+  "resp",
+  "serializer",
+  "storage",
+  "generated/numbers.ts",
+  "engine",
+  "generated",
+  "database",
+  "client",
+  "redis-files",
+  "index.ts",
+  "cache",
+  "frameworks",
+  "remote",
+  "platform",
+  "http",
+  "server",
+  "cloudflare",
+  "drivers",
+  "tabs",
+  "threads",
+  "deno",
+  "cli",
+];
+
+/** What the package is entered by, beside its rooms: may use all of them. */
+const ENTRIES = ["cli.ts", "inline.ts", "rdb.ts", "slim.ts", "cloudflare.d.ts", "engine.d.ts", "wasm-modules.d.ts"];
+
+const files = filesBelow(join(root, "js"), (file) => file.endsWith(".ts")).map((file) => file.replaceAll("\\", "/"));
+const imports = new Map(files.map((file) => [file, importsOf(file)]));
+const roomOf = (file) => (ROOMS.includes(file) ? file : file.split("/", 1)[0]);
+const problems = [];
+
+/** The files of js/ that a file names; what the build makes is not there. */
+function importsOf(file) {
+  const text = readFileSync(join(root, "js", file), "utf8");
+  const named = [...text.matchAll(/(?:\bfrom |\bimport\(|^import )"(\.[^"]+)\.js"/gm)].map(
+    ([, path]) => `${posix.join(dirname(file), path)}.ts`,
+  );
+  return named.filter((name) => files.includes(name));
+}
+
+for (const [file, others] of imports) {
+  const room = roomOf(file);
+  if (ENTRIES.includes(file)) continue;
+  if (!ROOMS.includes(room)) problems.push(`${file}: ${room} is no room, see tests/checks/js-layers.test.mjs`);
+  for (const other of others)
+    if (ROOMS.indexOf(roomOf(other)) > ROOMS.indexOf(room) || ENTRIES.includes(other))
+      problems.push(`${file} imports ${other}, which stands above it`);
+}
+
+const done = new Set();
+function follow(file, path) {
+  if (path.includes(file)) return problems.push(`a circle: ${[...path.slice(path.indexOf(file)), file].join(" > ")}`);
+  if (done.has(file)) return;
+  for (const other of imports.get(file)) follow(other, [...path, file]);
+  done.add(file);
+}
+for (const file of files) follow(file, []);
+
+for (const problem of problems) console.log(`FAIL js/${problem}`);
+console.log(
+  `${files.length} files. ${problems.length === 0 ? "1 passed, 0 failed" : `0 passed, ${problems.length} failed`}, 0 skipped`,
+);
+process.exitCode = problems.length === 0 ? 0 : 1;

@@ -1,0 +1,255 @@
+// The effects of point-in-time recovery on an object and on a cluster, as docs/cloudflare-operations.md lists them.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { until } from "../support/wait.mjs";
+import { startRecoverableWorker } from "./point-in-time-recovery.mjs";
+
+const { remote, runtime, bookmark, restore, dispose } = await startRecoverableWorker();
+after(dispose);
+
+const KEYS = Array.from({ length: 40 }, (_, index) => `key:${index}`);
+const fill = (cache, value) => cache.mset(Object.fromEntries(KEYS.map((key) => [key, value])));
+const all = (value) => KEYS.map(() => value);
+const count = (values, value) => values.filter((one) => one === value).length;
+
+/** The names of a cluster's map and of its first four shards. */
+const objectsOf = (name) => ["map", 0, 1, 2, 3].map((member) => `${name}:${member}`);
+const idle = (cache) => until("the moves end", async () => !(await cache.status()).isBusy, { timeoutMs: 15_000 });
+
+async function resize(cache, shards) {
+  await cache.reshard(shards);
+  await idle(cache);
+}
+
+/** Creates a cluster of two shards in which every key is "old". */
+async function filledCluster(name) {
+  const cache = remote("cluster", name);
+  await fill(cache, "old");
+  return cache;
+}
+
+/** Takes a bookmark at which a resize to four shards is planned, and then lets the resize finish. */
+async function bookmarkDuringResize(cache) {
+  await runtime.pauseMoves(true);
+  await cache.reshard(4);
+  await until(async () => (await cache.status()).moves.some(({ problem }) => problem));
+  const point = await bookmark();
+  await runtime.pauseMoves(false);
+  await idle(cache);
+  return point;
+}
+
+test("an object returns to its earlier keys, settings and users, and the restore can be undone", async () => {
+  const db = remote("object", "plain");
+  const state = async () => [await db.mget("a", "b"), await db.call("CONFIG", "GET", "maxmemory-samples")];
+  await db.set("a", "old");
+  await db.call("CONFIG", "SET", "maxmemory-samples", 7);
+  await db.call("ACL", "SETUSER", "revoked", "on", ">secret");
+  const before = await state();
+  const point = await bookmark();
+  await db.mset({ a: "new", b: "new" });
+  await db.call("CONFIG", "SET", "maxmemory-samples", 9);
+  await db.call("ACL", "DELUSER", "revoked");
+  await db.save();
+  const later = await state();
+  const undo = await bookmark();
+
+  await restore(point, "plain");
+  assert.deepEqual(await state(), before);
+  assert.deepEqual(await db.call("ACL", "USERS"), ["default", "revoked"]);
+  await db.set("c", "after");
+  await runtime.stopObjects();
+  assert.deepEqual(await db.mget("a", "b", "c"), ["old", null, "after"]);
+
+  await restore(undo, "plain");
+  assert.deepEqual(await state(), later);
+});
+
+test("keys keep their deadlines, so a restore does not revive expired keys", async () => {
+  const db = remote("object", "deadlines");
+  await db.set("long", "x", { ex: 3_600 });
+  await db.set("short", "x", { px: 300 });
+  const deadline = await db.pexpiretime("long");
+  const point = await bookmark();
+  await until(async () => (await db.get("short")) === null);
+  await db.flushall();
+  await restore(point, "deadlines");
+  assert.deepEqual([await db.get("short"), await db.keys("*")], [null, ["long"]]);
+  assert.equal(await db.pexpiretime("long"), deadline);
+});
+
+test("the application's alarm returns to its earlier time", async () => {
+  const [db, stub] = [remote("object", "future"), remote("stub", "future")];
+  const at = Date.now() + 7_200_000;
+  await db.set("key", "x", { ex: 3_600 });
+  await stub.setAlarm(at);
+  const point = await bookmark();
+  await stub.setAlarm(at + 1_000);
+  await restore(point, "future");
+  assert.equal(await stub.getAlarm(), at);
+});
+
+test("an alarm that has run since the bookmark runs again when the object wakes", async () => {
+  const [db, stub] = [remote("object", "past"), remote("stub", "past")];
+  await db.set("key", "x", { ex: 86_400 });
+  await stub.setAlarm(Date.now() + 500);
+  const point = await bookmark();
+  await until(() => db.get("alarms"));
+  await restore(point, "past");
+  await runtime.wakeAnHourLater("TIMED", "past");
+  await until(() => db.get("alarms"), { timeoutMs: 15_000 });
+});
+
+test("the read cache serves newer values until maxStale has passed", async () => {
+  const db = remote("object", "cached");
+  const cached = (maxStale) => remote("object", "cached", { readCache: { maxStale } });
+  await db.set("a", "old");
+  const point = await bookmark();
+  await db.set("a", "new");
+  await cached(60_000).get("a");
+  await restore(point, "cached");
+  assert.equal(await cached(60_000).get("a"), "new");
+  await until(async () => (await cached(50).get("a")) === "old");
+});
+
+test("one shard, restored to a time after the last resize, loses only its own later writes", async () => {
+  const cache = await filledCluster("one");
+  await resize(cache, 4);
+  const point = await bookmark();
+  await fill(cache, "new");
+  const { keys } = (await cache.status()).shards[1];
+  await restore(point, "one:1");
+  const values = await cache.mget(KEYS);
+  assert.deepEqual([count(values, "old"), count(values, "new")], [keys, KEYS.length - keys]);
+  await resize(cache, 3);
+  assert.deepEqual(await cache.mget(KEYS), values);
+});
+
+test("one shard, restored to a time before a resize, loses the keys that it received", async () => {
+  const cache = await filledCluster("receiver");
+  const point = await bookmark();
+  await resize(cache, 4);
+  const { keys } = (await cache.status()).shards[3];
+  await restore(point, "receiver:3");
+  assert.ok(keys > 0);
+  assert.equal(count(await cache.mget(KEYS), null), keys);
+});
+
+test("one shard, restored to a time before a resize, serves its former slots until it learns the table", async () => {
+  const cache = await filledCluster("giver");
+  const point = await bookmark();
+  await resize(cache, 4);
+  await fill(cache, "new");
+  const own = (await cache.status()).shards[0].keys;
+  await restore(point, "giver:0");
+  // A new isolate assumes the initial layout, in which this key belongs to shard 0.
+  const [stranger, key] = [remote("cluster", "giver", { isolate: "giver" }), "key:1"];
+  assert.equal(await stranger.set(key, "acknowledged", { get: true }), "old");
+
+  await cache.status();
+  await cache.dbsize();
+  for (const client of [cache, stranger]) {
+    assert.equal(await client.get(key), "new");
+    assert.equal(count(await client.mget(KEYS), "old"), own);
+  }
+});
+
+for (const shards of [4, 1]) {
+  test(`all objects, restored to a time before a resize to ${shards}, serve isolates that saw the resize`, async () => {
+    const name = `all-${shards}`;
+    const cache = await filledCluster(name);
+    const point = await bookmark();
+    await resize(cache, shards);
+    await fill(cache, "new");
+    await cache.rpush("{key:1}queue", "new");
+    // Each isolate's first command after the restore takes another path.
+    const [counter, popper, observer] = ["count", "pop", "status"].map((role) =>
+      remote("cluster", name, { isolate: name + role }),
+    );
+    for (const client of [counter, popper, observer]) await client.status();
+    await restore(point, ...objectsOf(name));
+
+    assert.equal(await counter.dbsize(), KEYS.length);
+    assert.deepEqual(await cache.mget(KEYS), all("old"));
+    for (const key of KEYS.slice(0, 8)) assert.equal(await popper.blpop(`{${key}}queue`, 0.001), null);
+    assert.equal((await observer.status()).shards.length, 2);
+    await resize(observer, 3);
+    assert.deepEqual(await observer.mget(KEYS), all("old"));
+  });
+}
+
+test("shards that are younger than the bookmark can be erased instead of restored", async () => {
+  const cache = await filledCluster("young");
+  const point = await bookmark();
+  await resize(cache, 4);
+  await fill(cache, "new");
+  await restore(point, "young:map", "young:0", "young:1");
+  for (const name of ["young:2", "young:3"]) await runtime.erase(name).then(() => runtime.stopObject(name));
+  await resize(cache, 4);
+  assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("old"), KEYS.length]);
+});
+
+test("an isolate that missed a restore and the next resize recovers, although the epoch is the same", async () => {
+  const cache = await filledCluster("same");
+  const point = await bookmark();
+  const sleeper = remote("cluster", "same", { isolate: "same" });
+  await resize(cache, 4);
+  const { epoch } = await sleeper.status();
+  await restore(point, ...objectsOf("same"));
+  await resize(cache, 3);
+  assert.equal((await cache.status()).epoch, epoch);
+  assert.deepEqual(await sleeper.mget(KEYS), all("old"));
+});
+
+test("all objects, restored to one instant of a resize, finish it", async () => {
+  const cache = await filledCluster("during");
+  const point = await bookmarkDuringResize(cache);
+  await fill(cache, "new");
+  await restore(point, ...objectsOf("during"));
+  await runtime.wakeAnHourLater("CACHE", "during:map");
+  await resize(cache, 4);
+  assert.equal((await cache.status()).shards.length, 4);
+  assert.deepEqual(await cache.mget(KEYS), all("old"));
+});
+
+test("replicas follow a restore of all objects", async () => {
+  const cache = await filledCluster("replicated");
+  const reader = remote("cluster", "replicated", { readFrom: "apac", maxStale: 500 });
+  const point = await bookmark();
+  await resize(cache, 4);
+  await fill(cache, "new");
+  await until(async () => count(await reader.mget(KEYS), "new") === KEYS.length);
+  await restore(point, ...objectsOf("replicated"));
+  await until(async () => count(await reader.mget(KEYS), "old") === KEYS.length);
+  await fill(cache, "newest");
+  await until(async () => count(await reader.mget(KEYS), "newest") === KEYS.length);
+});
+
+test("the map alone, restored to a time before a resize, refuses to reshard until the restore is undone", async () => {
+  const cache = await filledCluster("map");
+  await resize(cache, 3);
+  const point = await bookmark();
+  await resize(cache, 4);
+  await fill(cache, "new");
+  const undo = await bookmark();
+  await restore(point, "map:map");
+  await assert.rejects(cache.reshard(1), /cannot reshard: .* map object was restored without its shards/);
+  for (const client of [cache, remote("cluster", "map", { isolate: "map" })]) {
+    assert.deepEqual(await client.mget(KEYS), all("new"));
+    assert.equal(await client.dbsize(), KEYS.length);
+  }
+  await restore(undo, "map:map");
+  await resize(cache, 1);
+  assert.deepEqual(await cache.mget(KEYS), all("new"));
+});
+
+test("the map alone, restored to a time during a resize, reports why its moves cannot finish", async () => {
+  const cache = await filledCluster("stuck");
+  const point = await bookmarkDuringResize(cache);
+  await fill(cache, "new");
+  await restore(point, "stuck:map");
+  await runtime.runAlarm("stuck:map");
+  const isReported = async () => (await cache.status()).moves.some(({ problem }) => /restored/.test(problem));
+  await until("the problem is reported", isReported, { timeoutMs: 15_000 });
+  assert.deepEqual(await cache.mget(KEYS), all("new"));
+});

@@ -1,0 +1,147 @@
+// Resharding a Durable Object cluster when the keys do not fit, a shard fails or a key is large.
+import { test } from "node:test";
+import { scenarioRunner } from "./cluster-worker.mjs";
+
+const source = `
+/** Cluster calls that were refused because their object is down, by the object's name. */
+const refused = new Map();
+
+export class Cache extends CacheletObject {
+  async cacheletCluster(name, call, ...args) {
+    const self = name.name + ":" + args[0];
+    if (refused.has(self) && call !== "figures") {
+      refused.set(self, refused.get(self) + 1);
+      throw new Error("the object is down");
+    }
+    return super.cacheletCluster(name, call, ...args);
+  }
+  alarmTime() {
+    return this.ctx.storage.getAlarm();
+  }
+  erase() {
+    return this.ctx.storage.deleteAll();
+  }
+  restart() {
+    this.ctx.abort("on purpose");
+  }
+}
+
+export class Evicting extends CacheletObject {
+  config = { maxmemory: "4mb", "maxmemory-policy": "allkeys-lru" };
+}
+
+/** A value that compression cannot shrink. */
+const noise = (length) => crypto.getRandomValues(new Uint8Array(length));
+const names = (count) => Array.from({ length: count }, (_, index) => "key:" + index);
+
+async function fill(cache, keys) {
+  for (let at = 0; at < keys.length; at += 20)
+    await cache.mset(Object.fromEntries(keys.slice(at, at + 20).map((key) => [key, noise(50_000)])));
+}
+
+async function eraseMap(env, name) {
+  await env.CACHE.getByName(name + ":map").erase();
+  await env.CACHE.getByName(name + ":map").restart().catch(() => {});
+}
+
+const scenarios = {
+  async tooSmall(env) {
+    const cache = cluster(env.CACHE, { name: "small", shards: 3 });
+    const map = () => env.CACHE.getByName("small:map");
+    // 60 MB: two shards' keys fit in the default maxmemory of 48 MB, and those of three do not.
+    const keys = names(1_200);
+    await fill(cache, keys);
+    const layout = ({ shards }) => shards.map(({ shard, slots, keys }) => [shard, slots, keys]);
+    const before = layout(await cache.status());
+    await cache.reshard(1);
+    const status = await idle(cache);
+    same([layout(status), status.moves, status.failure.shards], [before, [], 1]);
+    same(status.failure.reason.slice(0, 31), "shard 0 cannot import keys: OOM");
+    same([await cache.exists(keys), await cache.mset({ a: 1, b: 2, c: 3 })], [keys.length, "OK"]);
+
+    await until(async () => (await map().alarmTime()) === null);
+    await map().restart().catch(() => {});
+    same([(await idle(cache)).failure, await map().alarmTime()], [status.failure, null]);
+
+    await cache.del(keys.slice(100));
+    await cache.reshard(1);
+    const after = await idle(cache);
+    same([after.failure, after.shards.length, await cache.dbsize()], [undefined, 1, 103]);
+  },
+
+  async evicts(env) {
+    const cache = cluster(env.EVICTING, { name: "evicts", shards: 2 });
+    await fill(cache, names(120));
+    const before = await cache.dbsize();
+    await cache.reshard(1);
+    const { failure, shards } = await idle(cache);
+    same([failure, shards.length, (await cache.dbsize()) < before], [undefined, 1, true]);
+  },
+
+  async unreachable(env) {
+    const cache = cluster(env.CACHE, { name: "down", shards: 1 });
+    await cache.mset({ a: 1, b: 2 });
+    refused.set("down:1", 0);
+    await cache.reshard(2);
+    // More failures than would roll back a refused move.
+    await until(() => refused.get("down:1") > 4);
+    await env.CACHE.getByName("down:map").restart().catch(() => {});
+    const { isBusy, moves, failure } = await until(() => cache.status().catch(() => undefined));
+    same([isBusy, moves[0].problem, failure], [true, "the object is down", undefined]);
+    refused.clear();
+    same([(await idle(cache)).shards.length, await cache.mget("a", "b")], [2, ["1", "2"]]);
+  },
+
+  async deletedMap(env, name, sizes) {
+    const cache = cluster(env.CACHE, { name, shards: 2 });
+    const keys = names(100);
+    await cache.mset(Object.fromEntries(keys.map((key) => [key, key])));
+    await cache.reshard(4);
+    await idle(cache);
+    for (const shards of sizes) {
+      await eraseMap(env, name);
+      refused.set(name + ":1", 0);
+      await rejects(cache.reshard(shards), /shard 1 did not report its slots .*the object is down.* Call reshard\\(\\) again/);
+      refused.clear();
+      await Promise.all([cache.reshard(shards), cache.reshard(shards)]);
+      const status = await idle(cache);
+      same([status.shards.length, status.shards.reduce((sum, { keys }) => sum + keys, 0)], [shards, keys.length]);
+      same(await cache.mget(...keys), keys);
+    }
+  },
+
+  async deletedDuringMove(env) {
+    const options = { name: "interrupted", shards: 2 };
+    const cache = cluster(env.CACHE, options);
+    const keys = names(100);
+    await cache.mset(Object.fromEntries(keys.map((key) => [key, key])));
+    refused.set("interrupted:3", 0);
+    await cache.reshard(4);
+    await until(async () => (await cache.status()).moves.length === 1);
+    await eraseMap(env, "interrupted");
+    refused.clear();
+    await rejects(cache.reshard(2), /deleted while slots were moving.* Copy the keys to a cluster with another name/);
+    // A wrapper of the namespace has no cached table, like the client of a new isolate.
+    const namespace = { idFromName: (name) => env.CACHE.idFromName(name), get: (id) => env.CACHE.get(id) };
+    const found = new Set(await Array.fromAsync(cluster(namespace, options).scanIterator()));
+    same([found.size, await cache.mget(...keys)], [keys.length, keys]);
+  },
+
+  async largeList(env) {
+    const cache = cluster(env.CACHE, { name: "large", shards: 1 });
+    for (let batch = 0; batch < 28; batch++) await cache.rpush("a", Array.from({ length: 1_000 }, () => noise(1_000)));
+    await cache.reshard(2);
+    const { failure, shards } = await idle(cache);
+    same([failure, shards.map(({ keys }) => keys), await cache.llen("a")], [undefined, [0, 1], 28_000]);
+  },
+};
+`;
+
+const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTING: "Evicting" });
+
+test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
+test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
+test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
+test("reshard() rebuilds a map whose storage was deleted", () => run("deletedMap", "erased", [4, 5, 3, 2]));
+test("a map that was deleted during a move is not rebuilt, and the keys stay readable", () => run("deletedDuringMove"));
+test("a 28 MB list moves to its new shard", () => run("largeList"));

@@ -1,0 +1,218 @@
+// Simulates slot migration with the real map and shard code. Messages are lost, late or duplicated, objects restart and
+// lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, and an
+// idle map loses its storage. Clients write and read back throughout. A seed replays exactly:
+// `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
+import assert from "node:assert/strict";
+import { recoverTable } from "../../dist/cloudflare/cluster/map-recovery.js";
+import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/cloudflare/cluster/table.js";
+import { simulatedCluster } from "./slot-migration/cluster.mjs";
+import { left } from "./slot-migration/engine.mjs";
+import { replicaScenarios } from "./slot-migration/replica.mjs";
+import { migrationScenarios } from "./slot-migration/scenarios.mjs";
+import { call, randomOf, World } from "./slot-migration/world.mjs";
+
+const SEEDS = Number(process.env.CACHELET_SEEDS ?? 300);
+const FIRST = Number(process.env.CACHELET_SEED ?? 1);
+
+/** A cluster whose size changes while clients write and objects end. */
+async function play(seed) {
+  const world = new World(seed);
+  const born = 1 + world.upTo(4);
+  const keys = Array.from({ length: 12 }, (_, index) => `k${index}`);
+  const shapes = new Map(
+    keys.map((key) => [key, { slot: world.upTo(SLOTS), parts: world.chance(0.2) ? 2 + world.upTo(10) : 1 }]),
+  );
+  const slotOf = (key) => shapes.get(key).slot;
+  const { map, shard, shards, model } = simulatedCluster(world, born, shapes);
+  const { problems } = model;
+  model.failureRate = world.chance(0.6) ? 0.15 * world.random() : 0;
+  model.capacity = world.chance(0.3) ? 4 + world.upTo(16) : Infinity;
+
+  const known = { table: tableAtBirth(born) };
+  let isOver = false;
+  let acknowledged = 0;
+  /** Runs a command as a client does; undefined where nobody can tell whether it was. */
+  async function command(key, value) {
+    for (let tries = 0; tries < 20; tries++) {
+      const owner = ownersOf(known.table)[slotOf(key)];
+      try {
+        const { reply, table } = await call(world, undefined, shard(owner), (works) =>
+          works.request(known.table.epoch, key, value),
+        );
+        if (table.epoch > known.table.epoch) known.table = table;
+        if (reply !== "MOVED") return reply;
+      } catch {
+        return undefined;
+      }
+    }
+    throw new Error(`${key} is sent on and on`);
+  }
+  const isOneOf = (value, done, tried) =>
+    Array.from({ length: tried - done + 1 }, (_, at) => left(done + at)).includes(value);
+  const writers = keys.map(async (key) => {
+    let [done, tried] = [0, 0];
+    const check = (value, what) => {
+      if (!isOneOf(value, done, tried))
+        problems.push(`${what} ${key} at ${world.now}: ${value}, of which ${done} was acknowledged and ${tried} tried`);
+    };
+    while (!isOver) {
+      const value = await command(key, ++tried);
+      if (value !== undefined) {
+        check(value, "writing");
+        done = tried;
+        acknowledged++;
+      }
+      await world.sleep(world.upTo(60));
+      const read = await command(key, 0);
+      if (read !== undefined) check(read, "reading");
+    }
+    return { key, done, tried };
+  });
+  const mapped = (work) => call(world, undefined, map, work);
+  const isSettled = () => map.disk.state !== undefined && !map.get().works.isBusy;
+
+  let moves = 0;
+  let firstMove = 1;
+  async function deleteAndRebuildMap() {
+    const { table, nextMove } = map.disk.state;
+    map.end();
+    map.disk.state = undefined;
+    const tableOf = async (index) =>
+      (await call(world, undefined, shard(index), (works) => works.request(-1, keys[0], 0))).table;
+    let recovered;
+    void (async () => {
+      while (!recovered) recovered = await recoverTable(tableOf).catch(() => undefined);
+    })();
+    assert.ok(await world.run(() => recovered, 600_000), "the table is not recovered");
+    assert.deepEqual(recovered.runs, table.runs);
+    map.get().works.rebuild(recovered);
+    await world.run(() => false, 10);
+    moves += nextMove - firstMove;
+    firstMove = map.disk.state.nextMove;
+  }
+
+  let rollbacks = 0;
+  for (let change = 0; change < 4; change++) {
+    const size = 1 + world.upTo(7);
+    // Whatever has failed before, a resharding succeeds once the engines accept it.
+    const isLast = change === 3;
+    if (isLast) Object.assign(model, { failureRate: 0, capacity: Infinity });
+    const asked = (async () => {
+      for (;;) {
+        try {
+          await mapped((works) => (works.table(born), works.reshard(size)));
+          return;
+        } catch {
+          // It is asked again.
+        }
+      }
+    })();
+    let isAsked = false;
+    void asked.then(() => (isAsked = true));
+    // Objects end while it is at it.
+    for (let round = 0; round < 30; round++) {
+      await world.run(() => false, world.upTo(80));
+      if (world.chance(0.4)) {
+        const places = [map, ...shards.filter(Boolean)];
+        places[world.upTo(places.length)].end();
+      }
+    }
+    const isPatient = isLast || world.chance(0.7);
+    assert.ok(
+      await world.run(() => isAsked && (!isPatient || isSettled()), 3_600_000),
+      `moves do not end: ${JSON.stringify(map.disk.state)}`,
+    );
+    if (isPatient && map.get().works.failure) rollbacks++;
+    const { table } = map.disk.state;
+    if (isPatient && !isLast && table.epoch > 0 && table.moves.length === 0 && world.chance(0.15))
+      await deleteAndRebuildMap();
+  }
+  assert.equal(map.get().works.failure, undefined);
+  isOver = true;
+  const ends = [];
+  void Promise.all(writers).then((all) => ends.push(...all));
+  assert.ok(
+    await world.run(() => ends.length > 0 && isSettled(), 600_000),
+    `it does not end: ${JSON.stringify(map.disk.state)}`,
+  );
+  assert.deepEqual(problems, []);
+
+  const { table } = map.disk.state;
+  const owners = ownersOf(table);
+  await world.run(() => false, 10_000);
+  for (const { key, done, tried } of ends) {
+    const places = shards.flatMap((place, index) => (place?.disk.keys.has(key) ? [index] : []));
+    assert.deepEqual(
+      places.filter((place) => place !== owners[slotOf(key)]),
+      [],
+      `${key} is in one place`,
+    );
+    const value = model.read(shards[owners[slotOf(key)]]?.disk.keys, key);
+    assert.ok(isOneOf(value, done, tried), `${key}: ${value} is none of ${done} to ${tried}`);
+  }
+  assert.deepEqual(problems, []);
+  return { acknowledged, rollbacks, moves: moves + map.disk.state.nextMove - firstMove };
+}
+
+/** Plans move as little as can be, to equal parts. */
+function plans() {
+  const random = randomOf(7);
+  for (let round = 0; round < 60; round++) {
+    let table = tableAtBirth(1 + Math.floor(random() * 40));
+    let next = 1;
+    for (let change = 0; change < 3; change++) {
+      const before = ownersOf(table);
+      const shards = 1 + Math.floor(random() * 40);
+      const has = (index) => rangesOf(table, index).reduce((sum, [first, last]) => sum + last - first + 1, 0);
+      const needed = Array.from({ length: shards }, (_, index) =>
+        Math.max(0, Math.floor(SLOTS / shards) - has(index)),
+      ).reduce((sum, count) => sum + count, 0);
+      const plan = planned(table, shards, next);
+      const moved = plan.moves
+        .flatMap(({ ranges }) => ranges)
+        .reduce((sum, [first, last]) => sum + last - first + 1, 0);
+      assert.ok(moved <= needed + shards, `${moved} slots move where ${needed} have to`);
+      next += plan.moves.length;
+      table = plan;
+      for (const move of plan.moves) {
+        for (const [first, last] of move.ranges)
+          for (let slot = first; slot <= last; slot++) assert.equal(before[slot], move.from);
+        table = committed(table, move);
+      }
+      const counts = Array.from({ length: shards }, (_, index) => has(index));
+      assert.equal(
+        counts.reduce((sum, count) => sum + count, 0),
+        SLOTS,
+      );
+      assert.ok(Math.max(...counts) - Math.min(...counts) <= 1, `parts of ${counts}`);
+      assert.ok(JSON.stringify(table).length < 20_000);
+    }
+  }
+}
+
+const scenarios = { ...migrationScenarios, ...replicaScenarios };
+
+plans();
+for (const [name, scenario] of Object.entries(scenarios)) {
+  await scenario().catch((error) => {
+    console.log(`failed: ${name}`);
+    throw error;
+  });
+}
+let [acknowledged, moves, rollbacks] = [0, 0, 0];
+for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+  try {
+    const played = await play(seed);
+    acknowledged += played.acknowledged;
+    moves += played.moves;
+    rollbacks += played.rollbacks;
+  } catch (error) {
+    console.log(`seed ${seed} (CACHELET_SEED=${seed} CACHELET_SEEDS=1 plays it again)`);
+    throw error;
+  }
+}
+assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
+assert.ok(SEEDS < 100 || rollbacks > 0, "no resharding was rolled back");
+console.log(
+  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
+);

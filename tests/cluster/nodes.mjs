@@ -1,0 +1,172 @@
+// Clusters of Cachelet and redis-server that redis-cli changes, and clients that count meanwhile.
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { promisify } from "node:util";
+import { Cluster } from "ioredis";
+import { redisProgram } from "../../scripts/servers.mjs";
+import { folder } from "../clients/_redis.mjs";
+import { until } from "../replication/servers.mjs";
+import { freePort } from "../clients/_server.mjs";
+
+const run = promisify(execFile);
+const program = () => redisProgram("redis-cli");
+
+/** A node of a cluster: `start` starts a server of either kind. */
+export async function node(start, dir = folder(), ...more) {
+  const options = [
+    "--cluster-enabled",
+    "yes",
+    "--cluster-announce-ip",
+    "127.0.0.1",
+    "--cluster-port",
+    await freePort(),
+    "--dir",
+    dir,
+    ...more,
+  ];
+  const server = await start(...options);
+  return Object.assign(server, { dir, address: `127.0.0.1:${server.port}`, id: await server.call("CLUSTER", "MYID") });
+}
+
+/** `redis-cli --cluster`; rejects with what it said where it fails. */
+export async function manage(...args) {
+  const { stdout } = await run(program(), ["--cluster", ...args.map(String)], { maxBuffer: 64 << 20 }).catch(
+    (error) => {
+      throw new Error(`redis-cli --cluster ${args.join(" ")}\n${error.stdout}${error.stderr}`);
+    },
+  );
+  return stdout;
+}
+
+/** The same, ended in the middle of its work, behind as many lines of it. */
+export async function interrupt(lines, ...args) {
+  const child = spawn(program(), ["--cluster", ...args.map(String)], { stdio: ["ignore", "pipe", "ignore"] });
+  const ended = once(child, "exit");
+  let said = "";
+  child.stdout.setEncoding("utf8").on("data", (text) => {
+    said += text;
+    if (said.split("\n").filter((line) => line.startsWith("Moving slot")).length >= lines) child.kill("SIGKILL");
+  });
+  await ended;
+}
+
+export const isServed = (server) =>
+  until("the cluster is served", async () => (await server.call("CLUSTER", "INFO")).startsWith("cluster_state:ok"));
+
+/** How the last move of ranges ended that a node began: `success`, `failed` or `cancelled`. */
+export const moved = (server) =>
+  until("the move is over", async () => {
+    const [, state] = /,state,([\w-]+),/.exec(await server.call("CLUSTER", "GETSLOTMIGRATIONS"));
+    return ["success", "failed", "cancelled"].includes(state) && state;
+  });
+
+/** Waits until nodes have one map of slots, whose nodes are all there. */
+export async function agree(nodes) {
+  const map = async ({ link }) =>
+    JSON.stringify(
+      await link
+        .call("CLUSTER", "SLOTS")
+        .then((slots) =>
+          slots
+            .map(([first, last, master]) => [Number(first), Number(last), String(master[2])])
+            .sort((a, b) => a[0] - b[0]),
+        ),
+    );
+  await until("all agree about the slots", async () => new Set(await Promise.all(nodes.map(map))).size === 1);
+  await Promise.all(nodes.map(isServed));
+}
+
+/** An ioredis client that goes on as long as a cluster needs to find itself. */
+export function clusterClient(server) {
+  const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {
+    maxRedirections: 600,
+    retryDelayOnFailover: 100,
+    retryDelayOnClusterDown: 100,
+    retryDelayOnTryAgain: 20,
+    slotsRefreshTimeout: 30_000,
+  });
+  client.on("error", () => {});
+  return client;
+}
+
+const BOTH = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end";
+
+/** Clients that count keys up, and know what they were answered. */
+export class Counters {
+  /** By key: how often it was counted up for certain, and how often perhaps. */
+  #written = new Map();
+  /** The same by tag, where two keys were counted together. */
+  #groups = new Map();
+
+  constructor(client, tags) {
+    this.client = client;
+    this.tags = tags;
+  }
+
+  /** Counts until `work` is done. With `groups` also several keys in one command, which works where no slot moves key by key. */
+  async during(work, { groups = false } = {}) {
+    let isOver = false;
+    const count = (map, key, write) => {
+      const entry = map.get(key) ?? map.set(key, { done: 0, maybe: 0 }).get(key);
+      return write().then(
+        () => void entry.done++,
+        (error) => {
+          // Its connection ended while it was on its way. Any other error is one.
+          if (!/closed|ECONN|EPIPE/i.test(error.message)) throw error;
+          entry.maybe++;
+        },
+      );
+    };
+    const write = async (from) => {
+      for (let at = from; !isOver; at += 7) {
+        const tag = this.tags[at % this.tags.length];
+        const key = `{${tag}}${at % 5}`;
+        await count(this.#written, key, () => this.client.incr(key));
+        if (groups && at % 3 === 0) {
+          await count(this.#groups, tag, () => this.client.eval(BOTH, 2, `{${tag}}left`, `{${tag}}right`));
+        }
+      }
+    };
+    const writing = Promise.all([0, 1, 2, 3].map(write));
+    writing.catch(() => {});
+    try {
+      return await Promise.race([work(), writing.then(() => assert.ok(isOver))]);
+    } finally {
+      isOver = true;
+      await writing;
+    }
+  }
+
+  /** Writes until `count` more writes are acknowledged. */
+  write(count) {
+    const target = this.done + count;
+    return this.during(() => until("the writes are acknowledged", () => this.done >= target));
+  }
+
+  /** That every key has what was acknowledged; how many keys there are. */
+  async check() {
+    const check = async ([key, { done, maybe }]) => {
+      const found = Number(await this.client.get(key));
+      assert.ok(
+        found >= done && found <= done + maybe,
+        `${key} is ${found}, and was counted up ${done} times, ${maybe} more perhaps`,
+      );
+    };
+    await Promise.all([...this.#written].map(check));
+    await Promise.all(
+      [...this.#groups]
+        .flatMap(([tag, counts]) => [
+          [`{${tag}}left`, counts],
+          [`{${tag}}right`, counts],
+        ])
+        .map(check),
+    );
+    return this.#written.size;
+  }
+
+  /** How often was counted for certain. */
+  get done() {
+    return [...this.#written.values(), ...this.#groups.values()].reduce((sum, { done }) => sum + done, 0);
+  }
+}

@@ -1,0 +1,162 @@
+// Opens the data that earlier releases wrote (tests/released) with the current package, in Node, Deno and workerd.
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe } from "node:test";
+import { STEPS } from "../released/steps.mjs";
+import { freePort } from "../js/ports.mjs";
+import { check } from "../js/released/check.mjs";
+import { STORE_SETS } from "../js/released/releases.mjs";
+import { callIn, cli, withWorker } from "../js/released/runtimes.mjs";
+import { copyStore, emptyDirectory, fixture, helper, load, readJson } from "../js/released/workspace.mjs";
+
+const onDisk = helper("stores-on-disk.mjs");
+const inNode = await load(onDisk);
+
+/** Starts workerd for a single request, so that nothing survives in memory. */
+const requestOnce = (entry, state, path, body) => withWorker(entry, { state }, (request) => request(path, body));
+
+for (const { name, directory, exports, isSynchronous, expected } of STORE_SETS) {
+  const files = () => copyStore(join(directory, "files"));
+  const dump = (kind) => readJson(join(directory, `${kind}.json`));
+
+  check(`${name}: files, in Node`, () => inNode.verifyFiles(files(), expected));
+  check(`${name}: files, in Deno`, () => callIn("Deno", onDisk, "verifyFiles", files(), expected));
+  if (!isSynchronous)
+    check(`${name}: deno-kv`, () =>
+      callIn("Deno", onDisk, "verifyDenoKV", join(emptyDirectory(), "kv.db"), dump("deno-kv"), expected),
+    );
+  for (const file of exports) check(`${name}: ${file}`, () => inNode.verifyExport(join(directory, file), expected));
+
+  // One test for both stores, because starting workerd takes most of the time.
+  const kinds = isSynchronous ? ["durable-object"] : ["durable-object", "workers-kv"];
+  check(`${name}: ${kinds.join(" and ")}`, async () => {
+    const state = emptyDirectory();
+    const problems = [];
+    const run = (worker, bodyFor) =>
+      withWorker(helper(worker), { state }, async (request) => {
+        for (const kind of kinds) {
+          problems.push(...(await request(`/${kind}`, bodyFor(kind))).map((line) => `${kind}: ${line}`));
+        }
+      });
+    await run("restore-worker.mjs", (kind) => ({ dump: dump(kind), expected }));
+    for (let number = 0; number < STEPS; number++) await run("stores-in-worker.mjs", () => ({ expected, number }));
+    return problems;
+  });
+}
+
+const store = (release, name) => copyStore(fixture(release, "stores", name));
+
+check("653a8b7: files of a killed process", () => inNode.verifyTruncatedLog(store("653a8b7", "files-killed")));
+
+for (const release of ["b1f05d8", "de63ba6"]) {
+  check(`${release}: functions`, () =>
+    inNode.verifyCounterFunctions(store(release, "files"), readJson(fixture(release, "functions.json"))),
+  );
+}
+
+check("de63ba6: replication position", () =>
+  inNode.verifyStoredPosition(store("de63ba6", "files"), readJson(fixture("de63ba6/position.json"))),
+);
+
+check("6d9d90a: values that span frames", () =>
+  inNode.verifyDigest(store("6d9d90a", "split"), readJson(fixture("6d9d90a/digest.json"))),
+);
+
+const format5 = readJson(fixture("6adff8a/digest.json"));
+
+for (const loadOnDemand of [false, true]) {
+  check(`6adff8a: files, loadOnDemand: ${loadOnDemand}`, () =>
+    inNode.verifyDigest(store("6adff8a", "files"), format5, { loadOnDemand }),
+  );
+}
+
+check("6adff8a: durable-object", async () => {
+  const state = emptyDirectory();
+  const tables = { cachelet: readJson(fixture("6adff8a/stores/durable-object.json")) };
+  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", { released: tables });
+  return (await requestOnce(fixture("6adff8a/worker.mjs"), state, "/digest")) === format5 ? [] : ["the digest differs"];
+});
+
+for (const name of ["plain", "on-demand"]) {
+  for (const loadOnDemand of [false, true]) {
+    check(`format 6: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
+      callIn("Node", fixture("1939b41/verify.mjs"), "verify", store("1939b41", name), { loadOnDemand }),
+    );
+  }
+}
+
+const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`);
+const recorded = (release) => readJson(fixture(release, "recorded.json"));
+
+const SCENARIO_RELEASES = ["05911d7", "371eb1d"];
+
+for (const release of SCENARIO_RELEASES) {
+  check(`${release}: cache, Keyv, unstorage, Next.js and Hono entries`, () =>
+    callIn("Node", scenario(release, "entries"), "verify", store(release, "entries"), recorded(release).entries),
+  );
+
+  check(`${release}: openCluster directory`, () =>
+    callIn("Node", scenario(release, "threads"), "verify", store(release, "threads")),
+  );
+}
+
+// These tests run at once, because they mostly wait for timers. Both releases wrote the stores with 05911d7's scenarios.
+describe("replicas and workers", { concurrency: true }, () => {
+  for (const release of SCENARIO_RELEASES) {
+    check(`${release}: master and replica directories`, () =>
+      callIn("Node", scenario("05911d7", "replication"), "verify", store(release, "replication")),
+    );
+
+    check(`${release}: --workers directory`, async () => {
+      const directory = store(release, "workers");
+      // Workers may dial the stored ports before they learn the new ones. Substitute unused ports that this test has reserved.
+      const unused = await freePort(3);
+      for (const worker of readdirSync(directory)) {
+        const path = join(directory, worker, "nodes.conf");
+        const substitute = (_, port) => `:${unused + (port % 3)}@${unused + (port % 3) + 10_000}`;
+        writeFileSync(path, readFileSync(path, "utf8").replace(/:(\d+)@\d+/g, substitute));
+      }
+      return callIn(
+        "Node",
+        scenario("05911d7", "workers"),
+        "verify",
+        directory,
+        cli,
+        await freePort(3),
+        recorded(release).workers,
+      );
+    });
+  }
+});
+
+check("05911d7: Durable Object cluster", async () => {
+  const worker = scenario("05911d7", "object-cluster");
+  const state = emptyDirectory();
+  await requestOnce(
+    helper("restore-worker.mjs"),
+    state,
+    "/cluster",
+    readJson(fixture("05911d7/stores/object-cluster.json")),
+  );
+  return [
+    ...(await requestOnce(worker, state, "/verify-and-reshard", recorded("05911d7").objectCluster)),
+    ...(await requestOnce(worker, state, "/verify-resharded", {})),
+  ];
+});
+
+check("371eb1d: Durable Object settings and cluster", async () => {
+  const state = emptyDirectory();
+  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", readJson(fixture("371eb1d/stores/objects.json")));
+  return requestOnce(scenario("371eb1d", "objects"), state, "/verify", recorded("371eb1d").objects);
+});
+
+const inDeno = (name, file, ...args) =>
+  callIn("Deno", scenario("371eb1d", "deno"), name, fixture("371eb1d/stores", file), ...args);
+
+check("371eb1d: cachelet/deno", () =>
+  inDeno("verify", "shared.json.br", readJson(fixture("371eb1d/shared-contents.json"))),
+);
+
+check("371eb1d: cachelet/deno opens a snapshot with a hash of 100,000 fields", () =>
+  inDeno("verifyLargeHash", "shared-large-hash.json.br"),
+);

@@ -1,0 +1,34 @@
+// Stampede protection of `cachelet/cache` between instances whose reads come from memory.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createCache } from "../../dist/cache/index.js";
+import { Fleet } from "./fleet.mjs";
+import { until } from "../support/wait.mjs";
+
+const tags = ["a", "b", "c", "d"];
+
+for (const shards of [1, 4]) {
+  // The fleet's clock stands still, so memory never becomes too old.
+  const pair = async (t) => {
+    const fleet = new Fleet(t, { shards, maxStale: 60_000 });
+    return [await fleet.open(), await fleet.open()];
+  };
+
+  test(`a caller that waits for another instance's load gets its value, with ${shards} shards`, async (t) => {
+    const [a, b] = await pair(t);
+    let finish;
+    const loaded = createCache(a).wrap("key", () => new Promise((resolve) => (finish = resolve)), { tags });
+    await until(() => finish);
+    const waited = createCache(b, { loadTimeout: "10s" }).wrap("key", assert.fail, { tags });
+    await until("the caller waits", async () => (await a.keys("cache:o:*")).length > 0);
+    finish("value");
+    assert.deepEqual(await Promise.all([loaded, waited]), ["value", "value"]);
+  });
+
+  test(`an entry is not loaded again because its tags are newer than memory, with ${shards} shards`, async (t) => {
+    const [a, b] = await pair(t);
+    await createCache(a).wrap("key", () => "value", { tags });
+    await b.del("{cache:k:key}absent");
+    assert.equal(await createCache(b).wrap("key", () => "loaded again", { tags }), "value");
+  });
+}

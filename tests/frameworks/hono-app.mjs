@@ -1,0 +1,80 @@
+// A site as Hono's users write it, which tests/frameworks/hono.test.mjs asks in Node and in a Worker.
+
+/** Its routes. `db` is a database, or what finds it for a request. */
+export function appOf({ Hono, stream, cache, session, createCache }, db) {
+  const app = new Hono();
+  const database = (c) => (typeof db === "function" ? db(c) : db);
+  const timeout = "1m";
+  let made = 0;
+  /** A text that is another one each time that it is made. */
+  const page = (c, headers) => c.text(`${c.req.path} ${++made}`, 200, headers);
+
+  app.use(
+    "/kept/*",
+    cache(db, {
+      ttl: "1h",
+      timeout,
+      vary: "Accept-Language",
+      tags: (c) => [c.req.query("tag") ?? "none"],
+      maxBytes: 10_000,
+    }),
+  );
+  app.all("/kept/plain", (c) => page(c));
+  app.get("/kept/headers", (c) => page(c, { "Cache-Control": "max-age=100", ETag: '"a"' }));
+  for (const control of ["private", "no-store", "max-age=0", "no-cache"])
+    app.get(`/kept/${control}`, (c) => page(c, { "Cache-Control": control }));
+  app.get("/kept/cookie", (c) => page(c, { "Set-Cookie": "a=1" }));
+  app.get("/kept/vary", (c) => page(c, { Vary: "Accept-Language, User-Agent" }));
+  app.get("/kept/encoded", (c) => page(c, { "Content-Encoding": "identity" }));
+  app.get("/kept/events", (c) => page(c, { "Content-Type": "text/event-stream" }));
+  app.get("/kept/missing", (c) => c.text(String(++made), 404));
+  app.get("/kept/long", () => new Response(`${++made}${"-".repeat(10_000)}`));
+  app.get(
+    "/kept/bytes",
+    () => new Response(Uint8Array.of(0, 255, 254, ++made % 256), { headers: { "Content-Type": "image/png" } }),
+  );
+  app.get("/kept/for-me", session(db, { timeout }), (c) => page(c, { "X-Name": String(c.var.session.get("name")) }));
+  app.get("/kept/for-all", session(db, { timeout }), (c) => page(c));
+  app.get("/kept/stream", session(db, { timeout }), (c) =>
+    stream(c, async (body) => {
+      await body.write("hello ");
+      await body.sleep(30);
+      const name = c.var.session.get("name");
+      if (name) c.var.session.set("views", 1);
+      await body.write(name ?? "guest");
+    }),
+  );
+  app.post("/purge/:tag", async (c) => {
+    await createCache(database(c), { prefix: "hono:cache:" }).deleteByTag(c.req.param("tag"));
+    return c.text("done");
+  });
+
+  app.use("/me/*", session(db, { ttl: "1h", timeout }));
+  app.get("/me/all", (c) =>
+    c.json(Object.fromEntries(["name", "cart", "views"].map((name) => [name, c.var.session.get(name)]))),
+  );
+  app.get("/me/unused", (c) => c.text("nothing"));
+  app.post("/me/sign-in/:name", (c) => {
+    c.var.session.regenerate();
+    c.var.session.set("name", c.req.param("name"));
+    return c.text("hello");
+  });
+  app.post("/me/buy/:what", (c) => {
+    const { session } = c.var;
+    if (!session.get("cart")) session.set("cart", []);
+    session.get("cart").push(c.req.param("what"));
+    return c.text("bought");
+  });
+  app.post("/me/view", async (c) => {
+    c.var.session.set("views", (c.var.session.get("views") ?? 0) + 1);
+    // Meanwhile something else happens to the session.
+    const path = c.req.query("then");
+    if (path) await app.request(path, { method: "POST", headers: { Cookie: c.req.header("Cookie") } }, c.env);
+    return c.text("viewed");
+  });
+  app.post("/me/sign-out", (c) => {
+    c.var.session.destroy();
+    return c.text("bye");
+  });
+  return app;
+}

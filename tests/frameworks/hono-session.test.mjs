@@ -1,0 +1,343 @@
+// The sessions of cachelet/hono: concurrent requests, late changes, cookies and database failures.
+// needs: redis-server, redis6-server
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { open } from "cachelet";
+import { openCluster } from "cachelet/cluster";
+import { cache, session } from "cachelet/hono";
+import { connect } from "cachelet/remote";
+import { open as openSlim } from "cachelet/slim";
+import { Hono } from "hono";
+import { stream } from "hono/streaming";
+import { startRedis, stopServers } from "../contract/redis.mjs";
+import { until } from "../support/wait.mjs";
+import { createGate, send, start } from "./hono-requests.mjs";
+import { referenceServer } from "../../scripts/servers.mjs";
+import { servedRedis } from "../clients/_redis.mjs";
+
+const cleanUps = [];
+const closeLater = (client) => (cleanUps.unshift(() => client.close()), client);
+after(async () => {
+  for (const cleanUp of cleanUps) await cleanUp();
+  await stopServers();
+});
+
+const db = closeLater(await open());
+const redis = await startRedis("silence", (cleanUp) => cleanUps.unshift(cleanUp));
+const remote = closeLater(await connect(redis.url));
+const redis6 = await servedRedis(await referenceServer("redis6")).redis();
+const CLIENTS = {
+  "Redis 6": closeLater(await connect(`redis://127.0.0.1:${redis6.port}`)),
+  "in-process": db,
+  slim: closeLater(await openSlim()),
+  threads: closeLater(await openCluster({ workers: 2 })),
+  Redis: remote,
+};
+
+const keyOf = (cookie) => `hono:session:${cookie.split("=")[1]}`;
+const signIn = (s) => (s.regenerate(), s.set("user", "ada"));
+const signOut = (s) => s.destroy();
+const rotate = (s) => (s.get("user"), s.regenerate());
+
+/** Runs functions as the handlers of requests. */
+function siteOn(client, options) {
+  const appOf = (action) =>
+    new Hono()
+      .use(session(client, { timeout: "1m", ...options }))
+      .get("/", async (c) => {
+        const result = await action(c.var.session, c);
+        return result instanceof Response ? result : c.json(result ?? null);
+      })
+      .onError((error, c) => c.text(`${error.name}: ${error.message}`, 500));
+  const begin = (cookie, action) => start(appOf(action), "/", cookie ? { cookie } : {});
+  const run = async (cookie, action) => (await begin(cookie, action)).finish();
+  const read = (s) => Object.fromEntries(["user", "cart", "theme"].map((name) => [name, s.get(name)]));
+  return {
+    run,
+    signIn: async () => (await run(undefined, signIn)).cookie,
+    values: async (cookie) => JSON.parse((await run(cookie, read)).text),
+    /** Loads the session now. The returned function runs the action and completes the request. */
+    async hold(cookie, action) {
+      const gate = createGate();
+      const response = run(cookie, async (s) => (await gate.pass(), action(s)));
+      await gate.reached;
+      return () => (gate.open(), response);
+    },
+    /** Runs `late` in a stream after the headers have been received, with the result of `early`. */
+    async stream(cookie, late, early = () => {}) {
+      const gate = createGate();
+      const { finish } = await begin(cookie, (s, c) => {
+        const result = early(s);
+        return stream(c, async () => (await gate.pass(), late(s, result)));
+      });
+      gate.open();
+      return finish();
+    },
+  };
+}
+
+function permutations(items) {
+  if (items.length === 0) return [[]];
+  return items.flatMap((item, at) => permutations(items.toSpliced(at, 1)).map((rest) => [item, ...rest]));
+}
+
+for (const [name, client] of Object.entries(CLIENTS)) {
+  const site = siteOn(client);
+
+  test(`${name}: a sign-out wins over concurrent requests`, async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const actions = {
+      signOut,
+      rotate: (s) => s.regenerate(),
+      elevate: (s) => (s.regenerate(), s.set("user", `${s.get("user")} (admin)`)),
+      buy: (s) => s.set("cart", ["tea"]),
+    };
+    // The cluster gets every order, because its IDs are in different slots. A sample suffices for the others.
+    const orders = permutations(Object.keys(actions)).filter((_, at) => name === "threads" || at % 7 === 0);
+    for (const order of orders) {
+      await client.flushall();
+      const cookie = await site.signIn();
+      const requests = await Promise.all(order.map((action) => site.hold(cookie, actions[action])));
+      for (const finish of requests) assert.equal((await finish()).status, 200);
+      assert.deepEqual(await client.keys("*"), [], order.join());
+    }
+    for (let round = 0; round < 4; round++) {
+      const cookie = await site.signIn();
+      const requests = await Promise.all(Object.values(actions).map((action) => site.hold(cookie, action)));
+      await Promise.all((round % 2 ? requests : requests.toReversed()).map((finish) => finish()));
+      assert.deepEqual(await client.keys("*"), []);
+    }
+  });
+
+  test(`${name}: the previous ID gives no access, but a sign-out with it ends the session`, async () => {
+    const first = await site.signIn();
+    const second = (await site.run(first, rotate)).cookie;
+    const third = (await site.run(second, rotate)).cookie;
+    assert.deepEqual(await Promise.all([first, second, third].map(site.values)), [{}, {}, { user: "ada" }]);
+    assert.ok((await client.ttl(keyOf(first))) <= 60);
+    await site.run(first, signOut);
+    assert.deepEqual(await site.values(third), {});
+  });
+
+  test(`${name}: concurrent regenerations both succeed, and a sign-out ends both`, async () => {
+    const cookie = await site.signIn();
+    const requests = [await site.hold(cookie, rotate), await site.hold(cookie, rotate)];
+    const cookies = (await Promise.all(requests.map((finish) => finish()))).map((response) => response.cookie);
+    assert.deepEqual(await Promise.all(cookies.map(site.values)), [{ user: "ada" }, { user: "ada" }]);
+    await site.run(cookies[0], signOut);
+    assert.deepEqual(await Promise.all(cookies.map(site.values)), [{}, {}]);
+  });
+
+  test(`${name}: a regeneration keeps concurrent changes, but the old ID cannot change the new session`, async () => {
+    const { cookie } = await site.run(undefined, (s) => s.set("theme", "dark"));
+    const finishSignIn = await site.hold(cookie, signIn);
+    const finishLate = await site.hold(cookie, (s) => s.set("user", "eve"));
+    await site.run(cookie, (s) => (s.set("cart", ["tea"]), s.set("user", "bob"), s.delete("theme")));
+    const next = (await finishSignIn()).cookie;
+    assert.equal((await finishLate()).cookie, undefined);
+    assert.deepEqual([await site.values(next), await site.values(cookie)], [{ user: "ada", cart: ["tea"] }, {}]);
+  });
+
+  test(`${name}: a sign-in that reads nothing from an ended session starts a new one`, async () => {
+    const { cookie } = await site.run(undefined, (s) => s.set("cart", ["tea"]));
+    const finish = await site.hold(cookie, signIn);
+    await site.run(cookie, signOut);
+    assert.deepEqual(await site.values((await finish()).cookie), { user: "ada" });
+  });
+
+  test(`${name}: replacing every value keeps the TTL`, async () => {
+    const cookie = await site.signIn();
+    await site.run(cookie, (s) => (s.delete("user"), s.set("theme", "dark")));
+    assert.ok((await client.ttl(keyOf(cookie))) > 0);
+  });
+
+  test(`${name}: changes in a stream are saved before its body ends`, async () => {
+    const cookie = await site.signIn();
+    await site.stream(cookie, (s) => s.set("cart", ["tea"]));
+    await site.stream(
+      cookie,
+      (_, cart) => cart.push("cake"),
+      (s) => s.get("cart"),
+    );
+    assert.deepEqual(await site.values(cookie), { user: "ada", cart: ["tea", "cake"] });
+    await site.stream(cookie, signOut);
+    assert.deepEqual(await site.values(cookie), {});
+    const created = await site.stream(undefined, (s) => s.set("theme", "dark"), signIn);
+    assert.deepEqual(await site.values(created.cookie), { user: "ada", theme: "dark" });
+  });
+}
+
+const site = siteOn(db);
+
+test("destroy() followed by set() cannot carry data out of a session that another request ended", async () => {
+  const restart = (s) => {
+    const user = s.get("user");
+    s.destroy();
+    s.set("user", user);
+  };
+  const cookie = (await site.run(await site.signIn(), restart)).cookie;
+  assert.deepEqual(await site.values(cookie), { user: "ada" });
+  const finish = await site.hold(cookie, restart);
+  await site.run(cookie, signOut);
+  assert.equal((await finish()).cookie, "session=");
+});
+
+test("late changes that need a cookie are discarded with a warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  db.flushall();
+  await site.stream(undefined, (s) => s.set("cart", ["tea"]));
+  assert.equal(db.dbsize(), 0);
+  assert.match(warn.mock.calls[0].arguments[0], /need a new cookie/);
+  const { cookie } = await site.run(undefined, (s) => s.set("theme", "dark"));
+  await site.stream(cookie, signIn);
+  assert.deepEqual([await site.values(cookie), db.dbsize()], [{ theme: "dark" }, 1]);
+});
+
+test("a late change that cannot be saved is logged and aborts the stream", async (t) => {
+  const log = t.mock.method(console, "error", () => {});
+  const client = db.portable().client();
+  const failing = siteOn(client).stream(await site.signIn(), async (s) => (await client.close(), signOut(s)));
+  await assert.rejects(failing, { name: "ClosedError" });
+  assert.match(log.mock.calls[0].arguments[0], /cannot save changes/);
+});
+
+test("changes by an outer middleware are saved", async () => {
+  const cookie = await site.signIn();
+  const app = new Hono()
+    .use(async (c, next) => (await next(), c.var.session.set("theme", "dark")), session(db))
+    .get("/", (c) => c.text("page"));
+  await send(app, "/", { cookie });
+  assert.deepEqual(await site.values(cookie), { user: "ada", theme: "dark" });
+});
+
+test("a client that disconnects cancels the handler's stream", async () => {
+  let isAborted = false;
+  const app = new Hono()
+    .use(session(db))
+    .get("/", (c) => stream(c, (body) => new Promise((resolve) => body.onAbort(() => resolve((isAborted = true))))));
+  const { response } = await start(app, "/", { cookie: await site.signIn() });
+  await response.body.cancel();
+  await until("the stream is aborted", () => isAborted);
+});
+
+test("the same middleware registered twice provides one session", async () => {
+  const app = new Hono()
+    .use(session(db), (c, next) => (c.var.session.set("theme", "dark"), next()), session(db))
+    .get("/", (c) => c.json(signIn(c.var.session) ?? null));
+  assert.deepEqual(await site.values((await send(app, "/")).cookie), { user: "ada", theme: "dark" });
+});
+
+test("a response with the cookie is private, and renewal waits for a response that is not public", async () => {
+  const respond = (headers, action) => (s) => (action?.(s), new Response("page", { headers }));
+  const shared = { "Cache-Control": "public, max-age=60, s-maxage=600", "CDN-Cache-Control": "max-age=600" };
+  for (const action of [signIn, signOut]) {
+    const { cookie, headers } = await site.run(await site.signIn(), respond(shared, action));
+    assert.ok(cookie);
+    assert.deepEqual([headers["cache-control"], headers["cdn-cache-control"]], ["private, max-age=60", undefined]);
+  }
+
+  const cookie = await site.signIn();
+  db.expire(keyOf(cookie), 60);
+  const future = new Date(Date.now() + 3_600_000).toUTCString();
+  for (const headers of [{ "Cache-Control": "max-age=9" }, { "Surrogate-Control": "max-age=9" }, { Expires: future }])
+    assert.equal((await site.run(cookie, respond(headers))).cookie, undefined);
+  const renewed = await site.run(cookie, () => Response.redirect("http://a.test/"));
+  assert.deepEqual([renewed.cookie, renewed.headers["cache-control"]], [cookie, "private"]);
+  assert.ok(db.ttl(keyOf(cookie)) > 60);
+});
+
+test("a renewal does not overwrite the cookie of a concurrent regeneration", async () => {
+  const cookie = await site.signIn();
+  db.expire(keyOf(cookie), 60);
+  const finish = await site.hold(cookie, () => {});
+  await site.run(cookie, rotate);
+  assert.equal((await finish()).cookie, undefined);
+});
+
+test("a session of 05911d7 that lost its TTL can be changed", async () => {
+  const cookie = `session=${crypto.randomUUID()}`;
+  db.hset(keyOf(cookie), { user: '"ada"' });
+  await site.run(cookie, (s) => s.set("theme", "dark"));
+  assert.deepEqual(await site.values(cookie), { user: "ada", theme: "dark" });
+});
+
+test("any name but a reserved one can be stored", async () => {
+  const { cookie } = await site.run(undefined, (s) => (s.set("__proto__", 1), s.set("", 2)));
+  assert.equal((await site.run(cookie, (s) => [s.get("__proto__"), s.get("")])).text, "[1,2]");
+  assert.match((await site.run(cookie, (s) => s.set("\0moved", 1))).text, /^RangeError/);
+});
+
+test("a full database can still renew and destroy sessions", async (t) => {
+  for (const client of [db, remote]) {
+    const site = siteOn(client);
+    const cookie = await site.signIn();
+    await client.expire(keyOf(cookie), 60);
+    await client.call("CONFIG", "SET", "maxmemory", "1");
+    t.after(() => client.call("CONFIG", "SET", "maxmemory", "0"));
+    assert.equal((await site.run(cookie, rotate)).status, 500);
+    assert.equal((await site.run(cookie, () => {})).cookie, cookie);
+    assert.equal((await site.run(cookie, signOut)).cookie, "session=");
+    assert.deepEqual(await site.values(cookie), {});
+  }
+});
+
+test("a replica that lacks a new session asks its master", async (t) => {
+  const lagging = await startRedis("silence", (cleanUp) => cleanUps.unshift(cleanUp));
+  const replica = await open({ replicaOf: lagging.url });
+  t.after(() => replica.close());
+  const cookie = `session=${crypto.randomUUID()}`;
+  lagging.proxy.freeze();
+  await lagging.peer("HSET", keyOf(cookie), "user", '"ada"');
+  const values = siteOn(replica).values(cookie);
+  await new Promise(setImmediate);
+  lagging.proxy.thaw();
+  assert.deepEqual(await values, { user: "ada" });
+});
+
+test("requests open no connections", async () => {
+  const site = siteOn(remote);
+  const connections = async () => /total_connections_received:(\d+)/.exec(await remote.call("INFO", "stats"))[1];
+  const before = await connections();
+  const cookie = await site.signIn();
+  await site.run(cookie, (s) => s.set("theme", "dark"));
+  await site.run((await site.run(cookie, rotate)).cookie, signOut);
+  assert.equal(await connections(), before);
+});
+
+test("an unresponsive server fails only the requests that use the session", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const cookie = await siteOn(remote).signIn();
+  const headersOfSuccess = { "Cache-Control": "max-age=9", "Content-Length": "3", "X-Trace": "1" };
+  const gate = createGate();
+  let signingOut;
+  await until("a request has loaded the session in time", () => {
+    signingOut = siteOn(remote, { timeout: 100 }).run(cookie, async (s) => {
+      s.destroy();
+      await gate.pass();
+      return new Response("bye", { headers: headersOfSuccess });
+    });
+    return Promise.race([gate.reached.then(() => true), signingOut.then(() => false)]);
+  });
+  redis.proxy.freeze();
+  gate.open();
+
+  const site = siteOn(remote, { timeout: 20 });
+  for (const action of [(s) => s.get("user"), (s) => s.id, signIn, signOut, (s) => s.set("theme", "dark")]) {
+    const response = await site.run(cookie, action);
+    assert.match(response.text, /^TimeoutError: cannot load the session/);
+    assert.equal(response.cookie, undefined);
+  }
+  assert.equal((await site.run(cookie, () => "page")).text, '"page"');
+  assert.match((await site.run(undefined, signIn)).text, /^TimeoutError: cannot save the session/);
+
+  const errors = [];
+  const cached = new Hono()
+    .use(cache(remote, { timeout: 20, onError: (error) => errors.push(error.name) }))
+    .all("/", (c) => c.text("page"));
+  for (const method of ["GET", "POST"]) assert.equal((await send(cached, "/", {}, { method })).text, "page");
+  assert.deepEqual(errors, ["TimeoutError", "TimeoutError"]);
+
+  const { text, headers } = await signingOut;
+  assert.match(text, /^TimeoutError: cannot destroy the session/);
+  assert.deepEqual(Object.keys(headers), ["content-type", "x-trace"]);
+});

@@ -1,0 +1,219 @@
+// cachelet/hono under Hono as published: on a database of the process, on another server's, and on a Durable Object's in workerd.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { Hono } from "hono";
+import { stream } from "hono/streaming";
+import { createCache } from "../../dist/cache/index.js";
+import { cache, session } from "../../dist/frameworks/hono.js";
+import { open } from "../../dist/platform/node.js";
+import { connect } from "../../dist/remote/index.js";
+import { serve } from "../../dist/server/index.js";
+import { appOf } from "./hono-app.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+let now = 1_800_000_000_000;
+const closing = [];
+const places = {};
+
+/** Asks an app of this process, and waits for what it does in the background. */
+const asking = (db) => {
+  const app = appOf({ Hono, stream, cache, session, createCache }, db);
+  return async (path, init) => {
+    const works = [];
+    const response = await app.request(
+      path,
+      init,
+      {},
+      { waitUntil: (work) => works.push(work), passThroughOnException() {} },
+    );
+    const whole = new Response(await response.arrayBuffer(), response);
+    await Promise.all(works);
+    return whole;
+  };
+};
+
+const worker = `
+import { Hono } from "hono";
+import { stream } from "hono/streaming";
+import { createCache } from "cachelet/cache";
+import { cacheletClient, CacheletObject } from "cachelet/durable-object";
+import { cache, session } from "cachelet/hono";
+${readFileSync(new URL("hono-app.mjs", import.meta.url), "utf8")}
+export class Cache extends CacheletObject {}
+const app = appOf({ Hono, stream, cache, session, createCache }, (c) => cacheletClient(c.env.CACHE.getByName("site")));
+export default {
+  async fetch(request, env) {
+    const works = [];
+    const response = await app.fetch(request, env, { waitUntil: (work) => works.push(work), passThroughOnException() {} });
+    const whole = new Response(await response.arrayBuffer(), response);
+    await Promise.all(works);
+    return whole;
+  },
+};
+`;
+
+before(async () => {
+  const db = await open({ now: () => now });
+  places["a database of the process"] = asking(db);
+  const server = await serve(await open(), { port: 0, httpPort: false });
+  const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`);
+  places["a server"] = asking(remote);
+  const miniflare = startWorker(await bundleWorker(worker), {
+    durableObjects: { CACHE: "Cache" },
+  });
+  places["a Durable Object"] = (path, init) => miniflare.dispatchFetch(`http://localhost${path}`, init);
+  closing.push(
+    () => db.close(),
+    () => remote.close(),
+    () => server.close(),
+    () => miniflare.dispose(),
+  );
+});
+after(async () => {
+  for (const close of closing) await close();
+});
+
+const cookieOf = (response) => response.headers.get("set-cookie")?.split(";")[0];
+
+for (const place of ["a database of the process", "a server", "a Durable Object"]) {
+  const ask = (path, init) => places[place](path, init);
+  const text = async (path, init) => (await ask(path, init)).text();
+  const post = (path, cookie) => ask(path, { method: "POST", headers: cookie ? { cookie } : {} });
+  const all = async (cookie) => (await ask("/me/all", { headers: { cookie } })).json();
+
+  test(`${place}: a response is made once for all who ask for the same`, async () => {
+    const first = await text("/kept/plain");
+    const again = await ask("/kept/plain");
+    assert.deepEqual([await again.text(), again.headers.get("vary")], [first, "accept-language"]);
+    assert.match(again.headers.get("age"), /^\d+$/);
+    assert.notEqual(await text("/kept/plain?page=2"), first);
+    const swiss = await text("/kept/plain", { headers: { "accept-language": "de-CH" } });
+    assert.notEqual(swiss, first);
+    assert.equal(await text("/kept/plain", { headers: { "accept-language": "de-CH" } }), swiss);
+    assert.notEqual(await text("/kept/plain", { headers: { authorization: "Bearer a" } }), first);
+    assert.equal(await text("/kept/plain"), first);
+    await post("/kept/plain");
+    assert.notEqual(await text("/kept/plain"), first);
+    assert.notEqual(await text("/kept/plain", { headers: { "accept-language": "de-CH" } }), swiss);
+    await text("/kept/headers");
+    const { headers } = await ask("/kept/headers");
+    assert.deepEqual(
+      [headers.get("etag"), headers.get("cache-control"), headers.has("age")],
+      ['"a"', "max-age=100", true],
+    );
+    const bytes = [await ask("/kept/bytes"), await ask("/kept/bytes")].map(async (response) => [
+      response.headers.get("content-type"),
+      ...new Uint8Array(await response.arrayBuffer()),
+    ]);
+    assert.deepEqual(await bytes[1], await bytes[0]);
+    assert.deepEqual((await bytes[1]).slice(0, 4), ["image/png", 0, 255, 254]);
+  });
+
+  test(`${place}: what is not for all, or not to be kept, is made for each`, async () => {
+    for (const name of [
+      "private",
+      "no-store",
+      "max-age=0",
+      "no-cache",
+      "cookie",
+      "vary",
+      "encoded",
+      "events",
+      "missing",
+      "long",
+      "for-me",
+    ]) {
+      assert.notEqual(await text(`/kept/${name}`), await text(`/kept/${name}`), name);
+    }
+    // Nobody looked at the session.
+    assert.equal(await text("/kept/for-all"), await text("/kept/for-all"));
+  });
+
+  test(`${place}: a stream that uses the session is not cached, and its changes are saved`, async () => {
+    const cookie = cookieOf(await post("/me/sign-in/ada"));
+    assert.equal(await text("/kept/stream", { headers: { cookie } }), "hello ada");
+    assert.equal(await text("/kept/stream"), "hello guest");
+    assert.deepEqual(await all(cookie), { name: "ada", views: 1 });
+  });
+
+  test(`${place}: a tag ends its responses`, async () => {
+    const [one, other] = [await text("/kept/plain?tag=posts"), await text("/kept/plain?tag=users")];
+    await post("/purge/posts");
+    assert.notEqual(await text("/kept/plain?tag=posts"), one);
+    assert.equal(await text("/kept/plain?tag=users"), other);
+  });
+
+  test(`${place}: a session begins when something is set, under an id that nobody could plant`, async () => {
+    const unused = await ask("/me/unused");
+    assert.deepEqual([unused.headers.has("set-cookie"), unused.headers.has("vary")], [false, false]);
+    const empty = await ask("/me/all");
+    assert.deepEqual(
+      [await empty.json(), empty.headers.has("set-cookie"), empty.headers.get("vary")],
+      [{}, false, "Cookie"],
+    );
+    const planted = `session=${crypto.randomUUID()}`;
+    const bought = await post("/me/buy/tea", planted);
+    assert.match(
+      bought.headers.get("set-cookie"),
+      /^session=[\da-f-]{36}; Max-Age=3600; Path=\/; HttpOnly; SameSite=Lax; Secure$/,
+    );
+    const visitor = cookieOf(bought);
+    assert.notEqual(visitor, planted);
+    assert.equal((await post("/me/buy/cake", visitor)).headers.has("set-cookie"), false);
+    const ada = cookieOf(await post("/me/sign-in/ada", visitor));
+    assert.deepEqual(await all(ada), { name: "ada", cart: ["tea", "cake"] });
+    assert.deepEqual([await all(visitor), await all(planted), await all("session=../x; other=1")], [{}, {}, {}]);
+    const left = await post("/me/sign-out", ada);
+    assert.match(left.headers.get("set-cookie"), /^session=; Max-Age=0;/);
+    assert.deepEqual(await all(ada), {});
+  });
+
+  test(`${place}: requests at once change different parts of a session, and bring none back`, async () => {
+    const ada = cookieOf(await post("/me/sign-in/ada"));
+    await post("/me/view?then=/me/buy/tea", ada);
+    assert.deepEqual(await all(ada), { name: "ada", cart: ["tea"], views: 1 });
+    await post("/me/view?then=/me/sign-out", ada);
+    assert.deepEqual(await all(ada), {});
+  });
+}
+
+test("a session lasts while it is used; its cookie is sent anew when it is given more time", async () => {
+  const ask = places["a database of the process"];
+  const cookie = cookieOf(await ask("/me/sign-in/ada", { method: "POST" }));
+  const visit = () => ask("/me/all", { headers: { cookie } });
+  for (let i = 0; i < 5; i++) {
+    now += 1_800_000;
+    const response = await visit();
+    assert.deepEqual([(await response.json()).name, cookieOf(response)], ["ada", cookie]);
+    assert.equal((await visit()).headers.has("set-cookie"), false);
+  }
+  now += 3_600_000;
+  assert.deepEqual(await (await visit()).json(), {});
+});
+
+test("without its database a site answers all the same, and says so; sessions fail", async () => {
+  const db = await open();
+  const errors = [];
+  const app = new Hono();
+  app.get("/", cache(db, { onError: (error) => errors.push(error.name) }), (c) => c.text("here"));
+  app.get("/me", session(db), (c) => c.text(c.var.session.get("name") ?? "guest"));
+  app.onError((error, c) => c.text(error.name, 500));
+  await db.close();
+  assert.equal(await (await app.request("/")).text(), "here");
+  assert.deepEqual(errors, ["ClosedError"]);
+  assert.equal((await app.request("/me", { headers: { cookie: `session=${crypto.randomUUID()}` } })).status, 500);
+});
+
+test("options that mean nothing are refused", async () => {
+  const db = await open();
+  for (const make of [
+    () => cache(db, { ttl: "soon" }),
+    () => cache(db, { vary: "*" }),
+    () => session(db, { ttl: Infinity }),
+    () => session(db, { cookie: "a b" }),
+    () => session(db, { domain: "a; Secure" }),
+  ])
+    assert.throws(make, RangeError);
+  await db.close();
+});

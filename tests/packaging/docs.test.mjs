@@ -1,0 +1,133 @@
+// Tests the documentation against the packed package.
+// - Every `js`, `ts`, `jsx` and `tsx` block compiles under `strict` and runs: in workerd if its fence says `ts worker`,
+//   in Deno if it says `ts deno`, in Chromium if it says `ts browser` or the block is JSX, and otherwise in Node.
+// - A result is shown on one line as `expression; // => value`, and is compared.
+// - Relative links resolve. Those of a shipped page resolve inside the package.
+// To test one page: node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
+// needs: chromium
+import { strict as assert } from "node:assert";
+import { execFileSync, execSync, spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { test } from "node:test";
+import { transformSync } from "esbuild";
+import { filesBelow, root } from "../../scripts/shell.mjs";
+import { installed } from "../js/package.mjs";
+import { assertResults, instrument, parseExamples } from "./doc-examples.mjs";
+import { brokenLinks } from "./doc-links.mjs";
+import { deno, runners } from "./doc-runners.mjs";
+
+const work = mkdtempSync(join(installed(), "docs-"));
+process.once("exit", () => rmSync(work, { recursive: true, force: true }));
+
+// installed() is cached by the contents of dist/, so its copy of the docs can be out of date.
+const packOutput = execSync("npm pack --dry-run --json --ignore-scripts --foreground-scripts=false", { cwd: root });
+const shipped = Object.values(JSON.parse(packOutput))[0].files.map(({ path }) => path);
+for (const path of shipped)
+  if (path.startsWith("examples/recipes/")) cpSync(join(root, path), join(work, "recipes", basename(path)));
+
+const read = (path) => readFileSync(join(root, path), "utf8");
+const manual = [
+  "README.md",
+  ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`),
+];
+const repositoryPages = ["CONTRIBUTING.md", "examples/README.md", "examples/deno/README.md", "www/lessons/README.md"];
+
+const LIB = ["ES2022", "ESNext.Disposable"];
+const DOM = [...LIB, "DOM", "DOM.Iterable", "DOM.AsyncIterable"];
+const RUNTIME_OPTIONS = {
+  node: { lib: DOM, types: ["node"] },
+  worker: { lib: LIB, types: ["@cloudflare/workers-types"], customConditions: ["workerd"] },
+  deno: { lib: ["ESNext"], types: ["./deno"], customConditions: ["deno"] },
+  browser: { lib: DOM, types: [], customConditions: ["browser"] },
+};
+const UNTYPED_MODULES = ["express", "express-session", "react-dom/client"];
+writeFileSync(join(work, "untyped.d.ts"), UNTYPED_MODULES.map((name) => `declare module "${name}";`).join("\n"));
+// Deno's declarations refer to each other as built-in libraries, which only its own compiler knows.
+const denoTypes = execFileSync(deno, ["types"], { encoding: "utf8", maxBuffer: 2 ** 24 });
+writeFileSync(join(work, "deno.d.ts"), denoTypes.replace(/^\/\/\/ <reference .*/gm, ""));
+
+function assertCompiles(page, examples) {
+  for (const [runtime, options] of Object.entries(RUNTIME_OPTIONS)) {
+    const files = [];
+    for (const { line, language, code } of examples.filter((example) => example.runtime === runtime)) {
+      files.push(`${basename(page)}-${line}.${language}`);
+      writeFileSync(join(work, files.at(-1)), code);
+      // Below node_modules, TypeScript reads an imported JavaScript file only if it is listed.
+      const recipes = code.match(/(?<="\.\/)recipes\/[^"]+/g);
+      if (recipes) files.push(...recipes, "recipes/retry.mjs");
+    }
+    if (files.length === 0) continue;
+    const compilerOptions = {
+      strict: true,
+      noEmit: true,
+      allowJs: true,
+      checkJs: true,
+      skipLibCheck: true,
+      target: "ES2022",
+      jsx: "react-jsx",
+      module: "ESNext",
+      moduleResolution: "Bundler",
+      ...options,
+    };
+    writeFileSync(join(work, "tsconfig.json"), JSON.stringify({ compilerOptions, files: [...files, "untyped.d.ts"] }));
+    const tsc = join(root, "node_modules/typescript/bin/tsc");
+    const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: work, encoding: "utf8" });
+    assert.equal(status, 0, stdout);
+  }
+}
+
+async function run({ language, runtime, code }) {
+  const file = join(work, "example.mjs");
+  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2022" }).code);
+  assertResults(code, await runners[runtime]({ file, code }));
+}
+
+for (const page of [...manual, ...repositoryPages]) {
+  const { examples, unchecked } = parseExamples(read(page));
+  const exists = (path) => (manual.includes(page) ? shipped.includes(path) : existsSync(join(root, path)));
+  test(`${page}: links resolve`, () => {
+    assert.ok(exists(page), `${page} is not in the package`);
+    assert.deepEqual(brokenLinks(page, { exists, read }), []);
+  });
+  test(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
+  if (examples.length > 0) test(`${page}: examples compile under strict`, () => assertCompiles(page, examples));
+  for (const example of examples) test(`${page}:${example.line} runs`, () => run(example));
+}
+
+const parseBlock = (code, info = "js") => parseExamples(`\`\`\`${info}\n${code}\n\`\`\`\n`);
+
+test("self-test: the README has examples for every runtime", () => {
+  const runtimes = parseExamples(read("README.md")).examples.map(({ runtime }) => runtime);
+  assert.deepEqual(new Set(runtimes), new Set(Object.keys(runners)));
+});
+
+test("self-test: a wrong or unreached result fails", async () => {
+  const runBlock = (code, info) => run(parseBlock(code, info).examples[0]);
+  await runBlock("[1n, { a: undefined }]; // => [1n, { a: undefined }]");
+  for (const code of ['1; // => "1"', "undefined; // => null", "Promise.resolve({}); // => {}"])
+    await assert.rejects(runBlock(code), /Got /);
+  await assert.rejects(runBlock("function unused() {\n1; // => 1\n}"), /never ran/);
+  await assert.rejects(runBlock("1; // => 2", "js browser"), /Got 1/);
+  await assert.rejects(runBlock("typeof Deno.openKv; // => 2", "js deno"), /Got "function"/);
+  const worker = "export default { fetch() {\n1; // => 2\nreturn new Response(); } };";
+  await assert.rejects(runBlock(worker, "js worker"), /Got 1/);
+});
+
+test("self-test: a result in any other form is reported", () => {
+  const forms = ['f(); // "a"', "f() // => 1", "f(); //=> a", "f();\n// => 1", "f(); /* 1 */", "console.log(a); // a"];
+  for (const code of forms) assert.equal(parseBlock(code).unchecked.length, 1, code);
+  for (const info of ["javascript", "js bun", "text"])
+    assert.equal(parseBlock("f(); // => 1", info).unchecked.length, 1, info);
+  assert.deepEqual(parseBlock('f("redis://127.0.0.1"); // Connects').unchecked, []);
+});
+
+test("self-test: code that compiles only without strict fails", () => {
+  assert.throws(() => assertCompiles("loose", parseBlock("export const f = (a) => a;").examples), /TS7006/);
+});
+
+test("self-test: missing files and anchors are reported", () => {
+  const markdown = '# A `b()`\n[x](#a-b) [x](a.md#c) ![x](b.png) <img src="c.png">\n[x]: ../d.md';
+  const broken = brokenLinks("docs/a.md", { exists: (path) => path === "docs/a.md", read: () => markdown });
+  assert.deepEqual(broken, ["a.md#c", "b.png", "c.png", "../d.md"]);
+});

@@ -1,0 +1,166 @@
+// Every lesson of the playground, done by keyboard alone in a real Chromium, with the solutions that the lessons bring: at a desk, where
+// axe-core looks at each, and on a phone without a network.
+// needs: chromium
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { NAMED } from "../../www/learn/machine.js";
+import { startServer } from "../clients/_server.mjs";
+import { barriers } from "./accessibility.mjs";
+import { launch } from "../js/chromium.mjs";
+import { lessons } from "./lessons/play.mjs";
+
+/** Longest wait for anything, in milliseconds: machines may be slow. */
+const PATIENCE = 120_000;
+/** What moves the clock, largest first. */
+const CLOCK = [
+  [3600, "+1 h"],
+  [60, "+1 min"],
+  [10, "+10 s"],
+];
+
+let server;
+let browser;
+
+before(async () => {
+  server = await startServer();
+  browser = await launch();
+});
+
+after(async () => {
+  await browser?.close();
+  await server?.stop();
+});
+
+/** Runs in the page. A step that is taller than the panel must start at its top. */
+function isStepInView() {
+  const [panel, step] = ["#task", ".steps .now"].map((one) => document.querySelector(one).getBoundingClientRect());
+  return step.top >= panel.top && (step.bottom <= panel.bottom || step.top < panel.top + 10);
+}
+
+/** Somebody who has a keyboard and nothing else. */
+class Learner {
+  constructor(page) {
+    this.page = page;
+  }
+
+  /** Walks to an element as Tab does, or Shift+Tab, and back from there. */
+  async reach(selector, key = "Tab") {
+    const isThere = () => this.page.evaluate((selector) => document.activeElement.matches(selector), selector);
+    for (let presses = 0; !(await isThere()); presses++) {
+      assert.ok(presses < 60, `${key} does not reach ${selector}`);
+      await this.page.keyboard.press(key);
+    }
+  }
+
+  async press(selector, key) {
+    await this.reach(selector, key);
+    await this.page.keyboard.press("Enter");
+  }
+
+  async choose(console) {
+    const button = `#console-${console.toLowerCase()}`;
+    if ((await this.page.getAttribute(button, "aria-pressed")) !== "true") await this.press(button, "Shift+Tab");
+  }
+
+  /** Does what a line of a solution says. */
+  async perform(line) {
+    const [, console = "A", bare] = NAMED.exec(line);
+    const [, control, what] = /^(wait|kill|unplug|start|cut|join|traffic|reprice|burst)\b ?(.*)$/.exec(bare) ?? [];
+    if (control === "wait") {
+      let left = Number(what);
+      for (const [size, name] of CLOCK) {
+        for (; left >= size || (left > 0 && size === 10); left -= size)
+          await this.press(`#time button[data-name="${name}"]`);
+      }
+    } else if (control) {
+      // What can happen to one of several servers stands there while its console is chosen.
+      if (what) await this.choose(what);
+      await this.press(`#time button[data-name="${control}"]`);
+    } else {
+      await this.choose(console);
+      await this.reach("#line", "Shift+Tab");
+      const log = await this.page.textContent("#log");
+      const last = (pattern) => [...log.matchAll(pattern)].at(-1)?.[1];
+      await this.page.keyboard.insertText(
+        bare.replace("$id", last(/(\d{5,}-\d+)/g)).replace("$cursor", last(/1\) "(\d+)"/g)),
+      );
+      await this.page.keyboard.press("Enter");
+    }
+  }
+
+  /** Does a lesson, and begins the next if there is one; `look` is called once its first step is on the way. */
+  async learn(lesson, look = async () => {}) {
+    const { page } = this;
+    await page.locator("#task h2", { hasText: lesson.title }).waitFor();
+    for (const [at, step] of lesson.steps.entries()) {
+      await page.locator(`.steps .now[data-step="${at + 1}"]`).waitFor();
+      assert.ok(await page.evaluate(isStepInView), `${lesson.id}, step ${at + 1} opens out of sight`);
+      for (const line of step.solutions[0]) await this.perform(line);
+      const praise = page.locator(".praise");
+      await praise
+        .waitFor()
+        .catch(async () =>
+          assert.fail(
+            `${lesson.id}, step ${at + 1} is not done after ${step.solutions[0].join(" ; ")}:\n${await page.innerText("body")}`,
+          ),
+        );
+      if (at === 0) await look();
+      // Enter at the prompt goes on; so does the button.
+      if (await page.evaluate(() => document.activeElement.id === "line")) await page.keyboard.press("Enter");
+      else await this.press(".praise button", "Shift+Tab");
+    }
+    await page.locator("#notes:focus").waitFor();
+    assert.equal(
+      await page.evaluate(() => document.documentElement.scrollWidth > innerWidth),
+      false,
+      `${lesson.id} scrolls sideways`,
+    );
+    if (lesson !== lessons.at(-1)) await this.press("#task button.main");
+  }
+}
+
+/** A first visit, from which the learner goes to the first lesson. */
+async function begin(page) {
+  await page.waitForSelector("#figures:not(:empty)", { state: "attached" });
+  const learner = new Learner(page);
+  await learner.press("#continue");
+  return learner;
+}
+
+test("every lesson is done by keyboard alone at a desk, and keeps nobody out, in light and in the dark", async () => {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, reducedMotion: "reduce" });
+  context.setDefaultTimeout(PATIENCE);
+  const page = await context.newPage();
+  const faults = [];
+  page.on("pageerror", (error) => faults.push(error.message));
+  await page.goto(`${server.url}/console/`);
+  const learner = await begin(page);
+  const found = {};
+  for (const [at, lesson] of lessons.entries()) {
+    // Every other one in the dark: page.test.mjs looks at each kind of view in both.
+    await page.emulateMedia({ colorScheme: at % 2 === 0 ? "light" : "dark" });
+    await learner.learn(lesson, async () => {
+      const all = await barriers(page, ["#task", "#view"]);
+      if (all.length > 0) found[lesson.id] = all;
+    });
+  }
+  assert.deepEqual(found, {});
+  assert.deepEqual(faults, []);
+  assert.equal(await page.locator("#lesson option", { hasText: "✓" }).count(), lessons.length);
+  await context.close();
+});
+
+test("every lesson is done by keyboard alone on a phone, while the server is gone", async () => {
+  const context = await browser.newContext({ viewport: { width: 360, height: 640 }, reducedMotion: "reduce" });
+  context.setDefaultTimeout(PATIENCE);
+  const first = await context.newPage();
+  await first.goto(`${server.url}/console/`);
+  await first.evaluate(() => navigator.serviceWorker.ready);
+  await first.close();
+  await server.stop();
+  const page = await context.newPage();
+  await page.goto(`${server.url}/console/`);
+  const learner = await begin(page);
+  for (const lesson of lessons) await learner.learn(lesson);
+  await context.close();
+});

@@ -1,0 +1,203 @@
+// Every lesson of the playground, played on the engine. Arguments select lessons by parts of their IDs.
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { openSync } from "../../dist/platform/node.js";
+import { Group } from "../../www/learn/group.js";
+import { journalOf, known, lastLesson, progress } from "../../www/learn/kept.js";
+import { readLesson } from "../../www/learn/lesson.js";
+import { readLink } from "../../www/learn/link.js";
+import { NAMED } from "../../www/learn/machine.js";
+import { Play } from "../../www/learn/play.js";
+import { textOf } from "../../www/learn/replies.js";
+import { assertResults, instrument, parseExamples } from "../packaging/doc-examples.mjs";
+import { assertFacts } from "./lessons/facts.mjs";
+import { assertSolves, fairnessCases, lessons, runCase, selected, serverCases } from "./lessons/play.mjs";
+
+const replay = (lesson, entries = []) => Play.replay(openSync, lesson, entries, lesson.group && Group);
+const lessonOf = (id) => lessons.find((lesson) => lesson.id === id);
+const ask = (play, command) => textOf(play.world.ask(command));
+
+/** Runs a function at the start of a step, counted from 1. */
+const atStep = (id, step, run) => runCase((entries) => replay(lessonOf(id), entries), step - 1, { run });
+
+// The JavaScript examples create directories.
+const directory = mkdtempSync(join(tmpdir(), "lessons-"));
+process.chdir(directory);
+after(() => {
+  process.chdir(tmpdir());
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** The keys and values in a step's checks that also occur in its solution, and so must come from the learner. */
+function requiredValues({ checks, solutions }) {
+  const checked = new Set(JSON.stringify(checks).split(/[\s"]+/));
+  const typed = solutions[0].flatMap((line) => NAMED.exec(line)[2].split(" ").slice(1));
+  return typed.filter((word) => checked.has(word) && !/^(?:[A-Z-]+|0|-1|\*)$/.test(word));
+}
+
+for (const lesson of selected) {
+  test(`${lesson.id} has every part, and its tasks state the values that are checked`, () => {
+    assert.ok(lesson.problem && lesson.concept.includes("**"));
+    for (const name of ["Trade-off", "Interview"]) assert.equal(lesson.notes.filter(([one]) => one === name).length, 1);
+    for (const step of lesson.steps) {
+      assert.ok(step.tell.length > 0 && step.won && step.checks.length > 0 && step.solutions.length > 1, step.task);
+      const text = [step.task, ...step.tell].join(" ");
+      const unstated = requiredValues(step).filter((value) => !text.includes(value));
+      // 15-sessions has the learner look this key up.
+      assert.deepEqual(
+        unstated.filter((value) => value !== "session:s2"),
+        [],
+        step.task,
+      );
+    }
+  });
+
+  test(`${lesson.id}: the JavaScript example returns the results that it shows`, async () => {
+    assert.deepEqual(parseExamples(`\`\`\`js\n${lesson.code}\n\`\`\``).unchecked, []);
+    const code = instrument(lesson.code).replace(/(?<=from ")cachelet[^"]*/g, (name) => import.meta.resolve(name));
+    await import(`data:text/javascript,${encodeURIComponent(code)}`).catch((error) => {
+      // The example may have left a server open, which would keep this process running.
+      setTimeout(() => process.exit(1), 120_000).unref();
+      throw error;
+    });
+    assert.ok(globalThis.docResults.length > 0);
+    assertResults(lesson.code, globalThis.docResults);
+  });
+
+  for (const [at, step] of lesson.steps.entries())
+    for (const one of [...serverCases(step), ...fairnessCases(lesson, at)])
+      test(`${lesson.id}, step ${at + 1}: ${one.name}`, () => runCase((entries) => replay(lesson, entries), at, one));
+}
+
+test("the facts that lessons state are true of the engine", () => assertFacts((lesson) => replay(lesson)));
+
+test("a trial leaves no trace in the learner's server or console", () =>
+  atStep("18-locks", 1, (play) => {
+    assertSolves(play, ["SET lock:job mine NX EX 10"]);
+    assert.equal(play.shown.length, 2);
+    assert.doesNotMatch(JSON.stringify(play.world.units), /rival/);
+  }));
+
+test("a reset restores data that an earlier step destroyed", () =>
+  atStep("03-hashes", 1, (play, replace) => {
+    assertSolves(play, [...play.step.solutions[0], "FLUSHALL"]);
+    play.next();
+    assertSolves(replace(play.resetJournal()), ["HSET user:1 plan premium"]);
+  }));
+
+test("a reset keeps the learner's own work from earlier steps", () =>
+  atStep("01-counters", 1, (play, replace) => {
+    assertSolves(play, ["SET mine 1", "SET user:1:name Alice"]);
+    play.next();
+    play.run("SET views 0");
+    assert.equal(ask(replace(play.resetJournal()), "MGET mine views"), "1 41");
+  }));
+
+test("the order of actions matters where the task depends on it", () => {
+  for (const [id, step, lines] of [
+    ["14-restarts", 2, ["GET n", "kill"]],
+    ["08b-invalidation", 3, ["HSET app invalidate yes", "traffic", "reprice"]],
+    ["18-locks", 3, ["SET a b", "SET lock:b theirs"]],
+  ])
+    atStep(id, step, (play) => {
+      for (const line of lines) play.run(line);
+      assert.ok(!play.isDone, id);
+    });
+});
+
+test("common slips that no lesson lists get a general hint", () =>
+  atStep("01-counters", 1, (play) => {
+    for (const [line, hint] of [
+      ['SET "a', /quote/],
+      ["SELECT 1", /SELECT 0/],
+      ["SUBSCRIBE a", /SELECT 0/],
+      ["GET a", /UNSUBSCRIBE/],
+    ]) {
+      play.run(line);
+      assert.match(play.hint.text, hint);
+    }
+  }));
+
+test("the running clock counts as waiting, and stops at the next step", () =>
+  atStep("19-streams", 4, (play) => {
+    play.isClockRunning = true;
+    assertSolves(play, ["XACK log w $id"]);
+    play.next();
+    assert.equal(play.tick, undefined);
+    play.do(["flow", 31_000]);
+    assertSolves(play, ["XAUTOCLAIM log w w2 30000 0"]);
+  }));
+
+test("the log shows a snapshot after a rewrite, and which writes a crash lost", () =>
+  atStep("14-restarts", 3, (play) => {
+    assert.deepEqual(play.world.snapshot, { units: 3000, keys: 1 });
+    assertSolves(play, play.step.solutions[0]);
+    const lost = play.world.units.filter(({ isLost }) => isLost).map(({ effects }) => effects[0].text);
+    assert.deepEqual(lost, ["SET cache:1 x"]);
+  }));
+
+test("the application's hit ratio agrees with the engine's own counters", () =>
+  atStep("08a-cache-aside", 4, (play) => {
+    const { world } = play;
+    play.run("HSET app ttl 5");
+    const calls = (name) => Number(new RegExp(`cmdstat_${name}:calls=(\\d+)`).exec(ask(play, "INFO commandstats"))[1]);
+    world.ask("CONFIG RESETSTAT");
+    world.run("traffic");
+    const { requests, queries, hitRatio, average } = world.app.traffic;
+    assert.deepEqual([calls("get"), calls("set")], [requests, queries]);
+    assert.equal(hitRatio, 100 - (100 * queries) / requests);
+    assert.ok(Math.abs(average - (1 + (51 * queries) / requests)) < 0.06);
+  }));
+
+test("live traffic gives the same results when its journal is replayed", () =>
+  atStep("08a-cache-aside", 4, (play, replace) => {
+    play.run("HSET app ttl 300");
+    play.isClockRunning = true;
+    for (let second = 0; second < 40; second++) play.do(play.tick);
+    assert.ok(play.isDone);
+    const copy = replace(play.entries);
+    assert.deepEqual([copy.explanation, copy.world.app.traffic], [play.explanation, play.world.app.traffic]);
+  }));
+
+test("the application reports an invalid setting and falls back to the database", () =>
+  atStep("08a-cache-aside", 3, (play) => {
+    for (const line of ['HSET app ttl "one \\" minute"', "DEL product:7", "traffic"]) play.run(line);
+    assert.match(play.world.app.error, /not an integer/);
+    assert.equal(play.world.app.traffic.queries, 200);
+  }));
+
+// The playground of commit 9192692 wrote these. Its clock kept running, and each link stops in a lesson's last step.
+const saved = JSON.parse(readFileSync(new URL("lessons/saved-9192692.json", import.meta.url), "utf8"));
+
+function assertContinues({ lesson: id, entries }, step) {
+  const play = replay(lessonOf(id), entries);
+  assert.equal(play.at + 1, step);
+  const sent = play.shown.filter((output) => output.sent);
+  assert.equal(sent.length, entries.filter((entry) => entry.length === 3).length);
+  assert.deepEqual(
+    play.shown.filter(({ fault }) => fault),
+    [],
+  );
+  const reset = replay(play.lesson, play.resetJournal());
+  assertSolves(reset, reset.step.solutions[0]);
+  for (const one of [play, reset]) one.close();
+}
+
+test("earlier share links open at the same step, which can be solved", async () => {
+  for (const { hash, step } of saved.links) assertContinues(await readLink(hash), step);
+  const { entries } = await readLink(saved.free);
+  const play = replay(readLesson("", "needs server --appendonly yes"), entries);
+  assert.deepEqual([ask(play, "TTL a"), ask(play, "LRANGE q 0 -1")], ["50", "x y"]);
+  play.close();
+});
+
+test("progress that was saved earlier still applies", () => {
+  const value = { getItem: (name) => saved.storage[name] ?? null };
+  Object.defineProperty(globalThis, "localStorage", { value, configurable: true });
+  assert.equal([...progress()].filter(lessonOf).length, 9);
+  assert.ok([...known()].every(lessonOf));
+  assertContinues({ lesson: lastLesson(), entries: journalOf(lastLesson()) }, 4);
+});

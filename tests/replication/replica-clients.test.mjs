@@ -1,0 +1,92 @@
+// A program whose database follows a real server: reads from memory, writes that the master does and that are there when their promise
+// resolves.
+// needs: redis-server
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { open, openSync } from "../../dist/platform/node.js";
+import { served, until } from "./servers.mjs";
+import { root } from "../clients/_server.mjs";
+
+const { redis } = served();
+
+test("writes go to the master, and are here when their promise resolves", async () => {
+  const master = await redis();
+  await master.call("CONFIG", "SET", "requirepass", "se:cret");
+  await master.call("SET", "before", "1");
+  const db = await open({ replicaOf: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${master.port}` });
+  assert.equal(db.get("before"), "1");
+  assert.throws(() => db.set("a", 1), { code: "READONLY" });
+  const client = db.portable();
+  for (let i = 1; i <= 50; i++) {
+    assert.equal(await client.incr("n"), i);
+    assert.equal(db.get("n"), String(i));
+  }
+  assert.deepEqual(await client.multi().set("a", 1).get("a").incr("a").exec(), ["OK", "1", 2]);
+  assert.deepEqual(await client.pipeline().get("a").del("a").get("a").exec(), ["2", 1, null]);
+  assert.deepEqual(await client.binary().getdel("before"), new TextEncoder().encode("1"));
+  assert.equal(db.exists("before"), 0);
+  await assert.rejects(client.lpush("n", 1), { code: "WRONGTYPE" });
+  await client.select(2);
+  await client.set("there", 2);
+  await client.select(0);
+  await master.call("SELECT", 2);
+  assert.equal(await master.call("GET", "there"), "2");
+  assert.ok(db.lag() < 60_000);
+  await db.close();
+});
+
+test("what waits does so at the master, and what is watched is the master's", async () => {
+  const master = await redis();
+  const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
+  const [client, other] = [db.portable(), db.client().portable()];
+  const waiting = client.blpop("jobs", 0);
+  await master.call("RPUSH", "jobs", "one");
+  assert.deepEqual(await waiting, ["jobs", "one"]);
+  assert.equal(db.exists("jobs"), 0);
+  await assert.rejects(client.blpop("jobs", 0, { signal: AbortSignal.timeout(20) }), { name: "TimeoutError" });
+  let tries = 0;
+  const replies = await client.transaction("n", async (reader, multi) => {
+    const seen = Number(await reader.get("n"));
+    if (tries++ === 0) await other.set("n", 5);
+    return multi.set("n", seen + 1);
+  });
+  assert.deepEqual([replies, tries, db.get("n")], [["OK"], 2, "6"]);
+  await db.close();
+});
+
+test("a master that is lost is followed again, and its messages are heard", async () => {
+  const master = await redis();
+  const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
+  const heard = [];
+  db.subscribe("news", ({ message }) => heard.push(message));
+  await db.portable().publish("news", "1");
+  await until("the message is heard", () => heard.length === 1);
+  await master.call("CLIENT", "KILL", "TYPE", "replica");
+  await db.portable().set("a", 1);
+  assert.equal(db.get("a"), "1");
+  await db.close();
+});
+
+test("an address that is none, and one too early, are said", async () => {
+  await assert.rejects(
+    open({ replicaOf: "http://:secret@127.0.0.1:1" }),
+    (error) => error instanceof RangeError && !error.message.includes("secret"),
+  );
+  assert.throws(() => openSync({ replicaOf: "redis://127.0.0.1:1" }), TypeError);
+});
+
+test("Deno follows a master, too", async () => {
+  const master = await redis();
+  const program = `import { open } from "${root}dist/platform/deno.js";
+    const db = await open({ replicaOf: "redis://127.0.0.1:${master.port}" });
+    await db.portable().set("a", "b");
+    console.log(db.get("a"));
+    await db.close();`;
+  const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");
+  const { stdout } = await promisify(execFile)(deno, ["eval", "--quiet", program]);
+  assert.equal(stdout, "b\n");
+  assert.equal(await master.call("GET", "a"), "b");
+});
