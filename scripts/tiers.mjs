@@ -1,5 +1,5 @@
 // @ts-check
-// Finds the files `tests/*/*.test.mjs`, and assigns each to a tier and a queue.
+// Finds the files `tests/*/*.test.mjs`, and assigns each to a tier.
 // A file that no tier lists is an integration test.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,43 +49,27 @@ const TIERS = {
   ],
 };
 
-/**
- * Files that spend much of their time waiting for timers or other processes. They run one at a time, beside the other
- * files, so that they do not leave a core idle. The queue should end before the others do, so list only long waits.
- */
-const MOSTLY_WAITING = [
-  "js/run-storage-browser.mjs",
-  "js/run-tabs.mjs",
-  "js/run-oracle.mjs",
-  "cluster/worker-threads.test.mjs",
-  "cluster/redis-cluster.test.mjs",
-  "sentinel/failover.test.mjs",
-  "cloudflare/object-replica.test.mjs",
-  "cloudflare/object-billing.test.mjs",
-  "js/run-transcripts.mjs",
-  "deno/kv-store.test.mjs",
-];
-
-/** Files whose short timeouts suffer most from load. They run last, when the waiting files are done, longest first. */
-const LOAD_SENSITIVE = ["contract/workerd.test.mjs", "contract/node.test.mjs", "contract/browser.test.mjs"];
+/** Path prefixes of the files that run Cargo. With the argument `--no-run`, each of them only compiles. */
+const COMPILING = ["cargo/", "checks/rust"];
 
 /**
- * Divides test files into queues that run at the same time.
- * @param {string[]} paths
- * @param {number} concurrency of the main queue. With 1, there is no other queue.
- * @returns {{ files: string[], concurrency: number }[]}
+ * The files that do not occupy exactly one of the runner's three lanes.
+ * @type {Record<string, number>}
  */
-export function testQueues(paths, concurrency) {
-  const select = (/** @type {string[]} */ names) =>
-    names.map((name) => `tests/${name}`).filter((path) => paths.includes(path));
-  const waiting = concurrency > 1 ? select(MOSTLY_WAITING) : [];
-  const last = select(LOAD_SENSITIVE);
-  const others = paths.filter((path) => !waiting.includes(path) && !last.includes(path)).sort();
-  return [
-    { files: [...others, ...last], concurrency },
-    { files: waiting, concurrency: 1 },
-  ].filter(({ files }) => files.length > 0);
-}
+const LANES = {
+  // Runs its tests on several threads.
+  "cargo/native.test.mjs": 2,
+  // Their short timeouts suffer from load, so only one other file runs beside each.
+  "contract/browser.test.mjs": 1.5,
+  "contract/node.test.mjs": 1.5,
+  "contract/workerd.test.mjs": 1.5,
+};
+
+/** @param {string} path */
+export const compiles = (path) => COMPILING.some((prefix) => path.includes(`tests/${prefix}`));
+
+/** @param {string} path */
+export const lanesOf = (path) => LANES[path.replace(/^tests\//, "")] ?? 1;
 
 /** @returns {TestFile[]} */
 export function testFiles() {
@@ -93,8 +77,9 @@ export function testFiles() {
   const names = readdirSync(join(root, "tests"), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .flatMap(({ name: folder }) => readdirSync(join(root, "tests", folder)).map((file) => `${folder}/${file}`))
-    .filter((name) => name.endsWith(".test.mjs") || (exempt.has(`tests/${name}`) && EXEMPT_TEST.test(name)));
-  const stale = [...Object.values(TIERS), MOSTLY_WAITING, LOAD_SENSITIVE]
+    .filter((name) => name.endsWith(".test.mjs") || (exempt.has(`tests/${name}`) && EXEMPT_TEST.test(name)))
+    .sort();
+  const stale = [...Object.values(TIERS), COMPILING, Object.keys(LANES)]
     .flat()
     .find((prefix) => !names.some((name) => name.startsWith(prefix)));
   if (stale) throw new Advice(`scripts/tiers.mjs lists tests/${stale}, which does not exist.`);

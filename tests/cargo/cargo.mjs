@@ -8,11 +8,18 @@ export const rust = await wasmRust();
 export const native = await nativeRust(rust);
 export const WASM = ["--target", "wasm32-unknown-unknown"];
 
+/** The runner first starts each file with this argument, so that compilation does not count toward its timeout. */
+export const compileOnly = process.argv.includes("--no-run");
+
 /** Throws unless Cargo succeeds. All output goes to stderr, because node:test uses stdout for its results. */
 export async function cargo([command, ...args], { cargo, env } = native) {
   const locked = onCi && command !== "fmt" ? ["--locked"] : [];
+  const noRun = compileOnly && command === "test" ? ["--no-run"] : [];
   const options = { env: { ...env, CARGO_TERM_COLOR: "never" }, stdio: ["ignore", 2, 2] };
-  assert.ok(await run(cargo, [command, ...locked, ...args], options), `cargo ${command} ${args.join(" ")} failed`);
+  assert.ok(
+    await run(cargo, [command, ...locked, ...noRun, ...args], options),
+    `cargo ${command} ${args.join(" ")} failed`,
+  );
 }
 
 /** Runs tests/wasm with wasm-bindgen-test. The variables select the runtime. */

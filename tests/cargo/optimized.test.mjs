@@ -8,6 +8,7 @@ import { readManifest } from "../../scripts/manifest.mjs";
 import { root } from "../../scripts/shell.mjs";
 import { summary } from "../js/harness.mjs";
 import { installed, prepared } from "../js/package.mjs";
+import { compileOnly } from "./cargo.mjs";
 
 const PROJECT = "target/optimized-project";
 const project = join(root, PROJECT);
@@ -27,6 +28,7 @@ await buildWasm({
   // Keeps function names for stack traces.
   "wasm-bindgen": { flags: [] },
 });
+if (compileOnly) process.exit();
 
 const { main } = await import(pathToFileURL(join(project, "suite/entry.mjs")));
 const counts = await main("node");

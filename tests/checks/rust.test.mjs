@@ -1,4 +1,5 @@
-// Static checks of the Rust code.
+// Static checks of the Rust code. Clippy and rustdoc do nothing but compile, so they also run with `--no-run`. The timed
+// run then finds their results in Cargo's cache.
 import { test } from "node:test";
 import { wasmEnv } from "../../scripts/toolchain.mjs";
 import { cargo, native, rust, WASM } from "../cargo/cargo.mjs";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { buildSync } from "esbuild";
 import { root } from "../../scripts/shell.mjs";
-import { testFiles, testQueues } from "../../scripts/tiers.mjs";
+import { testFiles } from "../../scripts/tiers.mjs";
 
 test("no npm script imports a package before it can install it", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -37,15 +37,6 @@ test("npm test needs only Node and Rust", () => {
     testFiles().filter(({ tier, needs }) => ["check", "core"].includes(tier) && needs.length > 0),
     [],
   );
-});
-
-test("every test file is in exactly one queue", () => {
-  const paths = testFiles().map(({ path }) => path);
-  for (const concurrency of [1, 2]) {
-    const queues = testQueues(paths, concurrency);
-    assert.equal(queues.length, concurrency);
-    assert.deepEqual(queues.flatMap(({ files }) => files).sort(), paths.toSorted());
-  }
 });
 
 for (const [name, env, installs] of [
