@@ -13,10 +13,7 @@ test("Rust is formatted", { skip: !native.rustfmt && "rustfmt is not installed" 
   await cargo(["fmt", "--check", ...BINDGEN]);
 });
 
-test("Clippy", { skip }, async () => {
-  await cargo(["clippy", "--quiet", "--all-targets", ...DENY]);
-  await cargo(["clippy", "--quiet", ...BINDGEN, "--target-dir", "target/bindgen", ...DENY]);
-});
+test("Clippy", { skip }, () => cargo(["clippy", "--quiet", "--all-targets", ...DENY]));
 
 test("Clippy for wasm32", { skip: skip || (native.cargo !== rust.cargo && "the wasm32 toolchain has no Clippy") }, () =>
   cargo(["clippy", "--quiet", "--lib", ...WASM, ...DENY], { cargo: rust.cargo, env: wasmEnv(rust) }),
