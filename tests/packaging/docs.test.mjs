@@ -31,7 +31,13 @@ const manual = [
   "README.md",
   ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`),
 ];
-const repositoryPages = ["CONTRIBUTING.md", "examples/README.md", "examples/deno/README.md", "www/lessons/README.md"];
+const repositoryPages = [
+  "CONTRIBUTING.md",
+  "examples/README.md",
+  "examples/deno/README.md",
+  "tests/README.md",
+  "www/lessons/README.md",
+];
 
 const LIB = ["ES2022", "ESNext.Disposable"];
 const DOM = [...LIB, "DOM", "DOM.Iterable", "DOM.AsyncIterable"];
