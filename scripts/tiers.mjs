@@ -38,6 +38,7 @@ const TIERS = {
     "cargo/fuzz.test.mjs",
     "cargo/optimized.test.mjs",
     "cargo/valgrind.test.mjs",
+    "cargo/wasm-chromium.test.mjs",
     "cloudflare/object-rdb.test.mjs",
     "deno/denokv.test.mjs",
     "deno/shared-costs-large.test.mjs",
@@ -61,8 +62,9 @@ const COMPILING = ["cargo/", "checks/rust"];
 const LANES = {
   // Runs its tests on several threads.
   "cargo/native.test.mjs": 2,
-  // Only waits, for two minutes.
+  // They wait for a minute or more, and use little processor time.
   "cloudflare/object-billing.test.mjs": 0,
+  "js/run-transcripts.mjs": 0,
   // Their short timeouts suffer from load, so only one other file runs beside each.
   "contract/browser.test.mjs": 1.5,
   "contract/node.test.mjs": 1.5,
