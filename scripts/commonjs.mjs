@@ -1,5 +1,5 @@
-// The package for require(): what Node loads of dist/, once more as CommonJS in dist/cjs/, with types beside it. The engine's file stays where
-// it is; modules for other platforms have no use there.
+// Builds dist/cjs for require(): a CommonJS copy, with types, of the modules in dist/ that Node loads. The wasm file
+// and the modules for other platforms are not copied.
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { transform } from "esbuild";
@@ -8,10 +8,13 @@ import { filesBelow } from "./shell.mjs";
 const elsewhere =
   /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^cache[\\/]workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
 
-/** Whoever requires has files, and bundlers take the modules: the engine need not be packed a second time. */
+/**
+ * Replaces wasm/packed.js. require() implies a file system, and bundlers use the ES modules, so the engine is not
+ * embedded again.
+ */
 const beside = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;
 
-/** Writes dist/cjs; returns its files. */
+/** Writes dist/cjs and returns the paths of its files. */
 export async function commonjs(dist) {
   const out = join(dist, "cjs");
   const files = filesBelow(dist, (file) => !elsewhere.test(file) && /\.(?:js|d\.ts)$/.test(file));
@@ -27,7 +30,10 @@ export async function commonjs(dist) {
   return [...files, "package.json"].map((file) => join(out, file));
 }
 
-/** A module as CommonJS; `original` is the way to it from there, and what it finds files by. */
+/**
+ * Converts a module to CommonJS. `original` is the path from the copy to the ES module, whose URL replaces
+ * `import.meta.url`.
+ */
 async function required(source, original) {
   const path = JSON.stringify(original.replaceAll("\\", "/"));
   const banner = source.includes("import.meta.url")

@@ -1,8 +1,9 @@
-// The engine inside JavaScript, for cachelet/inline: packed by gzip, so that it costs next to nothing on the way, and written as text.
+// Embeds the engine in a JavaScript module for cachelet/inline. It is gzipped and then base64-encoded, which adds
+// little to the compressed download.
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-/** The module's text: `engineBytes()` unpacks, without waiting, everywhere. */
+/** Returns the module's source. Its `engineBytes()` decompresses synchronously on every platform. */
 export async function packed(wasm) {
   const text = gzipSync(wasm, { level: 9 }).toString("base64");
   const contents = `import { gunzipSync } from "fflate";

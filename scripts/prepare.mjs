@@ -1,5 +1,5 @@
-// Builds the package where npm installs it from a git address: npm then runs this in a clone of its own, whose packages are installed, and
-// packs what is there. In a checkout somebody works in, `npm start` and `npm test` build, and this does nothing.
+// Builds the package when npm installs it from a Git URL. npm runs this in a temporary clone with its dependencies
+// installed, and packs the result. In a developer's checkout it does nothing, because `npm start` and `npm test` build.
 import { build } from "./build.mjs";
 import { noteInstalled } from "./npm.mjs";
 import { program, root } from "./shell.mjs";

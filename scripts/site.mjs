@@ -1,15 +1,15 @@
-// Builds dist/site, the playground as a folder for any static host: `npm run site`. `npm start` serves the same at /console/.
+// Builds dist/site, the playground for any static host, for `npm run site`. `npm start` serves it at /console/.
 //
-//   index.html               names the others, which carry a hash of their content: they may be kept for ever
+//   index.html               links to the other files. Those with a content hash in their name can be cached forever
 //   app-*.js, app-*.css      the page, with the list of lessons
 //   lessons-*.json           the text of the lessons, which the page loads when it needs it
-//   group-*.js               what lessons with several servers need besides
+//   group-*.js               the additional code for lessons with several servers
 //   cachelet-*.wasm          the engine. The npm package omits this copy: see js/server/pages.ts
-//   server.html, server-*.js the server that the page came from, from inside
+//   server.html, server-*.js the dashboard of the server that serves the page
 //   element.js               <cachelet-playground> for other pages
-//   commands.json            what the prompt completes and explains
-//   reference.html …         the commands, as the engine answers them
-//   offline.js               keeps all of it for visits without a network
+//   commands.json            the prompt's completions and help texts
+//   reference.html …         the command reference, with replies from the engine
+//   offline.js               the service worker, which caches the site for offline use
 import { createHash } from "node:crypto";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ function writeLessons() {
   return { file, contents };
 }
 
-/** Writes the folder; needs what dist/ has else. */
+/** Writes dist/site and returns the paths of its files. The engine and the TypeScript must be built first. */
 export async function site() {
   rmSync(out, { recursive: true, force: true });
   mkdirSync(out, { recursive: true });
@@ -70,7 +70,7 @@ export async function site() {
         .split("/")
         .at(-1);
   };
-  // Bundled by itself: parts that it shared with the page would be a request more for everybody.
+  // Bundled separately, because a chunk shared with the page would cost every visitor another request.
   const group = (await bundle(["group.js"], {}))("group.js");
   const made = await bundle(["app.js", "server.js", "app.css", "server/server.css"], {
     ENGINE: JSON.stringify(engine),

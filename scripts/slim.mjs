@@ -1,8 +1,9 @@
-// The entries of cachelet/slim: those of cachelet, on the other engine and with the types of slim.ts.
+// Builds the entry points of cachelet/slim: copies of those of cachelet that use the slim engine and the types of
+// slim.ts.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
-/** The modules that name an engine, directly or through one another, and the names of their copies in dist/slim. */
+/** The modules that import an engine, directly or through one another, and the names of their copies in dist/slim. */
 const COPIES = new Map([
   ...["browser", "browser-engine", "bundled", "deno", "node", "workerd"].map((name) => [`platform/${name}`, name]),
   ["tabs/index", "tabs"],

@@ -1,4 +1,4 @@
-// `npm run soak -- ...`: the build, then tests/soak/stores.test.mjs with the same arguments.
+// `npm run soak -- ...` builds the project, and then runs tests/soak/stores.test.mjs with the same arguments.
 import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";

@@ -1,4 +1,5 @@
-// The playground: lessons, consoles and a look inside, over one machine that lives in this page.
+// The playground's entry point. It connects the lessons, consoles and views to a simulated server that runs in this
+// page.
 import { html, render } from "lit-html";
 import { openWith } from "../dist/index.js";
 import { engineModule } from "../dist/platform/browser.js";
@@ -24,12 +25,12 @@ import { time } from "./views/time.js";
 
 const $ = (id) => document.getElementById(id);
 
-/** One thing is seen at a time. */
+/** On narrow screens, only one panel is visible at a time. */
 const isNarrow = matchMedia("(max-width: 639px)");
 
-/* global ENGINE, GROUP, LESSONS: the files that the build names, and the table of contents */
+/* global ENGINE, GROUP, LESSONS: file names and the table of contents, defined by scripts/site.mjs */
 
-/** The keys of the server that a console is at; why there are none, where it cannot be asked. */
+/** Reads the keys of a console's server. If that is not possible, `trouble` has the reason. */
 function found(world, console) {
   const none = { keys: [], more: 0, total: 0 };
   const server = world.serverOf(console);
@@ -40,12 +41,12 @@ function found(world, console) {
   try {
     return keysOf(server, world.stateOf(console).db);
   } catch (error) {
-    // A script runs without end, or slots are missing.
+    // For example, a script is still running, or some hash slots are not covered.
     return { ...none, trouble: error.message };
   }
 }
 
-/** A keyspace without a task: it has a disk and a log, as most servers do. */
+/** The sandbox: a lesson without steps. Like most servers, it has a disk and an append-only log. */
 const FREE = readLesson("", '# Sandbox\nneeds server --save "" --appendonly yes --appendfsync everysec');
 /** The ID, title, chapter and number of steps of every lesson. */
 const all = LESSONS.contents;
@@ -68,10 +69,13 @@ function fetchLessons() {
   return lessonsRequest;
 }
 
-/** The reference shows this page beside a command: it is the reader's own, with the keys of the last visit. */
+/** Whether the command reference embeds this page. It then shows the reader's own saved session. */
 const isBeside = window.top !== window && location.hash.startsWith("#beside=") && isOurs(window.parent);
 
-/** What another page around this one asked for: its own data may run by itself, since nothing of it is kept. */
+/**
+ * The parameters from another page that embeds this one. Its commands may run without confirmation, because nothing is
+ * saved.
+ */
 const framed = window.top === window || isBeside ? undefined : new URLSearchParams(location.hash.slice(1));
 
 function isOurs(page) {
@@ -83,10 +87,10 @@ function isOurs(page) {
 }
 
 class App {
-  /** What was done, the future included that was left by going back; `at` says how much of it is so now. */
+  /** The journal, including undone entries. The first `at` entries have been applied. */
   entries = [];
   at = 0;
-  /** Futures that were left. */
+  /** The journals of other branches of the history. */
   futures = [];
   view = "keys";
   solution = false;
@@ -94,7 +98,7 @@ class App {
   /** The state of each lesson that was left, by ID. It has more than the saved journal, and needs no storage. */
   #visited = new Map();
   #isSaved = true;
-  /** What lessons with several servers need besides: their machine and its picture. */
+  /** The lazily loaded group.js, which simulates and draws several servers. */
   group = {};
 
   constructor(open) {
@@ -225,13 +229,13 @@ class App {
     revealStep($("task"));
   }
 
-  /** Typing goes on; on a phone the keyboard comes when it is wanted. */
+  /** Focuses the prompt, except on touch screens, where that would open the keyboard. */
   #toPrompt() {
     if (matchMedia("(pointer: fine)").matches) $("line").focus();
     else $(this.lesson === FREE ? "log" : "task").focus();
   }
 
-  /** The state after so many entries. */
+  /** Restores the state after the first `at` entries of the journal. */
   seek(at, console = this.console.active) {
     const previous = this.play;
     previous?.close();
@@ -250,7 +254,7 @@ class App {
     revealStep($("task"));
   }
 
-  /** Does something now. In the past it begins another future. */
+  /** Runs an action and adds it to the journal. After an undo, this starts a new branch. */
   do(entry) {
     if (this.at < this.entries.length) {
       if (entry[0] === "flow") return;
@@ -346,7 +350,7 @@ class App {
     const { active } = this.console;
     this.found = found(play.world, active);
     if (isAct) {
-      // A phone that shows the keys has no room for replies.
+      // On a phone, the view hides the console, so the reply is repeated here.
       const reply =
         document.body.classList.contains("looking") && isNarrow.matches
           ? play.world.replies.at(-1)?.text.slice(0, 60)
@@ -390,7 +394,7 @@ class App {
     const keyCount = trouble ? "" : `${total.toLocaleString("en")} ${total === 1 ? "key" : "keys"}, `;
     $("figures").textContent = `${keyCount}${(play.world.memory / 1048576).toFixed(1)} MB`;
     this.console.refresh({ ...play.world.stateOf(active), ...(isSplit && { name: active }) });
-    // Whoever pressed a button that is gone now goes on typing.
+    // If the focused button was removed or disabled, the focus returns to the prompt.
     if (focused && focused !== document.body && (!focused.isConnected || focused.disabled)) this.#toPrompt();
   }
 
@@ -482,7 +486,8 @@ removeEventListener("hashchange", followEarly);
 await new App(open).start();
 if (!framed) fetchLessons().catch(() => {});
 if ("serviceWorker" in navigator && !framed) navigator.serviceWorker.register("offline.js").catch(() => {});
-// A static host answers no PING; the server that runs commands does, or asks for its password.
+// Links to the dashboard only if a Cachelet server serves this page. It responds to /ping with JSON, or asks for a
+// password.
 fetch("/ping").then(
   ({ headers, status }) =>
     ($("inside-server").hidden = !(

@@ -1,5 +1,5 @@
-// <cachelet-playground>: the playground in other people's pages. Its text is commands that the reader finds at the prompt; `given` are commands
-// that have run by then, parted by semicolons; `lesson` is a lesson's name. It runs in a frame of its own, and keeps nothing.
+// <cachelet-playground> embeds the playground in another page. It runs in an iframe and saves nothing. The lines of its
+// text are offered at the prompt, `given` has setup commands separated by semicolons, and `lesson` is a lesson's ID.
 //
 //   <script type="module" src="https://…/element.js"></script>
 //   <cachelet-playground given="ZADD board 3 ada 5 bob">ZRANGE board 0 -1 REV</cachelet-playground>

@@ -1,3 +1,3 @@
-// What lessons with several servers need besides the page: loaded with the first of them.
+// The bundle for lessons with several servers. It is loaded when first needed.
 export { Group } from "./learn/group.js";
 export { nodes } from "./views/nodes.js";

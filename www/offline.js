@@ -1,5 +1,6 @@
-// Keeps the page for visits without a network. VERSION and FILES stand above this when the site is built. The network comes first, so
-// that whoever has one sees the newest page; its parts carry hashes and never change.
+// The service worker, which caches the site for offline use. scripts/site.mjs prepends VERSION and FILES. Files with a
+// hash in their name never change, and come from the cache. For the others the network comes first, so that they are
+// current.
 const NAME = `cachelet-${VERSION}`;
 
 addEventListener("install", (event) => event.waitUntil(caches.open(NAME).then((cache) => cache.addAll(FILES))));

@@ -14,12 +14,12 @@ import { listenToTabs } from "./views/tabs.js";
 
 const $ = (id) => document.getElementById(id);
 const decoder = new TextDecoder();
-/** Between two looks at what changes by itself, in milliseconds. */
+/** The time between two refreshes of the views. */
 const PAUSE = 2000;
 /** A pasted command waits this long for the previous reply, so that the log alternates between commands and replies. */
 const REPLY_WAIT_MS = 250;
 
-/** What a console shows and knows, as the playground's machine has it. */
+/** The part of the playground's `Play` that the console needs: its output and the state of each prompt. */
 const play = {
   shown: [],
   world: {
@@ -71,7 +71,7 @@ function inspector() {
   return inspecting;
 }
 
-/** Asks for a password until the server takes one. */
+/** Asks for a password until the server accepts one. */
 async function signIn(link) {
   for (;;) {
     const reply = await link.call(credentials ? ["AUTH", ...credentials] : ["PING"]);

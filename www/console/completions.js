@@ -1,6 +1,6 @@
-// Completion and argument hints, all from the declarations.
+// Completion and argument hints, based on the command declarations.
 
-/** The parts of a syntax line that stand for an argument each: words, and whatever one pair of brackets holds. */
+/** Splits a syntax line into arguments: single words, and groups in brackets. */
 export function parts(syntax) {
   const found = [];
   let depth = 0;
@@ -14,7 +14,7 @@ export function parts(syntax) {
 
 export class Completions {
   #commands = new Map();
-  /** What Tab offers, and which of it is on the prompt. */
+  /** The completions that Tab cycles through. `chosen` is the index of the one at the prompt. */
   choices = [];
   chosen = -1;
   #typed = "";
@@ -29,14 +29,14 @@ export class Completions {
     this.chosen = -1;
   }
 
-  /** The command that the line begins with, and how many words it takes. */
+  /** Returns the command that the line starts with, and the number of words in its name. */
   #command(words) {
     const two = this.#commands.get(words.slice(0, 2).join(" ").toLowerCase());
     if (words.length > 1 && two) return [two, 2];
     return [this.#commands.get((words[0] ?? "").toLowerCase()), 1];
   }
 
-  /** The line as padding, then the arguments that are still to come. */
+  /** Returns the remaining arguments, indented by the length of the line. */
   hint(line) {
     const words = line.split(/\s+/).filter(Boolean);
     const [command, taken] = this.#command(words);
@@ -45,7 +45,7 @@ export class Completions {
     const all = parts(command.syntax).slice(taken);
     let given = words.length - taken;
     let at = 0;
-    // Options may come in any order and number: once they begin, all of them stay in sight.
+    // Options can come in any order and number, so all of them stay visible once they start.
     while (given > 0 && at < all.length && !all[at].startsWith("[") && !all[at].endsWith("...]")) {
       at++;
       given--;
@@ -54,7 +54,7 @@ export class Completions {
     return rest ? `${" ".repeat(line.length)}${/\s$/.test(line) ? "" : " "}${rest}` : "";
   }
 
-  /** One line about the command that the line begins with. */
+  /** Returns a one-line summary of the command that the line starts with. */
   about(line) {
     const words = line.split(/\s+/).filter(Boolean);
     const [command] = this.#command(words);
@@ -63,7 +63,7 @@ export class Completions {
       : "";
   }
 
-  /** The commands that a line may be the beginning of. */
+  /** Returns the command names that start with this line. */
   starting(line) {
     const start = line.trimStart().toLowerCase();
     return start === ""
@@ -74,7 +74,10 @@ export class Completions {
           .sort();
   }
 
-  /** Whether Tab has something to complete: only the name does, so that Tab leaves a prompt with arguments. */
+  /**
+   * Whether Tab has something to complete. Only command names are completed, so after one, Tab moves the focus as
+   * usual.
+   */
   completes(line) {
     return line.trim() !== "" && (this.chosen >= 0 || this.starting(line).length > 0);
   }

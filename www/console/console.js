@@ -1,4 +1,4 @@
-// The console: what redis-cli shows, for two sessions on the machine in this page.
+// The console: a prompt with history and completion, and a log that prints replies as redis-cli does.
 import { print, printRaw } from "../../dist/resp/print.js";
 import { controlLabel } from "../views/controls.js";
 import { Completions } from "./completions.js";
@@ -11,7 +11,7 @@ const decoder = new TextDecoder();
 
 const isTouched = matchMedia("(pointer: coarse)");
 
-/** Longest log, in entries: a page that stays open must not grow without end. */
+/** The maximum number of log entries, which limits the memory of a page that stays open. */
 const LOG = 1000;
 /** How long pasted commands run before the page may handle input again. */
 const PASTE_SLICE_MS = 100;
@@ -20,7 +20,7 @@ const prompt = ({ db, tx, name = "cachelet" }) => `${name}${db ? `[${db}]` : ""}
 
 const buttonOf = (name) => `console-${name.toLowerCase()}`;
 
-/** A text whose long lines are cut: who reads a value of 10 KB sees that it is one. */
+/** Truncates very long lines, and shows their length instead. */
 const brief = (text) =>
   text.replace(/^.{2000,}$/gm, (line) => `${line.slice(0, 200)}… (${line.length.toLocaleString("en")} characters)`);
 
@@ -31,19 +31,19 @@ export class Console {
     : "Type a command, like SET greeting hello. Press Tab to complete, or type HELP.";
   #history = new History();
   #completions = new Completions([]);
-  /** For each log, what was logged last, and how often in a row. */
+  /** For each log, the latest entry and the number of times that it was repeated. */
   #last = new Map();
   /** Lines that wait for the prompt to be empty. */
   #offered = [];
   /** The commands of the latest paste, unless it was cancelled. */
   #pasted;
   #names = ["A", "B"];
-  /** Called when somebody chose another console. */
+  /** Called when the user switches to another console. */
   onChoose = () => {};
 
   /**
    * @param {(line: string, console: string) => void | Promise<void>} run
-   * @param {(console: string) => void} interrupt ends a wait
+   * @param {(console: string) => void} interrupt cancels a blocking command
    * @param {() => void} [onEmpty] Enter was pressed at an empty prompt
    */
   constructor(run, interrupt, onEmpty = () => {}) {
@@ -52,7 +52,7 @@ export class Console {
     this.onEmpty = onEmpty;
     this.line = $("line");
     this.#listen();
-    // What the first key press does not need comes after it.
+    // Completions load in the background, so that they do not delay the first key press.
     fetch("commands.json")
       .then((response) => response.json())
       .then((commands) => {
@@ -80,7 +80,7 @@ export class Console {
     });
     line.addEventListener("paste", (event) => this.#paste(event));
     line.addEventListener("keydown", (event) => this.#press(event));
-    // A click into the log means the prompt, unless text was selected; not on a phone, whose keyboard would cover it.
+    // A click in the log focuses the prompt, unless it selected text. On a phone, the keyboard would cover the log.
     $("log").addEventListener("click", () => {
       if (getSelection()?.isCollapsed && matchMedia("(pointer: fine)").matches) line.focus();
     });
@@ -187,14 +187,14 @@ export class Console {
     this.refresh(play.world.stateOf(name));
   }
 
-  /** Has a button for each console. */
+  /** Creates a button for each console. */
   #list(names) {
     if (names.join() === this.#names.join()) return;
     this.#names = names;
     $("consoles").replaceChildren(
       ...names.map((name) => {
         const button = Object.assign(document.createElement("button"), { id: buttonOf(name), textContent: name });
-        // Two are two clients of one server; more are a server each, and have no room for more than its name.
+        // Two consoles are clients of one server. With more, each belongs to a server, and only its name fits.
         if (names.length === 2)
           button.prepend(Object.assign(document.createElement("span"), { textContent: "Console " }));
         return button;
@@ -202,7 +202,7 @@ export class Console {
     );
   }
 
-  /** Shows what a play has shown so far. */
+  /** Replaces the log with all output of `play` so far. */
   showAll(play) {
     this.play = play;
     this.#clear();
@@ -215,7 +215,7 @@ export class Console {
     this.#last.clear();
   }
 
-  /** Shows what is new. */
+  /** Appends new output, and marks the button of an inactive console that got a reply. */
   show(output) {
     if (output.console !== this.active && output.node) $(buttonOf(output.console)).classList.add("news");
     this.#print(output);
@@ -249,7 +249,7 @@ export class Console {
     const text = kind === "reply" || kind === "error" ? content[0] : "";
     const last = this.#last.get(log);
     if (text && text === last?.text) {
-      // Sixty times the same is one line.
+      // Repeated replies collapse into one line with a count.
       const count =
         log.lastElementChild.querySelector("small") ??
         log.lastElementChild.appendChild(document.createElement("small"));
@@ -265,13 +265,13 @@ export class Console {
     log.scrollTop = log.scrollHeight;
   }
 
-  /** What stands below a prompt that names no command. */
+  /** Sets the text that is shown below the prompt while it has no command. */
   set idle(text) {
     this.#idle = text;
     this.#look();
   }
 
-  /** Runs lines that were entered before the page could. */
+  /** Runs lines that were entered before the page had loaded. */
   catchUp(lines) {
     for (const line of lines) this.#enter(line);
   }
@@ -289,14 +289,14 @@ export class Console {
     this.#look();
   }
 
-  /** @param {{ db: number, tx: boolean }} state what the prompt tells */
+  /** @param {{ db: number, tx: boolean }} state Shown in the prompt. */
   refresh(state) {
     $("mark").textContent = prompt(state);
   }
 
   #look() {
     const { chosen } = this.#completions;
-    // Keyboards on glass have no Tab: there the names stand ready to be tapped.
+    // Touch keyboards have no Tab key, so completions are shown as buttons while typing.
     const choices = isTouched.matches
       ? this.#completions.starting(this.line.value).slice(0, 8)
       : this.#completions.choices;

@@ -1,4 +1,4 @@
-// The lines typed so far, kept for the next visit where the browser allows it.
+// The console's command history. It is saved in localStorage, if that is available.
 import { isSecret } from "./secret.js";
 
 const NAME = "cachelet-console-history";
@@ -7,7 +7,7 @@ const LIMIT = 500;
 export class History {
   #lines = [];
   #at;
-  /** What stood on the prompt before the walk began. */
+  /** The text that was at the prompt before the user started browsing the history. */
   #draft = "";
   #isSaveQueued = false;
 
@@ -16,7 +16,7 @@ export class History {
       const kept = JSON.parse(localStorage.getItem(NAME) ?? "[]");
       if (Array.isArray(kept)) this.#lines = kept.filter((line) => typeof line === "string");
     } catch {
-      // No storage, or something else under our name: start empty.
+      // Storage is unavailable or has invalid data, so the history starts empty.
     }
     this.#at = this.#lines.length;
   }
@@ -35,11 +35,11 @@ export class History {
     try {
       localStorage.setItem(NAME, JSON.stringify(this.#lines.filter((kept) => !isSecret(kept))));
     } catch {
-      // Full or forbidden: the history lasts as long as the page.
+      // Storage is full or forbidden, so the history lasts only as long as the page.
     }
   }
 
-  /** The line `step` further; the draft comes back behind the last. */
+  /** Moves `step` lines through the history and returns that line. The draft follows the newest one. */
   walk(step, current) {
     if (this.#at === this.#lines.length) this.#draft = current;
     this.#at = Math.min(Math.max(this.#at + step, 0), this.#lines.length);

@@ -1,13 +1,13 @@
-// The disk of a machine in the page: what a process has written outlives the process, and only what was flushed outlives the machine.
+// A simulated disk. Written data survives a crash of the process, but only flushed data survives a power failure.
 import { memory } from "../../dist/storage/memory.js";
 
-/** What is appended later stands behind the bytes of a copy, which are never changed. */
+/** A shallow copy is enough, because an append never changes existing bytes. */
 const copied = (objects) => new Map(objects);
 
 export class Disk {
   #written = new Map();
   #flushed = new Map();
-  /** How often all that was written was flushed. */
+  /** The number of flushes so far. */
   flushes = 0;
 
   /** The storage that a process opens. */
@@ -45,19 +45,21 @@ export class Disk {
     };
   }
 
-  /** The machine lost its power. */
+  /** Simulates a power failure, which loses the writes since the last flush. */
   unplug() {
     this.#written = copied(this.#flushed);
   }
 
-  /** The process is gone, and with it its lock. The operating system flushes its buffers while the process restarts. */
+  /**
+   * Releases the lock of a process that has ended. The operating system flushes its buffers while the process restarts.
+   */
   release() {
     this.flushes++;
     this.#flushed = copied(this.#written);
     this.#written = copied(this.#written);
   }
 
-  /** Bytes on the disk, and how many of them are safe. */
+  /** The number of bytes that were written, and that were flushed. */
   get sizes() {
     const sum = (map) => [...map.values()].reduce((all, bytes) => all + bytes.length, 0);
     return { written: sum(this.#written), flushed: sum(this.#flushed) };

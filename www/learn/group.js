@@ -1,8 +1,8 @@
-// Several servers in the page, on a network of their own: a master with replicas and sentinels, or a cluster. Each has a console, and so
-// has a program that uses the cluster. Like a single machine it has no time and no chance but what it is given.
+// Several servers on a simulated network: a master with replicas and Sentinels, or a cluster. Each server has a console,
+// and so does a cluster-aware client. As in world.js, time and randomness are injected, so replays are deterministic.
 //
 //   needs sentinels M:R1:R2 S1 S2 S3    a master with two replicas, and three sentinels
-//   needs cluster A:A2 B:B2 C:C2 +D     three masters that share the slots, a replica of each, and a node that knows nobody
+//   needs cluster A:A2 B:B2 C:C2 +D     three masters that share the slots, a replica of each, and a node that has not joined
 import { splitLine } from "../../dist/resp/split.js";
 import { Network } from "../../dist/database/network.js";
 import { Chronicle } from "./chronicle.js";
@@ -12,19 +12,19 @@ import { Session } from "./session.js";
 
 const BEGINS = Date.UTC(2026, 0, 1, 12);
 export const SLOTS = 16_384;
-/** The console of the program that uses a cluster. */
+/** The console of a cluster-aware client. */
 const APP = "App";
-/** What sentinels call their master. */
+/** The name under which the Sentinels monitor their master. */
 const MAIN = "main";
-/** Most times that a program follows MOVED and ASK. */
+/** The maximum number of attempts when the client follows MOVED and ASK. */
 const TURNS = 5;
-/** How long silence is borne, in milliseconds. By default Sentinel waits for 30 s, a cluster for 15. */
+/** The time after which a silent server is considered down. The default is 30 s for Sentinel and 15 s for a cluster. */
 const PATIENCE = 3000;
-/** Keys of a node that the picture has dots for, more or less. */
+/** The approximate number of keys per node that the diagram shows as dots. */
 const DOTS = 100;
-/** How long a line takes, in milliseconds: some of what servers do waits for their next round. */
+/** The simulated time that a line takes, because some work waits for the servers' next periodic task. */
 const MOMENT = 100;
-/** Longest time until all have found each other, in milliseconds. */
+/** The maximum time for the servers to connect to each other at startup. */
 const SETTLING = 15_000;
 /** How long Next event waits for an event. A Sentinel can take 10 s to notice that an old master is back. */
 const EVENT_TIMEOUT_MS = 15_000;
@@ -32,7 +32,7 @@ const EVENT_TIMEOUT_MS = 15_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The id of a server: forty hexadecimal digits that show whose they are. */
+/** Derives a server's ID of 40 hexadecimal digits from its name. */
 const idOf = (name) =>
   [...encoder.encode(name)]
     .map((byte) => byte.toString(16))
@@ -40,16 +40,16 @@ const idOf = (name) =>
     .repeat(20)
     .slice(0, 40);
 
-/** One server: a process, what it keeps in its configuration file, and its sessions. */
+/** One simulated server: its engine, configuration files and sessions. */
 class Server {
   /** Sessions by console. */
   sessions = new Map();
-  /** Its files, by what the engine calls them. */
+  /** Its configuration files, by the name of the engine's request that saves them. */
   files = new Map();
   starts = 0;
   #reader;
 
-  /** @param shade a master and its replicas have the same */
+  /** @param shade The index of its color, which a master shares with its replicas. */
   constructor(group, name, at, shade) {
     Object.assign(this, { group, name, shade, ip: `10.0.0.${at}`, isSentinel: false, config: {} });
   }
@@ -93,7 +93,7 @@ class Server {
     if (this.isSentinel) for (const words of this.#watched()) this.db.instance.door.configure("sentinel", words);
   }
 
-  /** A sentinel's lines of its configuration file: those that it has written, or the first ones, which know everybody. */
+  /** Returns a Sentinel's configuration lines: those that it has saved, or else initial ones that list all servers. */
   #watched() {
     const written = this.files.get("sentinel save");
     if (written)
@@ -113,14 +113,17 @@ class Server {
     ];
   }
 
-  /** The session of a console; a server that ended it gets another, as redis-cli does it. */
+  /** Returns a console's session. If the server has closed it, this reconnects, as redis-cli does. */
   session(console, take) {
     let session = this.sessions.get(console);
     if (!session?.isOpen) this.sessions.set(console, (session = new Session(this.db.instance, take)));
     return session;
   }
 
-  /** A client that reads whatever this server has: a replica's copy, and keys whose slot is still another's. */
+  /**
+   * Returns a client that can read all keys of this server, including those of a replica and of a slot that is being
+   * imported.
+   */
   reader() {
     if (!this.config["cluster-enabled"]) return this.db;
     if (this.#reader?.of !== this.db) {
@@ -137,7 +140,7 @@ class Server {
     return this.#reader.client;
   }
 
-  /** What the program in this page is told; undefined by a process that is gone. */
+  /** Runs a command for the page itself. Returns undefined if the server is down. */
   call(...words) {
     return this.isUp ? this.db.call(...words) : undefined;
   }
@@ -145,14 +148,14 @@ class Server {
 
 export class Group extends Machine {
   powers = ["kill", "start", "cut", "join"];
-  // An hour of seven servers takes a while.
+  // Simulating an hour on seven servers would be too slow.
   strides = this.strides.slice(0, 2);
   network = new Network(BEGINS);
   #chronicle = new Chronicle((text) => this.servers.find(({ name, ip }) => ip === text || idOf(name) === text)?.name);
   events = this.#chronicle.events;
-  /** The key that a console asked a cluster for last: `{ key, slot }`. */
+  /** The latest key that a console used in a cluster, as `{ key, slot }`. */
   asked;
-  /** What the program has learned of whose slots are whose: `[first, last, server]`. */
+  /** The cluster client's cached slot map, as `[first, last, server]`. */
   #map = [];
   #answer;
 
@@ -180,17 +183,17 @@ export class Group extends Machine {
     return this.servers.find((server) => server.name === name);
   }
 
-  /** The server at an address. */
+  /** Finds a server by its address or IP address. */
   at(address) {
     return this.servers.find((server) => server.address === address || server.ip === address);
   }
 
-  /** One master with its replicas, and who watches them. */
+  /** Configures a master with its replicas, and the Sentinels that monitor them. */
   #follow(shards) {
     for (const [first, ...replicas] of shards) {
       const master = this.named(first);
       master.isSentinel = replicas.length === 0;
-      // Which one takes over is no chance.
+      // Distinct priorities make the choice of the new master predictable.
       replicas.forEach(
         (name, at) => (this.named(name).config = { replicaof: `${master.ip} 6379`, "replica-priority": 10 * (at + 1) }),
       );
@@ -200,7 +203,7 @@ export class Group extends Machine {
     }
   }
 
-  /** A cluster as its nodes have written it down: it need not find itself first. */
+  /** Writes each node's cluster configuration file, so that the cluster starts already formed. */
   #share(shards) {
     const line = (server, me) => {
       const shard = shards.findIndex((names) => names.includes(server.name));
@@ -222,7 +225,7 @@ export class Group extends Machine {
     }
   }
 
-  /** Lets time pass until all have found each other. */
+  /** Advances the clock until all servers are connected to each other. */
   #wait() {
     const sentinels = this.servers.filter(({ isSentinel }) => isSentinel).length;
     const all = `slaves=${this.servers.length - sentinels - 1},sentinels=${sentinels}`;
@@ -238,7 +241,7 @@ export class Group extends Machine {
     for (let waited = 0; !this.servers.every(isReady) && waited < SETTLING; waited += 500) this.network.pass(500);
   }
 
-  /** Takes a line of a server's log. */
+  /** Adds a line of a server's log to the timeline. */
   hear(name, line) {
     this.#chronicle.hear(this.now, name, line);
   }
@@ -247,13 +250,13 @@ export class Group extends Machine {
     return { db: 0, tx: false, ...this.named(console)?.sessions.get(console)?.state, name: console };
   }
 
-  /** The server that a console is at, as views look into it: none where there are no keys to see. */
+  /** Returns a console's server for the views, or undefined if it is down or stores no keys. */
   serverOf(console) {
     const server = this.named(console);
     return server?.isUp && !server.isSentinel ? { client: () => server.reader() } : undefined;
   }
 
-  /** How the servers stand, for pictures. */
+  /** Returns the state of each server, for the diagrams. */
   look() {
     return this.servers.map((server) => {
       const { name, ip, shade, isUp, isCut, isSentinel } = server;
@@ -361,19 +364,19 @@ export class Group extends Machine {
     this.network.pass(MOMENT);
   }
 
-  /** Notes which key these words ask for, if any. */
+  /** Records the command's first key, if it has one. */
   #noteKey(words) {
     const server = this.servers.find(({ isUp }) => isUp);
     let key;
     try {
       key = server?.call("COMMAND", "GETKEYS", ...words)[0];
     } catch {
-      return; // It has no keys, or is no command.
+      return; // The command has no keys, or is unknown.
     }
     if (key !== undefined) this.asked = { key, slot: server.call("CLUSTER", "KEYSLOT", key) };
   }
 
-  /** `$C` is C's id: nobody copies forty digits. */
+  /** Replaces `$C` with the ID of node C, so that learners need not copy 40 digits. */
   #meant(word) {
     const name = this.isCluster && word[0] === 0x24 ? decoder.decode(word.subarray(1)).toUpperCase() : "";
     return this.named(name) ? encoder.encode(this.named(name).call("CLUSTER", "MYID") ?? idOf(name)) : word;
@@ -385,12 +388,12 @@ export class Group extends Machine {
     this.network.settle();
   }
 
-  /** Asks a cluster as its clients do: the node that should have the key, and then whoever that names. */
+  /** Sends a command as a cluster client does: to the expected owner of its key, and then following redirections. */
   #ask(words, take, console) {
     let reply;
     const ask = (server, sent) => {
       reply = undefined;
-      // What comes later, after a wait, is for the console, too.
+      // The later reply of a blocking command also goes to the console.
       this.#answer = (node, isText) => (reply = { node, isText });
       this.#sendTo(server, sent, console, (...given) => this.#answer(...given));
       this.#answer = take;
@@ -412,23 +415,25 @@ export class Group extends Machine {
     if (reply) take(reply.node, reply.isText);
   }
 
-  /** Where the program believes a key to be; anybody who answers, where it knows nothing. */
+  /** Returns the key's owner according to the cached slot map, or else any reachable node. */
   #nodeFor(words) {
     const alive = this.servers.filter(({ isUp, isCut }) => isUp && !isCut);
     if (alive.length === 0) throw new Error("Could not connect to any node of the cluster");
     const slot = words.length > 1 ? alive[0].call("CLUSTER", "KEYSLOT", words[1]) : 0;
     const owner = () => this.#map.find(([first, last]) => first <= slot && slot <= last)?.[2];
-    // Who cannot be reached may have been replaced.
+    // An unreachable owner may have been replaced by its replica.
     if (this.#map.length > 0 && !alive.includes(owner())) this.#learn(alive[0]);
     return alive.includes(owner()) ? owner() : alive[0];
   }
 
-  /** Has the program learn the whole map of slots, as clients do once they were sent on. */
+  /** Reloads the whole slot map, as cluster clients do after a redirection. */
   #learn(server) {
     this.#map = server.call("CLUSTER", "SLOTS").map(([first, last, [ip]]) => [first, last, this.at(ip)]);
   }
 
-  /** Asks for something in a session that leaves no trace: the server that the line names, or whoever has an answer. */
+  /**
+   * Runs a command in a hidden session, on the server that the line names, or else on the first that returns no error.
+   */
   ask(line) {
     const [, name, bare] = NAMED.exec(line);
     const words = splitLine(bare).map((word) => this.#meant(word));

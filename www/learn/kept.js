@@ -9,7 +9,7 @@ const LAST = "cachelet-last-lesson";
 const SINGLE_JOURNAL = "cachelet-play";
 const DONE = "cachelet-lessons";
 const KNOWN = "cachelet-cards";
-/** Longest journal that is kept, in characters: a browser gives some megabytes to all of it. */
+/** The maximum length of a saved value. Browsers allow only a few megabytes in total. */
 const MOST = 1_000_000;
 
 function read(name) {
@@ -34,7 +34,7 @@ function write(name, value) {
 
 const KINDS = { type: 3, run: 3, flow: 2, next: 1, skip: 1, break: 2 };
 
-/** Entries that a journal can have; others come from elsewhere, or from a later version. */
+/** Drops invalid entries, which may come from a share link or a later version. */
 export const sound = (entries) =>
   Array.isArray(entries)
     ? entries.filter(
@@ -63,7 +63,7 @@ export const lastLesson = () => String(read(LAST) ?? read(SINGLE_JOURNAL)?.lesso
 
 export const keepLastLesson = (id) => write(LAST, id);
 
-/** Entries without those that carry a password: for what is stored or handed on. */
+/** Drops entries that contain a password, before a journal is saved or shared. */
 export const harmless = (entries) =>
   entries.filter(([kind, , line]) => !(kind === "type" || kind === "run") || !isSecret(line));
 
@@ -71,12 +71,12 @@ export const keep = (lesson, entries) => write(JOURNAL + lesson, harmless(entrie
 
 const ids = (name) => new Set([read(name)].flat().filter((id) => typeof id === "string"));
 
-/** The lessons that are done. */
+/** Returns the IDs of the completed lessons. */
 export const progress = () => ids(DONE);
 
 export const keepProgress = (id) => write(DONE, [...progress().add(id)]);
 
-/** The lessons whose interview question was known. */
+/** Returns the IDs of the lessons whose interview question the learner knew. */
 export const known = () => ids(KNOWN);
 
 export const keepKnown = (all) => write(KNOWN, [...all]);

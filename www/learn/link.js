@@ -1,7 +1,7 @@
-// A state as a link: the journal, packed into the address behind #, which no server sees.
+// Share links. The journal is compressed into the URL's fragment, which is never sent to a server.
 import { harmless, sound } from "./kept.js";
 
-/** Longest packed journal, in characters; and unpacked, in bytes. */
+/** The limits of a journal: in characters of the link, and in bytes after decompression. */
 const LONGEST = 16_000;
 const LARGEST = 1_000_000;
 
@@ -16,7 +16,7 @@ const through = async (bytes, stream) => {
   return new Uint8Array(await new Blob(parts).arrayBuffer());
 };
 
-/** The address of a state. */
+/** Returns the share link for a journal. */
 export async function writeLink(lesson, entries) {
   const packed = await through(
     new TextEncoder().encode(JSON.stringify({ lesson, entries: harmless(entries) })),
@@ -30,7 +30,7 @@ export async function writeLink(lesson, entries) {
   return `${location.origin}${location.pathname}#play=${text}`;
 }
 
-/** What an address brings along, if it is one of ours. */
+/** Returns the lesson and journal of a share link, or undefined if the fragment is not one. */
 export async function readLink(hash) {
   const text = /^#play=([\w-]+)$/.exec(hash)?.[1];
   if (!text || text.length > LONGEST) return undefined;

@@ -1,9 +1,10 @@
-// What lines do to a machine, whatever is behind them: an engine in this page (world.js), or a redis-server that tests compare it with.
+// Runs typed lines and lesson syntax. A subclass provides the servers: engines in this page (world.js and group.js), or
+// a redis-server that the tests compare them with.
 import { splitLine } from "../../dist/resp/split.js";
 import { textOf } from "./replies.js";
 
 const SIZES = { b: 1, kb: 1024, mb: 1024 ** 2 };
-/** Most repetitions of one line. */
+/** The maximum repeat count of a line. */
 const MOST = 10_000;
 const decoder = new TextDecoder();
 
@@ -31,19 +32,19 @@ export const NAMED = /^(?:([A-Z][a-z]*\d?)> )?(.*)$/s;
  */
 
 export class Machine {
-  /** Those that somebody types at. */
+  /** The names of the consoles that the learner can type in. */
   consoles = ["A", "B"];
-  /** What can happen to it, as words that lines begin with. */
+  /** The controls that crash, restart or disconnect a server. */
   powers = ["kill", "unplug"];
   /** @type {(() => void) | undefined} Advances the clock to the next event, if this machine has events. */
   passToNextEvent;
-  /** How far the clock can be moved at once, in seconds. */
+  /** The buttons that advance the clock, as `[label, seconds]`. */
   strides = [
     ["10 s", 10],
     ["1 min", 60],
     ["1 h", 3600],
   ];
-  /** What happened without anybody's command, as `{ at, text }`. */
+  /** The timeline of server events, as `{ at, text }`. */
   events = [];
   /** @type {Unit[]} */
   units = [];
@@ -70,7 +71,7 @@ export class Machine {
     this.onReply(this.replies.at(-1));
   }
 
-  /** Whether a line of Redis' writes. */
+  /** Whether a line's command may write. */
   writes(line) {
     const name = decoder.decode(splitLine(line)?.[0] ?? new Uint8Array()).toUpperCase();
     if (!this.#flags.has(name))
@@ -145,7 +146,7 @@ export class Machine {
   }
 }
 
-/** Lines as lists of words, each made when it is wanted: together they may be large. */
+/** Splits lines into words. It is lazy, because all repetitions of a line together may be large. */
 function* lists(lines, write = (line) => line) {
   for (const line of lines) {
     const words = splitLine(write(line));

@@ -1,4 +1,4 @@
-// Replies as plain texts, for conditions: what is nested is written in one line.
+// Converts replies to plain text, for lesson conditions and views. Nested replies are flattened into one line.
 const decoder = new TextDecoder();
 
 /** @param {import("../../dist/resp/nodes.js").Node} node */

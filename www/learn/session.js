@@ -1,4 +1,4 @@
-// A session of redis-cli's kind on an engine in this page: replies as nodes, and what the prompt tells.
+// A connection to an engine in this page. Like redis-cli, it parses replies and tracks the state that the prompt shows.
 import { nodeReader } from "../../dist/resp/nodes.js";
 import { answersText } from "../../dist/resp/print.js";
 import { encodeCommand } from "../../dist/resp/codec.js";
@@ -12,7 +12,7 @@ const initialState = () => ({ db: 0, tx: false, pending: [], subscriptions: 0 })
 export class Session {
   /** Its database, whether a transaction is open, the commands that await a reply, and its number of subscriptions. */
   state = initialState();
-  /** The server has not ended it. */
+  /** False once the connection is closed. */
   isOpen = true;
   #connection;
   #sent = [];

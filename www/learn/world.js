@@ -1,5 +1,5 @@
-// A machine in the page: an engine with a clock, a disk and consoles of its own. It has no time and no chance but what it is given: where
-// the same happens to it in the same order, it comes to the same state.
+// A simulated server: an engine in this page with its own clock, disk and consoles. Time and randomness are injected,
+// so the same actions in the same order always produce the same state.
 import { Cachelet } from "../../dist/client/client.js";
 import { splitLine } from "../../dist/resp/split.js";
 import { Disk } from "./disk.js";
@@ -9,7 +9,7 @@ import { textOf } from "./replies.js";
 import { Session } from "./session.js";
 
 const BEGINS = Date.UTC(2026, 0, 1, 12);
-/** Longest that the clock moves without housekeeping, in milliseconds. */
+/** The usual step of the clock between two runs of the engine's periodic tasks. */
 const STRIDE = 1000;
 /** Enough for the usual replies to the views. */
 const VIEW_REPLY_BYTES = 16_000;
@@ -32,8 +32,8 @@ export class World extends Machine {
   #saveCounts;
 
   /**
-   * @param {(options: object) => import("../../dist/index.js").Cachelet} open opens a database without waiting
-   * @param {{ server?: string[], seed?: [number, number] }} [options] `server` are options as on a command line: there is a disk then
+   * @param {(options: object) => import("../../dist/index.js").Cachelet} open opens a database synchronously
+   * @param {{ server?: string[], seed?: [number, number] }} [options] `server` has command-line options, and adds a disk
    */
   constructor(open, { server, seed = [1, 2] } = {}) {
     super();
@@ -56,10 +56,10 @@ export class World extends Machine {
     );
     // This allows DEBUG for the views, but not for the consoles.
     config["enable-debug-command"] ??= "local";
-    // Each start has chance of its own, and the same in every replay.
+    // Each start has a different seed, which is the same in every replay.
     const seed = [this.seed[0] + this.controls.length, this.seed[1]];
     this.db = this.open({ seed, now: () => this.now, config, ...(this.server ? { storage: this.disk.storage } : {}) });
-    // Time passes here when the world says so.
+    // The engine must not start real timers, because this class controls the clock.
     this.db.instance.onSchedule = () => {};
     this.db.instance.door.rarely((engine) => {
       engine.record_effects(true);
@@ -97,7 +97,7 @@ export class World extends Machine {
 
   #console(name) {
     let console = this.#consoles.get(name);
-    // One that the server has ended connects again, as redis-cli does.
+    // If the server has closed the connection, reconnect as redis-cli does.
     if (!console?.isOpen)
       this.#consoles.set(
         name,
@@ -106,7 +106,7 @@ export class World extends Machine {
     return console;
   }
 
-  /** What can happen to the server that a console is at: `[word, line, label, title]`. */
+  /** Returns the controls that crash a console's server, as `[word, line, label, title]`. */
   dangers() {
     return this.server === undefined
       ? []
@@ -121,35 +121,35 @@ export class World extends Machine {
         ];
   }
 
-  /** The server that a console is at, as views look into it. */
+  /** Returns a console's server for the views. */
   serverOf() {
     return this;
   }
 
-  /** Bytes of memory that the page holds for it. */
+  /** The size of the engine's wasm memory, in bytes. */
   get memory() {
     return this.db.instance.door.memory;
   }
 
-  /** What a console's prompt tells: its database, and whether a transaction is open. */
+  /** Returns the state for a console's prompt: its database, and whether a transaction is open. */
   stateOf(console) {
     return this.#consoles.get(console)?.state ?? { db: 0, tx: false };
   }
 
-  /** Ends a console's wait, as Ctrl+C in redis-cli does: the next command has a session of its own. */
+  /** Cancels a blocking command by disconnecting, like Ctrl+C in redis-cli. The next command reconnects. */
   interrupt(console) {
     this.#consoles.get(console)?.close();
     this.#consoles.delete(console);
   }
 
   receive(console, node, isText) {
-    // What a script had for the server's log comes before its reply.
+    // A script's log messages are shown before its reply.
     for (const line of this.#logged.splice(0))
       super.receive(console, { type: "string", text: encoder.encode(`log: ${line}`) }, true);
     super.receive(console, node, isText);
   }
 
-  /** Asks for something in a session that leaves no trace; the answer. */
+  /** Runs a command in a hidden session and returns the reply. */
   ask(line) {
     this.#answer = undefined;
     this.#hidden.send(splitLine(line));
@@ -157,7 +157,7 @@ export class World extends Machine {
     return this.#answer;
   }
 
-  /** A client for views: what it reads counts as nobody's use. */
+  /** Returns a client for the views. Its reads do not count as accesses for eviction. */
   client(db = 0) {
     this.#client ??= [];
     if (!this.#client[db]) {
@@ -173,12 +173,12 @@ export class World extends Machine {
     this.#trackSnapshots();
   }
 
-  /** The clock moves on. */
+  /** Advances the clock in at most 60 steps. */
   pass(ms) {
     this.#pass(ms, Math.max(STRIDE, ms / 60));
   }
 
-  /** Time that passes by itself. */
+  /** Advances the running clock. */
   flow(ms) {
     this.#pass(ms, STRIDE);
     this.note();
@@ -192,23 +192,23 @@ export class World extends Machine {
     this.#trackSnapshots();
   }
 
-  /** Housekeeping until there is nothing more to do at this moment. */
+  /** Runs the engine's periodic tasks until none is due. */
   #settle() {
     const { instance } = this.db;
     for (let rounds = 0; rounds < 1000; rounds++) {
       instance.tick();
       instance.persistence?.pump();
-      // A snapshot goes on a slice at a time.
+      // A snapshot is written in slices.
       if (instance.persistence && instance.door.storeAction(false) !== 0) continue;
       const next = instance.door.nextTick();
       if (next < 0 || next > this.now) return;
     }
   }
 
-  /** The process ends without a word, or its machine does, and starts again. */
+  /** Simulates a crash of the process or a power failure, and restarts the server. */
   crash(how) {
     this.#consoles.clear();
-    // What a process has not handed to the system is gone with it.
+    // Writes that the process has not passed to the operating system are lost.
     this.db.instance.close();
     if (how === "unplug") this.disk.unplug();
     // A write survives in a snapshot or in the log. A power failure also loses the part of the log that was not flushed.
@@ -218,10 +218,10 @@ export class World extends Machine {
     this.#start();
   }
 
-  /** How many units would survive the end of the machine. */
+  /** The number of units that would survive a power failure. */
   safe = 0;
 
-  /** Takes over the effects that are new. */
+  /** Collects the engine's new effects. */
   note() {
     const units = this.db.instance.door.rarely((engine) => engine.take_effects());
     for (const effects of units) {

@@ -1,7 +1,7 @@
 // Reads the slow log and the list of clients.
 import { textOf } from "../learn/replies.js";
 
-/** The slowest commands of late. */
+/** Returns the latest entries of the slow log. */
 export async function slow(inspector) {
   const { items: found = [] } = await inspector.call("SLOWLOG", "GET", "50");
   return found.map(({ items: [, at, micros, words, address] }) => ({
@@ -12,7 +12,7 @@ export async function slow(inspector) {
   }));
 }
 
-/** The connections. */
+/** Returns the fields of each line of CLIENT LIST. */
 export async function clients(inspector) {
   return textOf(await inspector.call("CLIENT", "LIST"))
     .trim()

@@ -1,4 +1,4 @@
-// A connection to the server that this page came from: RESP over WebSocket, a promise for each reply.
+// A connection to the server that served this page. It uses RESP over WebSocket, and returns a promise for each reply.
 import { nodeReader } from "../../dist/resp/nodes.js";
 import { ReplyQueue } from "../../dist/resp/reply-queue.js";
 import { encodeCommand } from "../../dist/resp/codec.js";
@@ -10,7 +10,7 @@ export class Link {
   #reader = nodeReader((node) => {
     if (node.type === "push" || !this.#queue.accept(node)) this.onMessage(node);
   });
-  /** Told of replies that answer nothing: pushes, messages. */
+  /** Called with replies that belong to no command, such as pushes and pub/sub messages. */
   onMessage = () => {};
   onClose = () => {};
 

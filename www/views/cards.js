@@ -1,9 +1,10 @@
-// The questions of all lessons as cards: say your answer, turn the card, and tell whether you knew it. Others come back.
+// Flash cards with the interview questions of all lessons. A question that the learner did not know is asked again
+// later.
 import { html, render } from "lit-html";
 import { keepKnown, known } from "../learn/kept.js";
 import { asked, rich } from "./task.js";
 
-/** Questions and answers, as notes have them: `"Why?" Because.` */
+/** Extracts questions and answers from notes of the form `"Why?" Because.` */
 const questions = (lessons) =>
   lessons.flatMap(({ id, title, notes }) =>
     notes.flatMap(([name, text]) => {
@@ -19,7 +20,7 @@ export class Cards {
   constructor(dialog, lessons) {
     this.dialog = dialog;
     this.all = questions(lessons);
-    /** What is asked next stands first. */
+    /** The remaining questions, in the order in which they are asked. */
     this.left = this.all.filter(({ id }) => !this.#known.has(id));
   }
 

@@ -1,15 +1,15 @@
-// The keyspace as pictures: a row for each key, with its type, its content in small, and how long it still has.
+// The Keys tab: a row for each key, with its type, a preview of its value and its TTL.
 import { html, nothing } from "lit-html";
 import { repeat } from "lit-html/directives/repeat.js";
 import { consumerGroups, readConsumerGroups } from "./consumer-groups.js";
 import { duration, plural, truncate } from "./format.js";
 import { JSON_TYPE, jsonTree, MAX_PREVIEW_DOCUMENT_BYTES } from "./json-tree.js";
 
-/** Most keys that have a row of their own. */
+/** The maximum number of keys shown. */
 const ROWS = 100;
 /** The number of keys after which the scan stops. It runs after every command and every second. */
 const MAX_SCANNED = 5000;
-/** Most elements that are drawn of one key. */
+/** The maximum number of elements shown per key. */
 const DRAWN = 6;
 const NAMES = {
   string: "string",
@@ -21,7 +21,7 @@ const NAMES = {
   [JSON_TYPE]: "JSON",
 };
 
-/** What is drawn of a key: its elements, and how many there are. */
+/** For each type, reads the elements of the preview and the total number of elements. */
 const readers = {
   string: (db, key) => [db.strlen(key) > 200 ? [`${db.getrange(key, 0, 40)}…`] : [db.get(key) ?? ""], undefined],
   list: (db, key) => [db.lrange(key, 0, DRAWN - 1), db.llen(key)],
@@ -48,7 +48,7 @@ function pairs(flat) {
   return Array.isArray(flat[0]) ? flat : flat.flatMap((field, at) => (at % 2 === 0 ? [[field, flat[at + 1]]] : []));
 }
 
-/** The keys of a world, sorted by name, as the view draws them. */
+/** Reads the keys to show, sorted by name. */
 export function keysOf(world, db = 0) {
   const client = world.client(db);
   const names = [];
@@ -95,7 +95,7 @@ const drawings = {
 };
 
 /**
- * The keys, `before` being what they were when the last line was run.
+ * Draws the keys, and highlights those that differ from `before`, their summaries before the last line ran.
  * @param {Omit<ReturnType<typeof keysOf>, "db">} found
  */
 export function keyspace({ keys, more, total }, before) {
@@ -123,13 +123,13 @@ export function keyspace({ keys, more, total }, before) {
     ${more > 0 ? html`<p class="empty">and ${more.toLocaleString("en")} more keys</p>` : nothing}`;
 }
 
-/** A key's content in one line: what tells that it has changed. */
+/** Summarizes a key's value in one string, to detect changes. */
 export const summaryOf = ({ type, content, count, groups }) =>
   type === "string"
     ? content[0]
     : JSON.stringify([type, count, content, groups], (name, value) => (name === "idleMs" ? undefined : value));
 
-/** The difference between two states in words, for a line below the reply. */
+/** Describes the changes since `before`, for the line below the reply. */
 export function changes(found, before) {
   if (!before) return "";
   const now = new Map(found.keys.map((key) => [key.name, summaryOf(key)]));

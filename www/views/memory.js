@@ -1,4 +1,4 @@
-// Memory against its limit: a bar with a part for each of the largest keys, and what was evicted.
+// The Memory tab: a bar with the largest keys' share of the memory limit, and the recent evictions.
 import { html, nothing } from "lit-html";
 import { eviction } from "./eviction.js";
 import { plural } from "./format.js";

@@ -1,17 +1,18 @@
-// Several servers as a picture: who follows whom, whose cable is cut, and whose the slots are. The list below it says the same in words.
+// The Nodes tab: a diagram of replication, network partitions and slot ownership. The list below it has the same facts
+// as text.
 import { html, nothing, svg } from "lit-html";
 import { SLOTS } from "../learn/group.js";
 import { plural } from "./format.js";
 import { migrationList, migrationsOf } from "./migrations.js";
 import { timeline } from "./timeline.js";
 
-/** Where a slot is on a ring of this radius, 0 being at the top. */
+/** Returns a slot's position on a ring of this radius. Slot 0 is at the top. */
 function place(slot, radius) {
   const angle = (2 * Math.PI * slot) / SLOTS;
   return { x: 110 + radius * Math.sin(angle), y: 110 - radius * Math.cos(angle) };
 }
 
-/** How many keys there are in each slot that has some. */
+/** Counts the keys in each slot that has any. */
 function counted(servers) {
   const counts = new Map();
   for (const { slot } of servers.flatMap(({ keys }) => keys)) counts.set(slot, (counts.get(slot) ?? 0) + 1);
@@ -46,7 +47,7 @@ function migrationMark({ slot }) {
   return svg`<g class="moving"><circle cx=${x} cy=${y} r="11" /><text x=${x} y=${y}>→</text></g>`;
 }
 
-/** The key that was asked for last, and the way to its slot. */
+/** Draws the latest key that was used, with a line that points to its slot. */
 function needle({ slot, key }) {
   const [from, to] = [place(slot, 40), place(slot, 76)];
   return svg`<line class="needle" x1=${from.x} y1=${from.y} x2=${to.x} y2=${to.y} />
@@ -54,7 +55,7 @@ function needle({ slot, key }) {
     <text class="asked" x="110" y="119">${slot}</text>`;
 }
 
-/** A row of servers above the network and one below it, each with its cable. */
+/** Draws the data servers above the network and the Sentinels below it, each with its cable. */
 function plan(servers) {
   const rows = [servers.filter(({ role }) => role !== "sentinel"), servers.filter(({ role }) => role === "sentinel")];
   const reaches = (name) => servers.some((server) => server.name === name && server.isUp && !server.isCut);
@@ -81,7 +82,7 @@ function plan(servers) {
   </svg>`;
 }
 
-/** A server in words. */
+/** Describes a server's state as text. */
 function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone, trouble }) {
   if (!isUp) return "down";
   if (trouble) return trouble;

@@ -1,9 +1,10 @@
-// The tabs of what is inside the server. Where there is little room the consoles are tabs beside them: one thing is seen at a time.
+// The tabs that select a view of the server. On narrow screens the consoles are tabs too, and only one panel is
+// visible.
 const $ = (id) => document.getElementById(id);
 
 /**
  * @param {(view: string) => void} onChoose
- * @returns {(view: string) => void} chooses a view; on a phone the console stays in sight
+ * @returns {(view: string) => void} selects a view, without hiding the console on a phone
  */
 export function listenToTabs(onChoose) {
   const tabs = [...$("tabs").children];

@@ -1,4 +1,4 @@
-// Time and what can happen to a machine: a slider over everything that was done, a clock to move, a process to kill, a plug to pull.
+// The bottom bar: a slider over the journal, the clock's controls, and buttons that send traffic or crash a server.
 import { html, nothing } from "lit-html";
 import { CONTROLS } from "../learn/application.js";
 import { controlLabel } from "./controls.js";
@@ -13,12 +13,12 @@ const named = ([kind, , line]) =>
 /**
  * @param {import("../learn/play.js").Play} play
  * @param {{ at: number, console: string, entries: import("../learn/play.js").Entry[], futures: number, act: Record<string, (...args: unknown[]) => void> }} view
- *   `at` is how many of the entries are so now, `console` the one that is chosen
+ *   `at` is the number of applied entries, and `console` is the active console.
  */
 export function time(play, { at, console, entries, futures, act }) {
   const { app } = play.world;
   const dangers = play.world.dangers(console);
-  // The slider stops behind everything that somebody did; time that passed by itself is no stop.
+  // The slider has a stop after each action of the learner, but none for ticks of the running clock.
   const stops = [0, ...entries.flatMap(([kind], index) => (kind === "flow" ? [] : [index + 1]))];
   const stop = stops.findLastIndex((one) => one <= at);
   const next = at < entries.length ? entries[stops[stop + 1] - 1] : undefined;

@@ -1,6 +1,6 @@
 const escaped = (text: string) => text.replace(/[&<>"]/g, (letter) => `&#${letter.charCodeAt(0)};`);
 
-/** The game, with what its shards have below it. */
+/** Renders the game, with the status of the shards below it. */
 export const page = (player: string, visits: number, best: readonly [string, number][]) => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

@@ -1,4 +1,5 @@
-// A game: whoever clicks most leads. Sessions, a rate limit and a leaderboard live in a cluster of Durable Objects, which grows while people play.
+// A game in which the player with the most clicks leads. Sessions, a rate limit and a leaderboard are stored in a
+// cluster of Durable Objects, which can be resized while people play.
 import { CacheletObject, cluster, type Cluster } from "cachelet/durable-object";
 import { page } from "./page.js";
 
@@ -12,16 +13,18 @@ export class Cache extends CacheletObject {
   override memoryLimit = 32 << 20;
 }
 
-/** Clicks that one player may make in ten seconds. */
+/** The maximum number of clicks per player in ten seconds. */
 const LIMIT = 50;
 
 /**
- * The keys of a player stand in one of so many parts. A part is one slot, so that a click needs one object. There cannot be more useful
- * shards than parts.
+ * Players are divided into this many partitions. Each has one hash tag, so a click needs only one object. More shards
+ * than partitions would stay empty.
  */
 const PARTS = 64;
 
-/** Counts a click if the player has not made too many; one request to one object, which does all of it at once. */
+/**
+ * Counts a click unless the player is over the rate limit. The script runs atomically, in one request to one object.
+ */
 const CLICK = `
   local made = redis.call('INCR', KEYS[1])
   redis.call('EXPIRE', KEYS[1], 10)
@@ -31,7 +34,9 @@ const CLICK = `
 const partOf = (player: string) =>
   `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTS, 7)}}`;
 
-/** The best players, as this isolate saw them last: to ask all parts for each visitor would cost a request to each shard. */
+/**
+ * The top players, cached in this isolate. Reading all partitions for each visitor would cost a request to every shard.
+ */
 let best: { until: number; players: [name: string, score: number][] } = { until: 0, players: [] };
 
 async function leaders(cache: Cluster) {
@@ -73,7 +78,7 @@ export default {
         : Response.json({ score: Number(score) });
     }
 
-    // Every look at the shards asks all of them: this is for you, not for visitors.
+    // Reading the status queries every shard, so it is restricted to administrators.
     if (pathname === "/shards") {
       if (!env.ADMIN_TOKEN || request.headers.get("authorization") !== `Bearer ${env.ADMIN_TOKEN}`)
         return new Response("Missing or invalid admin token.\n", { status: 401 });

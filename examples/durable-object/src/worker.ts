@@ -4,10 +4,10 @@ interface Env {
   CACHE: DurableObjectNamespace<Cache>;
 }
 
-/** One database, wherever its visitors come from. What it answered is on the disk. */
+/** One database for visitors from all locations. A write is stored before its reply is sent. */
 export class Cache extends CacheletObject {}
 
-/** Requests that one visitor may make in a minute. */
+/** The maximum number of requests per visitor in a minute. */
 const LIMIT = 30;
 
 export default {
@@ -15,7 +15,7 @@ export default {
     const db = cacheletClient(env.CACHE, "site");
     const visitor = request.headers.get("cf-connecting-ip") ?? "unknown";
     const minute = `limit:${visitor}:${Math.floor(Date.now() / 60_000)}`;
-    // A transaction answers null only where a key that was watched has changed.
+    // exec() returns null only if a watched key has changed.
     const [made] = (await db.multi().incr(minute).expire(minute, 60).exec())!;
     if (made > LIMIT) return new Response("Too many requests, try again in a minute.\n", { status: 429 });
     const { pathname } = new URL(request.url);

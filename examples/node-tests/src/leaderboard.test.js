@@ -3,7 +3,7 @@ import { beforeEach, test } from "node:test";
 import { Redis, serverAt } from "cachelet/ioredis";
 import { Leaderboard } from "./leaderboard.js";
 
-// The program's own client, with a server inside this process: nothing to install or to clean up.
+// The application's usual client connects to an in-process server, so there is nothing to install or clean up.
 const server = serverAt();
 const redis = new Redis();
 beforeEach(() => server.reset());
@@ -19,6 +19,6 @@ test("the best come first", async () => {
   await board.add("ada", 3);
   await board.add("bob", 5);
   assert.deepEqual(await board.top(2), ["bob", "ada"]);
-  // The test looks at the same keys without waiting.
+  // The test can read the same keys synchronously.
   assert.equal(server.db.zcard("board"), 2);
 });

@@ -1,7 +1,7 @@
 import { openSync } from "cachelet";
 
-// Each isolate has a cache of its own, which ends with it: fit for what can be made again, not for counts. When it is full, what was
-// used least lately goes.
+// Each isolate has its own cache, which is lost when the isolate ends. Use it for values that can be computed again,
+// not for counters. When it is full, the least recently used keys are evicted.
 const cache = openSync({ config: { "maxmemory-policy": "allkeys-lru" } });
 
 export default {
@@ -15,7 +15,7 @@ export default {
   },
 };
 
-/** What takes long: a database, another service. */
+/** A stand-in for a slow operation, such as a database query or a call to another service. */
 async function slow(request: Request): Promise<string> {
   await scheduler.wait(200);
   return `The answer to ${new URL(request.url).pathname}\n`;
