@@ -5,27 +5,27 @@ import { dirname, join, relative } from "node:path";
 import { transform } from "esbuild";
 import { filesBelow } from "./shell.mjs";
 
-const elsewhere =
+const EXCLUDED =
   /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^cache[\\/]workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
 
 /**
  * Replaces wasm/packed.js. require() implies a file system, and bundlers use the ES modules, so the engine is not
  * embedded again.
  */
-const beside = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;
+const ENGINE_LOADER = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;
 
 /** Writes dist/cjs and returns the paths of its files. */
 export async function commonjs(dist) {
   const out = join(dist, "cjs");
-  const files = filesBelow(dist, (file) => !elsewhere.test(file) && /\.(?:js|d\.ts)$/.test(file));
+  const files = filesBelow(dist, (file) => !EXCLUDED.test(file) && /\.(?:js|d\.ts)$/.test(file));
   for (const file of files) {
     const [from, to] = [join(dist, file), join(out, file)];
     mkdirSync(dirname(to), { recursive: true });
     if (file.endsWith(".js"))
-      writeFileSync(to, await required(readFileSync(from, "utf8"), relative(dirname(to), from)));
+      writeFileSync(to, await toCommonJs(readFileSync(from, "utf8"), relative(dirname(to), from)));
     else copyFileSync(from, to);
   }
-  writeFileSync(join(out, "wasm/packed.js"), beside);
+  writeFileSync(join(out, "wasm/packed.js"), ENGINE_LOADER);
   writeFileSync(join(out, "package.json"), '{ "type": "commonjs" }\n');
   return [...files, "package.json"].map((file) => join(out, file));
 }
@@ -34,7 +34,7 @@ export async function commonjs(dist) {
  * Converts a module to CommonJS. `original` is the path from the copy to the ES module, whose URL replaces
  * `import.meta.url`.
  */
-async function required(source, original) {
+async function toCommonJs(source, original) {
   const path = JSON.stringify(original.replaceAll("\\", "/"));
   const banner = source.includes("import.meta.url")
     ? `const cachelet_url = require("node:url").pathToFileURL(require("node:path").join(__dirname, ${path})).href;`
@@ -52,14 +52,14 @@ async function required(source, original) {
     define: { "import.meta.url": "cachelet_url" },
     banner,
   });
-  return replacing(source, code);
+  return adaptDriver(source, code);
 }
 
 /**
  * Adapts a driver, which replaces the library that it imports. Under `jest.mock()` it has to ask Jest for the real library.
  * Its default export carries all other exports, and becomes `module.exports` because `require("ioredis")` is a class.
  */
-function replacing(source, code) {
+function adaptDriver(source, code) {
   const library = /^export \* from ("(?:io)?redis\/[^"]+");/m.exec(source)?.[1];
   if (library === undefined) return code;
   const before = `const actual = typeof jest === "object" && jest.requireActual ? jest.requireActual : require;\n`;

@@ -8,7 +8,7 @@ import { Demo } from "./home/demo.js";
 import { isHome, showPage } from "./home/page.js";
 import { readLesson } from "./learn/lesson.js";
 import { NAMED } from "./learn/machine.js";
-import { LONGEST, Play, TICK_MS } from "./learn/play.js";
+import { MAX_SAVED_ENTRIES, Play, TICK_MS } from "./learn/play.js";
 import { journalOf, keep, keepLastLesson, keepProgress, progress } from "./learn/kept.js";
 import { readLink, writeLink } from "./learn/link.js";
 import { setRoute } from "./route.js";
@@ -47,7 +47,7 @@ function found(world, console) {
 }
 
 /** The sandbox: a lesson without steps. Like most servers, it has a disk and an append-only log. */
-const FREE = readLesson("", '# Sandbox\nneeds server --save "" --appendonly yes --appendfsync everysec');
+const SANDBOX = readLesson("", '# Sandbox\nneeds server --save "" --appendonly yes --appendfsync everysec');
 /** The ID, title, chapter and number of steps of every lesson. */
 const all = LESSONS.contents;
 /** The IDs of the completed lessons. */
@@ -70,7 +70,7 @@ function fetchLessons() {
 }
 
 /** Whether the command reference embeds this page. It then shows the reader's own saved session. */
-const isBeside = window.top !== window && location.hash.startsWith("#beside=") && isOurs(window.parent);
+const isBeside = window.top !== window && location.hash.startsWith("#beside=") && isSameOrigin(window.parent);
 
 /**
  * The parameters from another page that embeds this one. Its commands may run without confirmation, because nothing is
@@ -78,7 +78,7 @@ const isBeside = window.top !== window && location.hash.startsWith("#beside=") &
  */
 const framed = window.top === window || isBeside ? undefined : new URLSearchParams(location.hash.slice(1));
 
-function isOurs(page) {
+function isSameOrigin(page) {
   try {
     return page.location.origin === location.origin;
   } catch {
@@ -165,14 +165,14 @@ class App {
     this.entries = state.entries;
     this.futures = state.futures ?? [];
     this.solution = false;
-    if (!framed && lesson !== FREE) keepLastLesson(lesson.id);
+    if (!framed && lesson !== SANDBOX) keepLastLesson(lesson.id);
     $("changes").textContent = "";
-    $("task").hidden = lesson === FREE;
-    document.body.classList.toggle("free", lesson === FREE);
+    $("task").hidden = lesson === SANDBOX;
+    document.body.classList.toggle("free", lesson === SANDBOX);
     document.body.classList.toggle("group", Boolean(lesson.group));
     document.body.classList.toggle("framed", window.top !== window);
     document.body.classList.toggle("beside", isBeside);
-    document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === FREE));
+    document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === SANDBOX));
     const views = lesson.group ? ["nodes", "keys"] : lesson.app ? ["app", "keys"] : ["keys", "memory", "log"];
     for (const tab of $("tabs").children) tab.hidden = !views.includes(tab.id.slice("tab-".length));
     this.view = state.view ?? lesson.view;
@@ -183,7 +183,7 @@ class App {
   }
 
   async #download(id) {
-    if (!all.some((lesson) => lesson.id === id)) return FREE;
+    if (!all.some((lesson) => lesson.id === id)) return SANDBOX;
     const lesson = (await fetchLessons()).find((one) => one.id === id);
     if (lesson.group && !this.group.Group) this.group = await importGroup();
     return lesson;
@@ -205,7 +205,7 @@ class App {
 
   #save() {
     if (framed) return;
-    const isSaved = this.entries.length < LONGEST && keep(this.lesson.id, this.entries);
+    const isSaved = this.entries.length < MAX_SAVED_ENTRIES && keep(this.lesson.id, this.entries);
     if (this.#isSaved && !isSaved)
       showNotice(
         "This session is too large to save, or the browser's storage is unavailable. A reload will lose your latest work.",
@@ -224,7 +224,7 @@ class App {
   }
 
   #focusStep() {
-    if (this.play.step || this.lesson === FREE) this.#toPrompt();
+    if (this.play.step || this.lesson === SANDBOX) this.#toPrompt();
     else $("notes").focus();
     revealStep($("task"));
   }
@@ -232,7 +232,7 @@ class App {
   /** Focuses the prompt, except on touch screens, where that would open the keyboard. */
   #toPrompt() {
     if (matchMedia("(pointer: fine)").matches) $("line").focus();
-    else $(this.lesson === FREE ? "log" : "task").focus();
+    else $(this.lesson === SANDBOX ? "log" : "task").focus();
   }
 
   /** Restores the state after the first `at` entries of the journal. */
@@ -246,7 +246,7 @@ class App {
       structuredClone(this.entries.slice(0, at)),
       this.lesson.group && this.group.Group,
     );
-    if (this.lesson === FREE && previous?.lesson === FREE) this.play.isClockRunning = previous.isClockRunning;
+    if (this.lesson === SANDBOX && previous?.lesson === SANDBOX) this.play.isClockRunning = previous.isClockRunning;
     this.play.onShow = (what) => this.console.show(what);
     this.console.choose(console || this.play.world.consoles[0], this.play);
     this.before = undefined;
@@ -262,13 +262,13 @@ class App {
     }
     const isAct = entry[0] !== "flow";
     if (isAct) this.before = new Map(this.found.keys.map((key) => [key.name, summaryOf(key)]));
-    this.told = this.play.world.events.length;
+    this.eventsBefore = this.play.world.events.length;
     const wasDone = this.play.isDone;
     this.play.do(entry);
     this.entries = this.play.entries.slice();
     this.at = this.entries.length;
     // In a lesson, the running clock can complete a step, so its ticks are saved too.
-    if (isAct || this.lesson !== FREE) this.#save();
+    if (isAct || this.lesson !== SANDBOX) this.#save();
     this.refresh(isAct);
     // The running clock can solve a step too.
     if (this.play.step && (isAct || this.play.isDone !== wasDone)) revealStep($("task"));
@@ -320,13 +320,13 @@ class App {
     },
     offer: (line) => {
       const { world } = this.play;
-      const [, console = world.consoles[0], bare] = NAMED.exec(line);
-      if (world.isControl(bare)) return this.do(["run", this.console.active, bare]);
+      const [, console = world.consoles[0], command] = NAMED.exec(line);
+      if (world.isControl(command)) return this.do(["run", this.console.active, command]);
       if (console !== this.console.active) {
         this.console.choose(console);
         this.refresh();
       }
-      this.console.offer([world.resolve(bare)]);
+      this.console.offer([world.resolve(command)]);
     },
     control: (line) => this.do(["run", this.console.active, line]),
     undo: () => {
@@ -359,11 +359,11 @@ class App {
       const metrics = kind === "run" && (line === "traffic" || line === "burst") && play.world.app?.[line];
       $("changes").textContent = metrics
         ? summaryLine(metrics)
-        : [reply, play.world.events.slice(this.told).at(-1)?.text ?? changes(this.found, this.before)]
+        : [reply, play.world.events.slice(this.eventsBefore).at(-1)?.text ?? changes(this.found, this.before)]
             .filter(Boolean)
             .join(" · ");
     }
-    if (this.lesson !== FREE)
+    if (this.lesson !== SANDBOX)
       render(
         task(play, {
           solution: this.solution,

@@ -15,7 +15,7 @@ import { listenToTabs } from "./views/tabs.js";
 const $ = (id) => document.getElementById(id);
 const decoder = new TextDecoder();
 /** The time between two refreshes of the views. */
-const PAUSE = 2000;
+const POLL_INTERVAL_MS = 2000;
 /** A pasted command waits this long for the previous reply, so that the log alternates between commands and replies. */
 const REPLY_WAIT_MS = 250;
 
@@ -241,7 +241,7 @@ async function poll() {
     await sample();
     if (!isDrawing) void refresh();
   }
-  setTimeout(poll, PAUSE);
+  setTimeout(poll, POLL_INTERVAL_MS);
 }
 
 listenToTabs((chosen) => {

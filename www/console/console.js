@@ -9,10 +9,10 @@ import { explainUnsupported } from "./unsupported.js";
 const $ = (id) => document.getElementById(id);
 const decoder = new TextDecoder();
 
-const isTouched = matchMedia("(pointer: coarse)");
+const touchScreen = matchMedia("(pointer: coarse)");
 
 /** The maximum number of log entries, which limits the memory of a page that stays open. */
-const LOG = 1000;
+const MAX_LOG_ENTRIES = 1000;
 /** How long pasted commands run before the page may handle input again. */
 const PASTE_SLICE_MS = 100;
 
@@ -21,12 +21,12 @@ const prompt = ({ db, tx, name = "cachelet" }) => `${name}${db ? `[${db}]` : ""}
 const buttonOf = (name) => `console-${name.toLowerCase()}`;
 
 /** Truncates very long lines, and shows their length instead. */
-const brief = (text) =>
+const truncateLines = (text) =>
   text.replace(/^.{2000,}$/gm, (line) => `${line.slice(0, 200)}… (${line.length.toLocaleString("en")} characters)`);
 
 export class Console {
   active = "A";
-  #idle = isTouched.matches
+  #idle = touchScreen.matches
     ? "Type a command, or HELP."
     : "Type a command, like SET greeting hello. Press Tab to complete, or type HELP.";
   #history = new History();
@@ -57,7 +57,7 @@ export class Console {
       .then((response) => response.json())
       .then((commands) => {
         this.#completions = new Completions(commands);
-        this.#look();
+        this.#drawHints();
       })
       .catch(() => {});
   }
@@ -71,12 +71,12 @@ export class Console {
       line.value = "";
       this.#enter(typed);
       this.#completions.reset();
-      this.#look();
+      this.#drawHints();
       this.#next();
     });
     line.addEventListener("input", () => {
       this.#completions.reset();
-      this.#look();
+      this.#drawHints();
     });
     line.addEventListener("paste", (event) => this.#paste(event));
     line.addEventListener("keydown", (event) => this.#press(event));
@@ -121,7 +121,7 @@ export class Console {
     if (paste.line !== undefined) this.line.value = paste.line;
     this.#sayAfter(this.#enterAll(paste.run), paste.note);
     this.#completions.reset();
-    this.#look();
+    this.#drawHints();
   }
 
   /** Runs pasted commands, and lets the page respond in between. Ctrl+C, another paste, console or lesson stops it. */
@@ -155,11 +155,11 @@ export class Console {
     if (event.key === "Tab" && !event.shiftKey && this.#completions.completes(line.value)) {
       event.preventDefault();
       line.value = this.#completions.next(line.value, 1);
-      this.#look();
+      this.#drawHints();
     } else if (event.key === "ArrowUp" || event.key === "ArrowDown") {
       event.preventDefault();
       line.value = this.#history.walk(event.key === "ArrowUp" ? -1 : 1, line.value);
-      this.#look();
+      this.#drawHints();
     } else if (event.ctrlKey && event.key === "l") {
       event.preventDefault();
       this.#clear();
@@ -173,14 +173,14 @@ export class Console {
       this.#pasted = undefined;
       if (line.value) line.value = "";
       else this.interrupt(this.active);
-      this.#look();
+      this.#drawHints();
     }
   }
 
   /** Shows another console. */
   choose(name, play = this.play) {
     this.active = name;
-    this.#list(play.world.consoles);
+    this.#drawButtons(play.world.consoles);
     for (const one of this.#names) $(buttonOf(one)).ariaPressed = String(one === name);
     $(buttonOf(name)).classList.remove("news");
     this.showAll(play);
@@ -188,7 +188,7 @@ export class Console {
   }
 
   /** Creates a button for each console. */
-  #list(names) {
+  #drawButtons(names) {
     if (names.join() === this.#names.join()) return;
     this.#names = names;
     $("consoles").replaceChildren(
@@ -206,7 +206,7 @@ export class Console {
   showAll(play) {
     this.play = play;
     this.#clear();
-    for (const what of play.shown.slice(-LOG)) this.#print(what);
+    for (const what of play.shown.slice(-MAX_LOG_ENTRIES)) this.#print(what);
   }
 
   #clear() {
@@ -233,7 +233,7 @@ export class Console {
     } else if (fault !== undefined) this.#log([`(error) ${fault}`], "error", log);
     else
       this.#log(
-        [brief(isText && node.type !== "error" ? decoder.decode(printRaw(node)).trimEnd() : print(node))],
+        [truncateLines(isText && node.type !== "error" ? decoder.decode(printRaw(node)).trimEnd() : print(node))],
         node.type === "error" ? "error" : node.type === "push" ? "push" : "reply",
         log,
       );
@@ -261,14 +261,14 @@ export class Console {
     entry.className = kind;
     entry.append(...content);
     log.append(entry);
-    while (log.childElementCount > LOG) log.firstElementChild.remove();
+    while (log.childElementCount > MAX_LOG_ENTRIES) log.firstElementChild.remove();
     log.scrollTop = log.scrollHeight;
   }
 
   /** Sets the text that is shown below the prompt while it has no command. */
   set idle(text) {
     this.#idle = text;
-    this.#look();
+    this.#drawHints();
   }
 
   /** Runs lines that were entered before the page had loaded. */
@@ -286,7 +286,7 @@ export class Console {
 
   #next() {
     if (this.#offered.length > 0 && this.line.value === "") this.line.value = this.#offered.shift();
-    this.#look();
+    this.#drawHints();
   }
 
   /** @param {{ db: number, tx: boolean }} state Shown in the prompt. */
@@ -294,15 +294,15 @@ export class Console {
     $("mark").textContent = prompt(state);
   }
 
-  #look() {
+  #drawHints() {
     const { chosen } = this.#completions;
     // Touch keyboards have no Tab key, so completions are shown as buttons while typing.
-    const choices = isTouched.matches
+    const choices = touchScreen.matches
       ? this.#completions.starting(this.line.value).slice(0, 8)
       : this.#completions.choices;
     $("hint").textContent = this.#completions.hint(this.line.value);
     $("about").textContent = this.#completions.about(this.line.value) || this.#idle;
-    $("choices").hidden = choices.length < (isTouched.matches ? 1 : 2);
+    $("choices").hidden = choices.length < (touchScreen.matches ? 1 : 2);
     $("choices").replaceChildren(
       ...choices.slice(0, 60).map((choice, at) => {
         const item = document.createElement("li");
@@ -313,7 +313,7 @@ export class Console {
         button.addEventListener("click", () => {
           this.line.value = `${choice} `;
           this.#completions.reset();
-          this.#look();
+          this.#drawHints();
           this.line.focus();
         });
         item.append(button);

@@ -10,22 +10,22 @@ import { Machine, NAMED } from "./machine.js";
 import { textOf } from "./replies.js";
 import { Session } from "./session.js";
 
-const BEGINS = Date.UTC(2026, 0, 1, 12);
+const START_TIME = Date.UTC(2026, 0, 1, 12);
 export const SLOTS = 16_384;
 /** The console of a cluster-aware client. */
 const APP = "App";
 /** The name under which the Sentinels monitor their master. */
-const MAIN = "main";
+const MASTER_NAME = "main";
 /** The maximum number of attempts when the client follows MOVED and ASK. */
-const TURNS = 5;
+const MAX_ATTEMPTS = 5;
 /** The time after which a silent server is considered down. The default is 30 s for Sentinel and 15 s for a cluster. */
-const PATIENCE = 3000;
+const NODE_TIMEOUT_MS = 3000;
 /** The approximate number of keys per node that the diagram shows as dots. */
-const DOTS = 100;
+const MAX_KEY_DOTS = 100;
 /** The simulated time that a line takes, because some work waits for the servers' next periodic task. */
-const MOMENT = 100;
+const LINE_DURATION_MS = 100;
 /** The maximum time for the servers to connect to each other at startup. */
-const SETTLING = 15_000;
+const STARTUP_TIMEOUT_MS = 15_000;
 /** How long Next event waits for an event. A Sentinel can take 10 s to notice that an old master is back. */
 const EVENT_TIMEOUT_MS = 15_000;
 
@@ -90,11 +90,11 @@ class Server {
         instance.door.rarely((engine) => engine.set_log((_, text) => group.hear(this.name, text)));
       },
     });
-    if (this.isSentinel) for (const words of this.#watched()) this.db.instance.door.configure("sentinel", words);
+    if (this.isSentinel) for (const words of this.#sentinelConfig()) this.db.instance.door.configure("sentinel", words);
   }
 
   /** Returns a Sentinel's configuration lines: those that it has saved, or else initial ones that list all servers. */
-  #watched() {
+  #sentinelConfig() {
     const written = this.files.get("sentinel save");
     if (written)
       return decoder
@@ -104,11 +104,13 @@ class Server {
     const [master, ...others] = this.group.servers.filter((server) => server !== this);
     return [
       ["myid", idOf(this.name)],
-      ["monitor", MAIN, master.ip, "6379", "2"],
-      ["down-after-milliseconds", MAIN, String(PATIENCE)],
-      ["failover-timeout", MAIN, "5000"],
+      ["monitor", MASTER_NAME, master.ip, "6379", "2"],
+      ["down-after-milliseconds", MASTER_NAME, String(NODE_TIMEOUT_MS)],
+      ["failover-timeout", MASTER_NAME, "5000"],
       ...others.map(({ name, ip, isSentinel }) =>
-        isSentinel ? ["known-sentinel", MAIN, ip, "26379", idOf(name)] : ["known-replica", MAIN, ip, "6379"],
+        isSentinel
+          ? ["known-sentinel", MASTER_NAME, ip, "26379", idOf(name)]
+          : ["known-replica", MASTER_NAME, ip, "6379"],
       ),
     ];
   }
@@ -150,13 +152,13 @@ export class Group extends Machine {
   powers = ["kill", "start", "cut", "join"];
   // Simulating an hour on seven servers would be too slow.
   strides = this.strides.slice(0, 2);
-  network = new Network(BEGINS);
+  network = new Network(START_TIME);
   #chronicle = new Chronicle((text) => this.servers.find(({ name, ip }) => ip === text || idOf(name) === text)?.name);
   events = this.#chronicle.events;
   /** The latest key that a console used in a cluster, as `{ key, slot }`. */
   asked;
   /** The cluster client's cached slot map, as `[first, last, server]`. */
-  #map = [];
+  #slotMap = [];
   #answer;
 
   constructor(open, { group: [kind, ...words], seed = [1, 2] }) {
@@ -167,10 +169,10 @@ export class Group extends Machine {
       .flatMap((names, shade) => names.map((name) => [name, shade]))
       .map(([name, shade], at) => new Server(this, name, at + 1, shade));
     this.consoles = [...this.servers.map(({ name }) => name), ...(this.isCluster ? [APP] : [])];
-    if (this.isCluster) this.#share(shards.filter((_, at) => !words[at].startsWith("+")));
-    else this.#follow(shards);
+    if (this.isCluster) this.#configureCluster(shards.filter((_, at) => !words[at].startsWith("+")));
+    else this.#configureReplication(shards);
     for (const server of this.servers) server.start();
-    this.#wait();
+    this.#waitUntilReady();
     this.events.length = 0;
   }
 
@@ -189,7 +191,7 @@ export class Group extends Machine {
   }
 
   /** Configures a master with its replicas, and the Sentinels that monitor them. */
-  #follow(shards) {
+  #configureReplication(shards) {
     for (const [first, ...replicas] of shards) {
       const master = this.named(first);
       master.isSentinel = replicas.length === 0;
@@ -204,7 +206,7 @@ export class Group extends Machine {
   }
 
   /** Writes each node's cluster configuration file, so that the cluster starts already formed. */
-  #share(shards) {
+  #configureCluster(shards) {
     const line = (server, me) => {
       const shard = shards.findIndex((names) => names.includes(server.name));
       const isMaster = shards[shard][0] === server.name;
@@ -215,7 +217,11 @@ export class Group extends Machine {
     };
     const all = shards.flat().map((name) => this.named(name));
     for (const server of this.servers) {
-      server.config = { "cluster-enabled": "yes", "cluster-node-timeout": PATIENCE, "repl-diskless-sync-delay": 0 };
+      server.config = {
+        "cluster-enabled": "yes",
+        "cluster-node-timeout": NODE_TIMEOUT_MS,
+        "repl-diskless-sync-delay": 0,
+      };
       const alone = `${idOf(server.name)} ${server.address}@16379,,tls-port=0,shard-id=${idOf(server.name)} myself,master - 0 0 0 connected\n`;
       const known = all.includes(server) ? all.map((one) => line(one, server)) : [alone];
       server.files.set(
@@ -226,7 +232,7 @@ export class Group extends Machine {
   }
 
   /** Advances the clock until all servers are connected to each other. */
-  #wait() {
+  #waitUntilReady() {
     const sentinels = this.servers.filter(({ isSentinel }) => isSentinel).length;
     const all = `slaves=${this.servers.length - sentinels - 1},sentinels=${sentinels}`;
     const isReady = (server) => {
@@ -238,7 +244,8 @@ export class Group extends Machine {
       );
     };
     this.network.settle();
-    for (let waited = 0; !this.servers.every(isReady) && waited < SETTLING; waited += 500) this.network.pass(500);
+    for (let waited = 0; !this.servers.every(isReady) && waited < STARTUP_TIMEOUT_MS; waited += 500)
+      this.network.pass(500);
   }
 
   /** Adds a line of a server's log to the timeline. */
@@ -283,7 +290,7 @@ export class Group extends Machine {
 
   #lookAt(server, about) {
     if (server.isSentinel)
-      return { ...about, of: this.at(server.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MAIN)?.[0])?.name };
+      return { ...about, of: this.at(server.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)?.[0])?.name };
     const [role, master, , link] = server.call("ROLE");
     if (role !== "master")
       Object.assign(about, { role: "replica", of: this.at(master)?.name, isLinked: link === "connected" });
@@ -320,7 +327,7 @@ export class Group extends Machine {
       keys:
         role === "master"
           ? server
-              .call("SCAN", 0, "COUNT", DOTS)[1]
+              .call("SCAN", 0, "COUNT", MAX_KEY_DOTS)[1]
               .map((key) => ({ key, slot: server.call("CLUSTER", "KEYSLOT", key) }))
           : [],
     };
@@ -356,12 +363,12 @@ export class Group extends Machine {
 
   send(console, lines) {
     for (const words of lines) {
-      const sent = words.map((word) => this.#meant(word));
+      const sent = words.map((word) => this.#expandNodeId(word));
       if (this.isCluster) this.#noteKey(sent);
       if (console === APP) this.#ask(sent, (node, isText) => this.receive(console, node, isText), console);
       else this.#sendTo(this.named(console), sent, console, (node, isText) => this.receive(console, node, isText));
     }
-    this.network.pass(MOMENT);
+    this.network.pass(LINE_DURATION_MS);
   }
 
   /** Records the command's first key, if it has one. */
@@ -377,7 +384,7 @@ export class Group extends Machine {
   }
 
   /** Replaces `$C` with the ID of node C, so that learners need not copy 40 digits. */
-  #meant(word) {
+  #expandNodeId(word) {
     const name = this.isCluster && word[0] === 0x24 ? decoder.decode(word.subarray(1)).toUpperCase() : "";
     return this.named(name) ? encoder.encode(this.named(name).call("CLUSTER", "MYID") ?? idOf(name)) : word;
   }
@@ -399,7 +406,7 @@ export class Group extends Machine {
       this.#answer = take;
     };
     let server = this.#nodeFor(words);
-    for (let turn = 0; turn < TURNS; turn++) {
+    for (let turn = 0; turn < MAX_ATTEMPTS; turn++) {
       ask(server, words);
       const [, how, slot, address] = /^(MOVED|ASK) (\d+) (\S+)/.exec(reply ? textOf(reply.node) : "") ?? [];
       const next = address && this.at(address);
@@ -408,7 +415,7 @@ export class Group extends Machine {
         { type: "status", text: encoder.encode(`-> ${how} ${slot}: redirected to ${next.name} at ${address}`) },
         true,
       );
-      if (how === "MOVED") this.#learn(next);
+      if (how === "MOVED") this.#reloadSlots(next);
       else ask(next, [encoder.encode("ASKING")]);
       server = next;
     }
@@ -420,23 +427,23 @@ export class Group extends Machine {
     const alive = this.servers.filter(({ isUp, isCut }) => isUp && !isCut);
     if (alive.length === 0) throw new Error("Could not connect to any node of the cluster");
     const slot = words.length > 1 ? alive[0].call("CLUSTER", "KEYSLOT", words[1]) : 0;
-    const owner = () => this.#map.find(([first, last]) => first <= slot && slot <= last)?.[2];
+    const owner = () => this.#slotMap.find(([first, last]) => first <= slot && slot <= last)?.[2];
     // An unreachable owner may have been replaced by its replica.
-    if (this.#map.length > 0 && !alive.includes(owner())) this.#learn(alive[0]);
+    if (this.#slotMap.length > 0 && !alive.includes(owner())) this.#reloadSlots(alive[0]);
     return alive.includes(owner()) ? owner() : alive[0];
   }
 
   /** Reloads the whole slot map, as cluster clients do after a redirection. */
-  #learn(server) {
-    this.#map = server.call("CLUSTER", "SLOTS").map(([first, last, [ip]]) => [first, last, this.at(ip)]);
+  #reloadSlots(server) {
+    this.#slotMap = server.call("CLUSTER", "SLOTS").map(([first, last, [ip]]) => [first, last, this.at(ip)]);
   }
 
   /**
    * Runs a command in a hidden session, on the server that the line names, or else on the first that returns no error.
    */
   ask(line) {
-    const [, name, bare] = NAMED.exec(line);
-    const words = splitLine(bare).map((word) => this.#meant(word));
+    const [, name, command] = NAMED.exec(line);
+    const words = splitLine(command).map((word) => this.#expandNodeId(word));
     const asked = name && name !== APP ? [this.named(name)] : this.servers.filter(({ isSentinel }) => !isSentinel);
     let answer;
     for (const server of asked) {

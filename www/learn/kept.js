@@ -10,7 +10,7 @@ const SINGLE_JOURNAL = "cachelet-play";
 const DONE = "cachelet-lessons";
 const KNOWN = "cachelet-cards";
 /** The maximum length of a saved value. Browsers allow only a few megabytes in total. */
-const MOST = 1_000_000;
+const MAX_SAVED_LENGTH = 1_000_000;
 
 function read(name) {
   try {
@@ -24,7 +24,7 @@ function read(name) {
 function write(name, value) {
   try {
     const text = JSON.stringify(value);
-    if (text.length > MOST) return false;
+    if (text.length > MAX_SAVED_LENGTH) return false;
     localStorage.setItem(name, text);
     return true;
   } catch {
@@ -64,10 +64,10 @@ export const lastLesson = () => String(read(LAST) ?? read(SINGLE_JOURNAL)?.lesso
 export const keepLastLesson = (id) => write(LAST, id);
 
 /** Drops entries that contain a password, before a journal is saved or shared. */
-export const harmless = (entries) =>
+export const withoutSecrets = (entries) =>
   entries.filter(([kind, , line]) => !(kind === "type" || kind === "run") || !isSecret(line));
 
-export const keep = (lesson, entries) => write(JOURNAL + lesson, harmless(entries));
+export const keep = (lesson, entries) => write(JOURNAL + lesson, withoutSecrets(entries));
 
 const ids = (name) => new Set([read(name)].flat().filter((id) => typeof id === "string"));
 

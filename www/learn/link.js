@@ -1,16 +1,16 @@
 // Share links. The journal is compressed into the URL's fragment, which is never sent to a server.
-import { harmless, sound } from "./kept.js";
+import { sound, withoutSecrets } from "./kept.js";
 
 /** The limits of a journal: in characters of the link, and in bytes after decompression. */
-const LONGEST = 16_000;
-const LARGEST = 1_000_000;
+const MAX_LINK_LENGTH = 16_000;
+const MAX_JOURNAL_BYTES = 1_000_000;
 
 const through = async (bytes, stream) => {
   const parts = [];
   let size = 0;
   for await (const part of new Blob([bytes]).stream().pipeThrough(stream)) {
     size += part.length;
-    if (size > LARGEST) throw new RangeError("the link contains too much data");
+    if (size > MAX_JOURNAL_BYTES) throw new RangeError("the link contains too much data");
     parts.push(part);
   }
   return new Uint8Array(await new Blob(parts).arrayBuffer());
@@ -19,21 +19,21 @@ const through = async (bytes, stream) => {
 /** Returns the share link for a journal. */
 export async function writeLink(lesson, entries) {
   const packed = await through(
-    new TextEncoder().encode(JSON.stringify({ lesson, entries: harmless(entries) })),
+    new TextEncoder().encode(JSON.stringify({ lesson, entries: withoutSecrets(entries) })),
     new CompressionStream("deflate-raw"),
   );
   const text = btoa(String.fromCharCode(...packed))
     .replaceAll("+", "-")
     .replaceAll("/", "_")
     .replace(/=+$/, "");
-  if (text.length > LONGEST) throw new RangeError("the session is too large to share as a link");
+  if (text.length > MAX_LINK_LENGTH) throw new RangeError("the session is too large to share as a link");
   return `${location.origin}${location.pathname}#play=${text}`;
 }
 
 /** Returns the lesson and journal of a share link, or undefined if the fragment is not one. */
 export async function readLink(hash) {
   const text = /^#play=([\w-]+)$/.exec(hash)?.[1];
-  if (!text || text.length > LONGEST) return undefined;
+  if (!text || text.length > MAX_LINK_LENGTH) return undefined;
   const packed = Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) =>
     letter.charCodeAt(0),
   );

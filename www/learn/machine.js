@@ -5,7 +5,7 @@ import { textOf } from "./replies.js";
 
 const SIZES = { b: 1, kb: 1024, mb: 1024 ** 2 };
 /** The maximum repeat count of a line. */
-const MOST = 10_000;
+const MAX_REPEATS = 10_000;
 const decoder = new TextDecoder();
 
 /** A line that names its console: `B> GET a`. */
@@ -94,8 +94,8 @@ export class Machine {
 
   /** Runs a line in lesson syntax, which may be a control or name its console, as in `B> GET a`. */
   run(line, console = "A") {
-    const [, named = console, bare] = NAMED.exec(line.trim());
-    this.#perform(named, this.resolve(bare));
+    const [, named = console, command] = NAMED.exec(line.trim());
+    this.#perform(named, this.resolve(command));
     this.note();
   }
 
@@ -125,14 +125,14 @@ export class Machine {
       console,
       words.map((word) => decoder.decode(word)),
     );
-    if (!times) return this.send(console, lists([line]));
-    if (Number(times) > MOST) throw new RangeError(`a command can be repeated at most ${MOST} times`);
+    if (!times) return this.send(console, splitLines([line]));
+    if (Number(times) > MAX_REPEATS) throw new RangeError(`a command can be repeated at most ${MAX_REPEATS} times`);
     const filled = repeated.replace(/@(\d+)(b|kb|mb)\b/gi, (_, size, unit) =>
       "x".repeat(Math.min(Number(size) * SIZES[unit.toLowerCase()], SIZES.mb)),
     );
     this.send(
       console,
-      lists(
+      splitLines(
         Array.from({ length: Number(times) }, (_, at) => at + 1),
         (number) => filled.replaceAll("#", String(number)),
       ),
@@ -147,7 +147,7 @@ export class Machine {
 }
 
 /** Splits lines into words. It is lazy, because all repetitions of a line together may be large. */
-function* lists(lines, write = (line) => line) {
+function* splitLines(lines, write = (line) => line) {
   for (const line of lines) {
     const words = splitLine(write(line));
     if (words === undefined) throw new SyntaxError("unbalanced quotes");

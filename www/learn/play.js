@@ -11,7 +11,7 @@ import { World } from "./world.js";
 /** @import { LessonMachine, Reply } from "./machine.js" */
 
 /** The longest journal that is saved, in entries. */
-export const LONGEST = 20_000;
+export const MAX_SAVED_ENTRIES = 20_000;
 /** How far a running clock advances at a time. */
 export const TICK_MS = 1000;
 
@@ -209,8 +209,8 @@ export class Play {
    */
   #line(kind, console, line) {
     const [, name, rest] = NAMED.exec(line) ?? [];
-    const [target, bare] = this.world.consoles.includes(name) ? [name, rest] : [console, line];
-    const sent = kind === "run" ? this.world.resolve(bare) : bare;
+    const [target, command] = this.world.consoles.includes(name) ? [name, rest] : [console, line];
+    const sent = kind === "run" ? this.world.resolve(command) : command;
     const replyCount = this.world.replies.length;
     const isControl = kind === "run" && this.world.isControl(sent);
     this.#show({ console: target, sent, isControl, state: { ...this.world.stateOf(target) } });

@@ -8,9 +8,9 @@ import { Machine } from "./machine.js";
 import { textOf } from "./replies.js";
 import { Session } from "./session.js";
 
-const BEGINS = Date.UTC(2026, 0, 1, 12);
+const START_TIME = Date.UTC(2026, 0, 1, 12);
 /** The usual step of the clock between two runs of the engine's periodic tasks. */
-const STRIDE = 1000;
+const STEP_MS = 1000;
 /** Enough for the usual replies to the views. */
 const VIEW_REPLY_BYTES = 16_000;
 const decoder = new TextDecoder();
@@ -18,7 +18,7 @@ const encoder = new TextEncoder();
 
 export class World extends Machine {
   /** Milliseconds since 1970. */
-  now = BEGINS;
+  now = START_TIME;
   disk = new Disk();
   #consoles = new Map();
   #hidden;
@@ -175,12 +175,12 @@ export class World extends Machine {
 
   /** Advances the clock in at most 60 steps. */
   pass(ms) {
-    this.#pass(ms, Math.max(STRIDE, ms / 60));
+    this.#pass(ms, Math.max(STEP_MS, ms / 60));
   }
 
   /** Advances the running clock. */
   flow(ms) {
-    this.#pass(ms, STRIDE);
+    this.#pass(ms, STEP_MS);
     this.note();
   }
 

@@ -6,11 +6,11 @@ import { duration, plural, truncate } from "./format.js";
 import { JSON_TYPE, jsonTree, MAX_PREVIEW_DOCUMENT_BYTES } from "./json-tree.js";
 
 /** The maximum number of keys shown. */
-const ROWS = 100;
+const MAX_ROWS = 100;
 /** The number of keys after which the scan stops. It runs after every command and every second. */
 const MAX_SCANNED = 5000;
 /** The maximum number of elements shown per key. */
-const DRAWN = 6;
+const MAX_ELEMENTS = 6;
 const NAMES = {
   string: "string",
   list: "list",
@@ -24,16 +24,19 @@ const NAMES = {
 /** For each type, reads the elements of the preview and the total number of elements. */
 const readers = {
   string: (db, key) => [db.strlen(key) > 200 ? [`${db.getrange(key, 0, 40)}…`] : [db.get(key) ?? ""], undefined],
-  list: (db, key) => [db.lrange(key, 0, DRAWN - 1), db.llen(key)],
+  list: (db, key) => [db.lrange(key, 0, MAX_ELEMENTS - 1), db.llen(key)],
   hash: (db, key) => [
     Object.entries(db.hlen(key) > 64 ? Object.fromEntries(pairs(db.hscan(key, 0)[1])) : db.hgetall(key)).slice(
       0,
-      DRAWN,
+      MAX_ELEMENTS,
     ),
     db.hlen(key),
   ],
-  set: (db, key) => [(db.scard(key) > 64 ? db.sscan(key, 0)[1] : db.smembers(key)).slice(0, DRAWN), db.scard(key)],
-  zset: (db, key) => [db.zrange(key, 0, DRAWN - 1, { rev: true, withscores: true }), db.zcard(key)],
+  set: (db, key) => [
+    (db.scard(key) > 64 ? db.sscan(key, 0)[1] : db.smembers(key)).slice(0, MAX_ELEMENTS),
+    db.scard(key),
+  ],
+  zset: (db, key) => [db.zrange(key, 0, MAX_ELEMENTS - 1, { rev: true, withscores: true }), db.zcard(key)],
   stream: (db, key) => [
     db.call("XREVRANGE", key, "+", "-", "COUNT", 3).map(([id, fields]) => [id, fields.join(" ")]),
     db.xlen(key),
@@ -55,7 +58,7 @@ export function keysOf(world, db = 0) {
   for (const name of client.scanIterator({ count: 1000 })) if (names.push(name) === MAX_SCANNED) break;
   const total = names.length === MAX_SCANNED ? client.dbsize() : names.length;
   names.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  const keys = names.slice(0, ROWS).flatMap((name) => {
+  const keys = names.slice(0, MAX_ROWS).flatMap((name) => {
     const type = client.type(name);
     const read = readers[type];
     if (!read) return [];
@@ -73,7 +76,7 @@ export function keysOf(world, db = 0) {
       },
     ];
   });
-  return { keys, more: Math.max(total - ROWS, 0), total, db };
+  return { keys, more: Math.max(total - MAX_ROWS, 0), total, db };
 }
 
 const drawings = {
@@ -134,17 +137,17 @@ export function changes(found, before) {
   if (!before) return "";
   const now = new Map(found.keys.map((key) => [key.name, summaryOf(key)]));
   const counted = (text) => Number(/^\["\w+",(\d+),/.exec(text)?.[1] ?? NaN);
-  const told = [];
+  const descriptions = [];
   for (const { name, type, content, count } of found.keys) {
     const old = before.get(name);
-    if (old === undefined) told.push(`${name} created`);
+    if (old === undefined) descriptions.push(`${name} created`);
     else if (old === now.get(name)) continue;
-    else if (type === "string") told.push(`${name} ${truncate(old, 20)} → ${truncate(content[0], 20)}`);
+    else if (type === "string") descriptions.push(`${name} ${truncate(old, 20)} → ${truncate(content[0], 20)}`);
     else
-      told.push(
+      descriptions.push(
         counted(old) >= 0 && counted(old) !== count ? `${name} ${counted(old)} → ${count} elements` : `${name} changed`,
       );
   }
-  for (const name of before.keys()) if (!now.has(name) && found.more === 0) told.push(`${name} removed`);
-  return told.length > 3 ? `${told.length} keys changed` : told.join(", ");
+  for (const name of before.keys()) if (!now.has(name) && found.more === 0) descriptions.push(`${name} removed`);
+  return descriptions.length > 3 ? `${descriptions.length} keys changed` : descriptions.join(", ");
 }

@@ -3,7 +3,7 @@ import { html, nothing } from "lit-html";
 import { repeat } from "lit-html/directives/repeat.js";
 import { plural, truncate } from "./format.js";
 
-const SHOWN = 200;
+const MAX_ROWS = 200;
 
 /** @param {import("../learn/world.js").World} world */
 export function effects(world) {
@@ -14,10 +14,10 @@ export function effects(world) {
   return html`
     <p class="about">${hasLog ? html`Each line records a write so that it can be replayed. <b class="safe">safe</b> means flushed to disk. <b class="written">written</b> means buffered by the operating system, and lost in a power failure.` : "An append-only log would contain these writes. This server has none, so a crash loses every write that is not in a snapshot."}</p>
     ${world.units.length === 0 ? html`<p class="empty">No writes yet.</p>` : nothing}
-    ${units.length > SHOWN ? html`<p class="about">Showing the newest ${SHOWN} of ${plural(units.length, "write")}.</p>` : nothing}
+    ${units.length > MAX_ROWS ? html`<p class="about">Showing the newest ${MAX_ROWS} of ${plural(units.length, "write")}.</p>` : nothing}
     <ol class="effects" reversed>
       ${repeat(
-        units.slice(-SHOWN).reverse(),
+        units.slice(-MAX_ROWS).reverse(),
         ({ number }) => number,
         (unit) =>
           html`<li class=${state(unit)}>${unit.effects.map(({ text }) => html`<code>${truncate(text, 120)}</code>`)}${state(unit) ? html`<small>${state(unit)}</small>` : nothing}</li>`,

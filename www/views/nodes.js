@@ -86,17 +86,17 @@ function plan(servers) {
 function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone, trouble }) {
   if (!isUp) return "down";
   if (trouble) return trouble;
-  const told = [];
-  if (role === "sentinel") told.push(of ? `Sentinel, monitoring master ${of}` : "Sentinel");
-  else if (role === "replica") told.push(`replica of ${of ?? "an unknown node"}${isLinked ? "" : ", not connected"}`);
-  else told.push(isAlone ? "not in the cluster" : "master");
+  const facts = [];
+  if (role === "sentinel") facts.push(of ? `Sentinel, monitoring master ${of}` : "Sentinel");
+  else if (role === "replica") facts.push(`replica of ${of ?? "an unknown node"}${isLinked ? "" : ", not connected"}`);
+  else facts.push(isAlone ? "not in the cluster" : "master");
   if (slots.length > 0)
-    told.push(`slots ${slots.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ")}`);
+    facts.push(`slots ${slots.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ")}`);
   for (const { slot, isSource, peer } of moving)
-    told.push(`slot ${slot} ${isSource ? "migrating to" : "importing from"} ${peer}`);
-  if (count !== undefined) told.push(plural(count, "key"));
-  if (isCut) told.push("disconnected");
-  return told.join(" · ");
+    facts.push(`slot ${slot} ${isSource ? "migrating to" : "importing from"} ${peer}`);
+  if (count !== undefined) facts.push(plural(count, "key"));
+  if (isCut) facts.push("disconnected");
+  return facts.join(" · ");
 }
 
 function ownerOf(servers, slot) {

@@ -20,7 +20,7 @@ const LIMIT = 50;
  * Players are divided into this many partitions. Each has one hash tag, so a click needs only one object. More shards
  * than partitions would stay empty.
  */
-const PARTS = 64;
+const PARTITIONS = 64;
 
 /**
  * Counts a click unless the player is over the rate limit. The script runs atomically, in one request to one object.
@@ -31,8 +31,8 @@ const CLICK = `
   if made > tonumber(ARGV[1]) then return false end
   return redis.call('ZINCRBY', KEYS[2], 1, ARGV[2])`;
 
-const partOf = (player: string) =>
-  `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTS, 7)}}`;
+const partitionOf = (player: string) =>
+  `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTITIONS, 7)}}`;
 
 /**
  * The top players, cached in this isolate. Reading all partitions for each visitor would cost a request to every shard.
@@ -42,7 +42,7 @@ let best: { until: number; players: [name: string, score: number][] } = { until:
 async function leaders(cache: Cluster) {
   if (Date.now() < best.until) return best.players;
   const boards = cache.pipeline();
-  for (let part = 0; part < PARTS; part++) boards.call("ZRANGE", `{p${part}}:board`, 0, 9, "REV", "WITHSCORES");
+  for (let part = 0; part < PARTITIONS; part++) boards.call("ZRANGE", `{p${part}}:board`, 0, 9, "REV", "WITHSCORES");
   const players = (await boards.exec()).flatMap((board) => board as [string, number][]);
   best = { until: Date.now() + 5_000, players: players.sort(([, a], [, b]) => b - a).slice(0, 10) };
   return best.players;
@@ -56,7 +56,7 @@ export default {
 
     if (pathname === "/" && request.method === "GET") {
       const id = player ?? crypto.randomUUID();
-      const session = `${partOf(id)}:session:${id}`;
+      const session = `${partitionOf(id)}:session:${id}`;
       const [visits] = (await cache
         .multi()
         .hincrby(session, "visits", 1)
@@ -70,7 +70,7 @@ export default {
 
     if (pathname === "/click" && request.method === "POST") {
       if (!player) return new Response("Open the page first.\n", { status: 400 });
-      const part = partOf(player);
+      const part = partitionOf(player);
       const limit = `${part}:limit:${player}:${Math.floor(Date.now() / 10_000)}`;
       const score = await cache.call("EVAL", CLICK, 2, limit, `${part}:board`, LIMIT, player);
       return score === null

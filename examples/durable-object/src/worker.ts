@@ -16,8 +16,8 @@ export default {
     const visitor = request.headers.get("cf-connecting-ip") ?? "unknown";
     const minute = `limit:${visitor}:${Math.floor(Date.now() / 60_000)}`;
     // exec() returns null only if a watched key has changed.
-    const [made] = (await db.multi().incr(minute).expire(minute, 60).exec())!;
-    if (made > LIMIT) return new Response("Too many requests, try again in a minute.\n", { status: 429 });
+    const [count] = (await db.multi().incr(minute).expire(minute, 60).exec())!;
+    if (count > LIMIT) return new Response("Too many requests, try again in a minute.\n", { status: 429 });
     const { pathname } = new URL(request.url);
     await db.zincrby("pages", 1, pathname);
     const visits = await db.zscore("pages", pathname);

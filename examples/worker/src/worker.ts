@@ -7,8 +7,8 @@ const cache = openSync({ config: { "maxmemory-policy": "allkeys-lru" } });
 export default {
   async fetch(request: Request): Promise<Response> {
     const key = `answer:${new URL(request.url).pathname}`;
-    const kept = cache.get(key);
-    if (kept !== null) return new Response(kept, { headers: { "x-cache": "hit" } });
+    const cached = cache.get(key);
+    if (cached !== null) return new Response(cached, { headers: { "x-cache": "hit" } });
     const answer = await slow(request);
     cache.set(key, answer, { ex: 60 });
     return new Response(answer, { headers: { "x-cache": "miss" } });
