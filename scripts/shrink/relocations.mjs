@@ -39,6 +39,8 @@ function readSymbols(module) {
   }
   const reader = new Reader(linking.sized());
   const functions = [...module.imports, ...module.functions];
+  // A symbol lacks the flag if it is exported with the linker's `--export`, which is how rustc exports statics.
+  const exportNames = new Set(module.exports.map(({ head }) => String(new Reader(Buffer.from(head)).sized())));
   return reader.list(() => {
     const [kind, flags] = [reader.byte(), reader.number()];
     const [isDefined, isExported] = [!(flags & FLAG.undefined), Boolean(flags & FLAG.exported)];
@@ -47,11 +49,12 @@ function readSymbols(module) {
       if (kind !== KIND.section && (isDefined || flags & FLAG.explicitName)) reader.sized();
       return { target: kind === KIND.function ? functions[index] : undefined, isExported };
     }
-    reader.sized();
+    const name = String(reader.sized());
     if (!isDefined) return { isExported };
     const [segment, offset, size] = [module.data[reader.number()], reader.number(), reader.number()];
     // Statics that start as zeros have no segment in the file.
-    return { target: segment && { bytes: segment.subarray(offset, offset + size) }, isExported };
+    const target = segment && { bytes: segment.subarray(offset, offset + size) };
+    return { target, isExported: isExported || exportNames.has(name) };
   });
 }
 
@@ -94,12 +97,15 @@ export function readRelocations(module) {
     objects: symbols.flatMap(({ target }) => (target && "bytes" in target ? [target] : [])),
     roots: symbols.flatMap(({ target, isExported }) => (target && isExported ? [target] : [])),
     /**
-     * What a data object or a function's remaining instructions refer to.
+     * Returns the functions and data that a data object or a function's remaining instructions refer to.
      * @param {Target} source
      * @returns {Target[]}
      */
     targetsOf(source) {
-      if ("code" in source) return source.code.flatMap(({ start = 0, end = 0 }) => between(inCode, start, end));
+      if ("code" in source) {
+        // Functions that the linker generates, such as `__wasm_call_ctors`, have calls without relocations.
+        return source.code.flatMap(({ callee, start = 0, end = 0 }) => callee ?? between(inCode, start, end));
+      }
       const start = source.bytes.byteOffset - dataStart;
       return between(inData, start, start + source.bytes.length);
     },
