@@ -23,13 +23,14 @@ export function removeUnreachable(module) {
 
 /**
  * Removes the adapters through which JavaScript would call Rust closures. js-sys puts one in the table for each of its
- * bindings that takes a closure, and wasm-bindgen exports those that are used.
+ * bindings that takes a closure, and wasm-bindgen exports those that are used, or a shim that calls them.
  * @param {Module} module
  */
 export function removeClosureAdapters(module) {
-  const exported = new Set(module.exports.map(({ func }) => func));
+  const used = new Set(module.exports.map(({ func }) => func));
+  for (const { code } of module.functions) for (const { callee } of code) if (callee) used.add(callee);
   for (const func of module.elements.flatMap(({ functions }) => functions)) {
-    if (!/^wasm_bindgen::convert::closures::.*invoke/.test(func.name) || exported.has(func)) continue;
+    if (!/^wasm_bindgen::convert::closures::.*invoke/.test(func.name) || used.has(func)) continue;
     replaceWithTrap(func);
   }
 }
