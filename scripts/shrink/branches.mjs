@@ -1,6 +1,7 @@
 // @ts-check
 // Rewrites blocks that are left by a conditional branch as `if` and `else`, which are shorter and which LLVM never emits.
-// The control flow and the order of the code stay the same.
+// The control flow and the order of the code stay the same. As in all of LLVM's output, a `br_if` must have nothing but its
+// condition on the block's stack.
 import { OP, plain } from "./module.mjs";
 
 /** @typedef {import("./module.mjs").Module} Module */

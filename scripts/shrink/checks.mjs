@@ -1,6 +1,6 @@
 // @ts-check
-// Makes the checks that Rust inserts, such as bounds checks, trap without a message. The checks themselves stay, and
-// `panic!` with a message and `Option::expect` still report their text and location. Stable Rust has no option for this.
+// Makes the checks that Rust inserts, such as bounds checks, trap without a message, and also `unwrap` and `expect`. The
+// checks themselves stay, and `panic!` with a message still reports its text and location. Stable Rust has no option for this.
 import { decode, encode, OP } from "./module.mjs";
 import { readRelocations } from "./relocations.mjs";
 import { discardValue, removeUnusedParameters, replaceWithTrap } from "./unused.mjs";
