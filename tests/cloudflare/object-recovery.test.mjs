@@ -135,24 +135,132 @@ test("one shard, restored to a time before a resize, loses the keys that it rece
   assert.equal(count(await cache.mget(KEYS), null), keys);
 });
 
-test("one shard, restored to a time before a resize, serves its former slots until it learns the table", async () => {
-  const cache = await filledCluster("giver");
+/** Grows a cluster to four shards, sets every key to "new", and restores shard 0 to a time before both. */
+async function withRestoredGiver(name) {
+  const cache = await filledCluster(name);
   const point = await bookmark();
   await resize(cache, 4);
   await fill(cache, "new");
   const own = (await cache.status()).shards[0].keys;
-  await restore(point, "giver:0");
-  // A new isolate assumes the initial layout, in which this key belongs to shard 0.
-  const [stranger, key] = [remote("cluster", "giver", { isolate: "giver" }), "key:1"];
-  assert.equal(await stranger.set(key, "acknowledged", { get: true }), "old");
+  await restore(point, `${name}:0`);
+  // A new isolate assumes the initial layout, in which key:1 belongs to shard 0.
+  const stranger = (options) => remote("cluster", name, { isolate: name, ...options });
+  return { cache, stranger, own, point };
+}
 
-  await cache.status();
-  await cache.dbsize();
-  for (const client of [cache, stranger]) {
-    assert.equal(await client.get(key), "new");
+test("one shard, restored to a time before a resize, redirects writes to its former slots", async () => {
+  const { cache, stranger, own } = await withRestoredGiver("giver");
+  assert.equal(await stranger().set("key:1", "acknowledged", { get: true }), "new");
+  for (const client of [cache, stranger()]) {
+    assert.equal(await client.get("key:1"), "acknowledged");
     assert.equal(count(await client.mget(KEYS), "old"), own);
+    assert.deepEqual([await client.dbsize(), (await client.keys("*")).length], [KEYS.length, KEYS.length]);
+  }
+  assert.equal((await cache.status()).shards[0].keys, own);
+});
+
+test("a restored shard checks its table before it serves a session, a replica or a direct call", async () => {
+  const { cache, stranger, point } = await withRestoredGiver("entries");
+  await cache.rpush("{key:1}queue", "job");
+  await restore(point, "entries:0");
+  assert.deepEqual(await stranger().blpop("{key:1}queue", 0.1), ["{key:1}queue", "job"]);
+
+  await restore(point, "entries:0");
+  const { table } = await runtime.pullReplicaUpdate("entries");
+  assert.equal(table.shards, 4);
+
+  for (const entry of ["call", "execute", "session", "rest", "socket"]) {
+    await restore(point, "entries:0");
+    assert.match(await runtime.getDirectly("entries:0", entry, "key:1"), /MOVED \d+ entries:2/, entry);
   }
 });
+
+test("the stale keys of a restored shard do not return with their slots", async () => {
+  const { cache, own } = await withRestoredGiver("stale");
+  await cache.del("key:1");
+  await cache.dbsize();
+  await resize(cache, 2);
+  const values = await cache.mget(KEYS);
+  assert.deepEqual([values[1], count(values, "old"), await cache.dbsize()], [null, own, KEYS.length - 1]);
+});
+
+test("a restored shard deletes its stale keys after an hour", async () => {
+  const { cache, own } = await withRestoredGiver("hour");
+  await cache.status();
+  assert.ok((await runtime.storedKeys("hour:0")) > own);
+  await runtime.stopObject("hour:0");
+  await runtime.wakeAnHourLater("CACHE", "hour:0", "PING");
+  await until(async () => (await runtime.storedKeys("hour:0")) === own);
+});
+
+test("a restored shard serves the slots that it has gained since, and keeps new writes to them", async () => {
+  const cache = await filledCluster("gainer");
+  const point = await bookmark();
+  const { keys } = (await cache.status()).shards[0];
+  await resize(cache, 1);
+  await restore(point, "gainer:0");
+  const stranger = remote("cluster", "gainer", { isolate: "gainer" });
+  assert.equal(count(await stranger.mget(KEYS), "old"), keys);
+  await fill(stranger, "new");
+  await runtime.stopObjects();
+  assert.deepEqual(await cache.mget(KEYS), all("new"));
+});
+
+test("one shard, restored to a time during a resize, follows the finished layout", async () => {
+  const cache = await filledCluster("midway");
+  const point = await bookmarkDuringResize(cache);
+  await fill(cache, "new");
+  await restore(point, "midway:0", "midway:3");
+  await fill(remote("cluster", "midway", { isolate: "midway" }), "newest");
+  assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("newest"), KEYS.length]);
+});
+
+test("a shard asks the map once per wake, and runs nothing while the map is unavailable", async () => {
+  const { cache, stranger } = await withRestoredGiver("down");
+  for (const [failure, calls] of [
+    ["overloaded", 1],
+    ["retryable", 3],
+  ]) {
+    await runtime.failMap(failure);
+    await assert.rejects(stranger().set("key:1", "refused"), /CLUSTERDOWN shard 0 .* ran no command/);
+    assert.equal(await runtime.takeMapCalls(), calls);
+  }
+  await assert.rejects(stranger().blpop("{key:1}queue", 0.1), /CLUSTERDOWN/);
+  await runtime.failMap(undefined);
+  assert.equal(await stranger().get("key:1"), "new");
+
+  await resize(cache, 1);
+  await runtime.stopObjects();
+  await runtime.takeMapCalls();
+  for (const _ of [1, 2]) await Promise.all(KEYS.map((key) => cache.get(key)));
+  assert.equal(await runtime.takeMapCalls(), 1);
+});
+
+for (const [index, { sizes, order }] of [
+  { sizes: [4], order: [0, 1, 2, 3, "map"] },
+  { sizes: [4], order: [3, 0, "map", 2, 1] },
+  { sizes: [4], order: ["map", 2, 1, 0, 3] },
+  { sizes: [1], order: [1, 0, "map"] },
+  { sizes: [4, 2], order: [0, 1, 2, 3, "map"] },
+].entries()) {
+  test(`objects that are restored in the order ${order}, between reads, undo resizes to ${sizes}`, async () => {
+    const name = `order-${index}`;
+    const cache = await filledCluster(name);
+    const point = await bookmark();
+    for (const size of sizes) await resize(cache, size);
+    await fill(cache, "new");
+    for (const member of order) {
+      await restore(point, `${name}:${member}`);
+      // While the objects disagree, commands may fail.
+      for (const client of [cache, remote("cluster", name, { isolate: `${name} ${member}` })])
+        await Promise.allSettled([client.mget(KEYS), client.dbsize()]);
+    }
+    // A shard that is ahead of the map asks it again within a second.
+    await until(async () => count(await cache.mget(KEYS).catch(() => []), "old") === KEYS.length);
+    await resize(cache, 3);
+    assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("old"), KEYS.length]);
+  });
+}
 
 for (const shards of [4, 1]) {
   test(`all objects, restored to a time before a resize to ${shards}, serve isolates that saw the resize`, async () => {

@@ -11,6 +11,8 @@ import unsafe from "workerd:unsafe";
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 
 let refusesMoves = false;
+let mapFailure;
+let mapCalls = 0;
 
 class Restartable extends CacheletObject {
   restart() {
@@ -22,8 +24,14 @@ class Restartable extends CacheletObject {
 }
 
 export class Cache extends Restartable {
+  token = null;
+  storedKeys() {
+    return this.db.dbsize();
+  }
   cacheletCluster(cluster, call, ...args) {
     if (refusesMoves && call === "take") throw new Error("moves are paused");
+    if (call === "table") mapCalls++;
+    if (call === "table" && mapFailure) throw Object.assign(new Error("the map is down"), { [mapFailure]: true });
     return super.cacheletCluster(cluster, call, ...args);
   }
   runAlarm() {
@@ -52,6 +60,25 @@ function namespaceIn(isolate, namespace) {
   return isolates.get(isolate);
 }
 
+/** The ways to read a key from one object without cluster(). Each resolves to the reply as text. */
+const directReads = {
+  call: (stub, key) => stub.call("GET", key),
+  execute: (stub, key) => cacheletClient(stub).get(key),
+  async session(stub, key) {
+    const client = cacheletClient(stub);
+    return client.watch(key).finally(() => client.close());
+  },
+  rest: async (stub, key) => (await stub.fetch("http://object/get/" + key)).text(),
+  async socket(stub, key) {
+    const { webSocket } = await stub.fetch("http://object/", { headers: { upgrade: "websocket" } });
+    webSocket.accept();
+    webSocket.send("GET " + key + "\\r\\n");
+    const { data } = await new Promise((resolve) => webSocket.addEventListener("message", resolve));
+    webSocket.close();
+    return new Response(data).text();
+  },
+};
+
 const targets = {
   object: (env, name, options) => cacheletClient(env.TIMED, name, options),
   stub: (env, name) => env.TIMED.getByName(name),
@@ -63,10 +90,23 @@ const targets = {
     erase: (name) => env.CACHE.getByName(name).erase(),
     pauseMoves: (isPaused) => void (refusesMoves = isPaused),
     runAlarm: (name) => env.CACHE.getByName(name).runAlarm(),
-    async wakeAnHourLater(binding, name) {
+    failMap(failure) {
+      [mapFailure, mapCalls] = [failure, 0];
+    },
+    takeMapCalls() {
+      const calls = mapCalls;
+      mapCalls = 0;
+      return calls;
+    },
+    storedKeys: (name) => env.CACHE.getByName(name).storedKeys(),
+    getDirectly: (name, entry, key) => directReads[entry](env.CACHE.getByName(name), key).catch(String),
+    pullReplicaUpdate: (name) =>
+      env.CACHE.getByName(name + ":0").cacheletCluster({ name, shards: 2 }, "update", 0, "apac", { source: "", batches: 0 }),
+    async wakeAnHourLater(binding, name, command) {
       const { now } = Date;
       Date.now = () => now() + 3_600_000;
-      await env[binding].getByName(name).durable().finally(() => (Date.now = now));
+      const stub = env[binding].getByName(name);
+      await (command ? stub.call(command) : stub.durable()).finally(() => (Date.now = now));
     },
     ids: (name) => [env.CACHE, env.TIMED].map((namespace) => String(namespace.idFromName(name))),
   }),

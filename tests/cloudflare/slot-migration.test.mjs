@@ -1,7 +1,7 @@
 // Simulates slot migration with the real map and shard code. Messages are lost, late or duplicated, objects restart and
-// lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, and an
-// idle map loses its storage. Clients write and read back throughout. A seed replays exactly:
-// `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
+// lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, an idle
+// map loses its storage, and one shard is restored to an earlier time. Clients write and read back throughout.
+// A seed replays exactly: `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
 import assert from "node:assert/strict";
 import { recoverTable } from "../../dist/cloudflare/cluster/map-recovery.js";
 import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/cloudflare/cluster/table.js";
@@ -33,6 +33,8 @@ async function play(seed) {
   let acknowledged = 0;
   /** Runs a command as a client does; undefined where nobody can tell whether it was. */
   async function command(key, value) {
+    // A new isolate knows only the initial layout.
+    if (world.chance(0.05)) known.table = tableAtBirth(born);
     for (let tries = 0; tries < 20; tries++) {
       const owner = ownersOf(known.table)[slotOf(key)];
       try {
@@ -47,12 +49,16 @@ async function play(seed) {
     }
     throw new Error(`${key} is sent on and on`);
   }
-  const isOneOf = (value, done, tried) =>
-    Array.from({ length: tried - done + 1 }, (_, at) => left(done + at)).includes(value);
+  /** For each key, the latest write that the restore of its shard may have undone. */
+  const undone = new Map();
+  function isOneOf(key, value, done, tried) {
+    const first = done <= undone.get(key) ? 0 : done;
+    return Array.from({ length: tried - first + 1 }, (_, at) => left(first + at)).includes(value);
+  }
   const writers = keys.map(async (key) => {
     let [done, tried] = [0, 0];
     const check = (value, what) => {
-      if (!isOneOf(value, done, tried))
+      if (!isOneOf(key, value, done, tried))
         problems.push(`${what} ${key} at ${world.now}: ${value}, of which ${done} was acknowledged and ${tried} tried`);
     };
     while (!isOver) {
@@ -91,6 +97,20 @@ async function play(seed) {
     firstMove = map.disk.state.nextMove;
   }
 
+  const bookmarks = [];
+  const restored = new Set();
+  const copyOf = ({ state, keys }) => ({ state, keys: new Map(keys) });
+  async function restoreOneShard() {
+    const { index, disk } = bookmarks[world.upTo(bookmarks.length)];
+    const owners = ownersOf(map.disk.state.table);
+    for (const key of keys) if (owners[slotOf(key)] === index) undone.set(key, model.latest.get(key) ?? 0);
+    shard(index).end();
+    shard(index).disk = copyOf(disk);
+    restored.add(index);
+    known.table = tableAtBirth(born);
+    await world.run(() => false, world.upTo(300));
+  }
+
   let rollbacks = 0;
   for (let change = 0; change < 4; change++) {
     const size = 1 + world.upTo(7);
@@ -112,6 +132,8 @@ async function play(seed) {
     // Objects end while it is at it.
     for (let round = 0; round < 30; round++) {
       await world.run(() => false, world.upTo(80));
+      const index = world.upTo(Math.max(born, size));
+      bookmarks.push({ index, disk: copyOf(shard(index).disk) });
       if (world.chance(0.4)) {
         const places = [map, ...shards.filter(Boolean)];
         places[world.upTo(places.length)].end();
@@ -124,8 +146,10 @@ async function play(seed) {
     );
     if (isPatient && map.get().works.failure) rollbacks++;
     const { table } = map.disk.state;
-    if (isPatient && !isLast && table.epoch > 0 && table.moves.length === 0 && world.chance(0.15))
-      await deleteAndRebuildMap();
+    if (!isPatient || isLast || table.epoch === 0 || table.moves.length > 0) continue;
+    // Only the map can tell a restored shard that it is behind, so the map must survive.
+    if (restored.size === 0 && world.chance(0.15)) await deleteAndRebuildMap();
+    else if (world.chance(0.3)) await restoreOneShard();
   }
   assert.equal(map.get().works.failure, undefined);
   isOver = true;
@@ -140,18 +164,22 @@ async function play(seed) {
   const { table } = map.disk.state;
   const owners = ownersOf(table);
   await world.run(() => false, 10_000);
+  // A restored shard keeps the keys of its former slots until the current table is confirmed.
+  const hidesKeys = (index, { state }) => restored.has(index) && (state.provisional || state.table.epoch < table.epoch);
   for (const { key, done, tried } of ends) {
-    const places = shards.flatMap((place, index) => (place?.disk.keys.has(key) ? [index] : []));
+    const places = shards.flatMap((place, index) =>
+      place?.disk.keys.has(key) && !hidesKeys(index, place.disk) ? [index] : [],
+    );
     assert.deepEqual(
       places.filter((place) => place !== owners[slotOf(key)]),
       [],
       `${key} is in one place`,
     );
     const value = model.read(shards[owners[slotOf(key)]]?.disk.keys, key);
-    assert.ok(isOneOf(value, done, tried), `${key}: ${value} is none of ${done} to ${tried}`);
+    assert.ok(isOneOf(key, value, done, tried), `${key}: ${value} is none of ${done} to ${tried}`);
   }
   assert.deepEqual(problems, []);
-  return { acknowledged, rollbacks, moves: moves + map.disk.state.nextMove - firstMove };
+  return { acknowledged, rollbacks, restores: restored.size, moves: moves + map.disk.state.nextMove - firstMove };
 }
 
 /** Plans move as little as can be, to equal parts. */
@@ -199,13 +227,14 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     throw error;
   });
 }
-let [acknowledged, moves, rollbacks] = [0, 0, 0];
+let [acknowledged, moves, rollbacks, restores] = [0, 0, 0, 0];
 for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
   try {
     const played = await play(seed);
     acknowledged += played.acknowledged;
     moves += played.moves;
     rollbacks += played.rollbacks;
+    restores += played.restores;
   } catch (error) {
     console.log(`seed ${seed} (CACHELET_SEED=${seed} CACHELET_SEEDS=1 plays it again)`);
     throw error;
@@ -213,6 +242,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
 }
 assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
 assert.ok(SEEDS < 100 || rollbacks > 0, "no resharding was rolled back");
+assert.ok(SEEDS < 100 || restores > 0, "no shard was restored");
 console.log(
-  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
+  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${restores} restored shards, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
 );

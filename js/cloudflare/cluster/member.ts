@@ -5,18 +5,17 @@
 // Its state is a row beside the database's, written in the transaction of the turn: what was taken over and the note of it are stored
 // together, and nobody hears of either before.
 import { word } from "../../client/marks.js";
-import { keySlot } from "../../client/scatter.js";
 import type { Connection, Instance } from "../../database/instance.js";
-import { concat, Decoder, type Reply } from "../../resp/codec.js";
+import { concat, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
-import { encodeReply } from "../../resp/encode-reply.js";
 import { asRpcReplies } from "../object/replies.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState } from "./map.js";
 import { recoverTable } from "./map-recovery.js";
+import { decoded, withOwnKeys } from "./own-keys.js";
 import {
   checkRouting,
   checkVersion,
@@ -36,7 +35,8 @@ import type { Region } from "./regions.js";
 import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { EngineSlots } from "./slots.js";
-import { ownersOf, type Range, rangesOf, type SlotTable } from "./table.js";
+import { type Range, rangesOf, type SlotTable } from "./table.js";
+import { TableCheck } from "./table-check.js";
 
 export type { ClusterName, MemberCalls, ObjectNamespace } from "./peers.js";
 
@@ -110,6 +110,11 @@ const CALLED_AGAIN = 2_000;
 /** Between two rounds that did not get everything done. */
 const PAUSE = 20;
 
+const CLOCK = {
+  now: () => Date.now(),
+  pause: (milliseconds: number) => new Promise<void>((wake) => setTimeout(wake, milliseconds)),
+};
+
 const TRY_AGAIN = encode("-TRYAGAIN ");
 
 const MOVED = encode("-MOVED ");
@@ -122,22 +127,11 @@ const isTryAgain = (reply: Uint8Array) => startsWith(reply, TRY_AGAIN);
 const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Array[]) =>
   table.epoch !== epoch || replies.some((reply) => startsWith(reply, MOVED));
 
-function decoded(reply: Uint8Array): Reply {
-  const decoder = new Decoder().reset(reply);
-  decoder.binary = true;
-  return decoder.read();
-}
-
 /** A listener that has to look for its channels elsewhere when slots move. */
 interface Listening {
   /** What they need of the shard's slots. */
   readonly ranges: readonly Range[];
   end(): void;
-}
-
-/** Whether a valid SCAN has WITHTYPE, which follows each key with its type. Every other option takes a value. */
-function scansWithTypes(args: readonly Arg[]): boolean {
-  return args.some((arg, i) => i >= 2 && i % 2 === 0 && word(arg) === "withtype");
 }
 
 export class Member implements Omit<MemberCalls, "run" | "read"> {
@@ -147,6 +141,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #namespace: ObjectNamespace | undefined;
   #map: ClusterMap | undefined;
   #shard: Shard | undefined;
+  #tableCheck: TableCheck | undefined;
   #slots: EngineSlots | undefined;
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
@@ -218,14 +213,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     });
   }
 
-  #makeShard(first?: { index: number; table: SlotTable }): Shard {
+  #makeShard(first?: { index: number; table: SlotTable }, isFromMap = false): Shard {
     const cluster = this.#cluster;
     const map = () => this.#other("map");
     const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) =>
       this.#look(table, index),
     ));
-    return new Shard(
+    const shard = new Shard(
       {
+        ...CLOCK,
         slots,
         load: () => this.#kept.shard,
         save: (shard) => this.#save({ shard }),
@@ -234,11 +230,12 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
           fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
         },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
-        pause: (milliseconds) => new Promise((wake) => setTimeout(wake, milliseconds)),
         random: () => crypto.randomUUID(),
       },
       first,
     );
+    this.#tableCheck = new TableCheck(shard, CLOCK, isFromMap);
+    return shard;
   }
 
   /** A shard without slots hears no FUNCTION LOAD: it gets the libraries with its first ones. */
@@ -263,8 +260,27 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (table) return (this.#shard = this.#makeShard({ index, table }));
     return (this.#first ??= this.#other("map")
       .cacheletCluster(this.#cluster, "table")
-      .then((table) => (this.#shard ??= this.#makeShard({ index, table })))
+      .then((table) => (this.#shard ??= this.#makeShard({ index, table }, true)))
       .finally(() => (this.#first = undefined)));
+  }
+
+  /** Returns a promise if this object is a shard that must ask the map before it serves a client. See table-check.ts. */
+  checkTable(epoch?: number): Promise<void> | undefined {
+    return this.#tableCheck?.beforeServing(epoch);
+  }
+
+  /** The shard, once it may serve a client whose table has this epoch. */
+  async #forClient(index: number, epoch?: number): Promise<Shard> {
+    const shard = await this.#asShard(index);
+    await this.checkTable(epoch);
+    return shard;
+  }
+
+  /** The shard, for a call from the map or another shard, which carries `table` unless it only asks for this shard's. */
+  async #forPeer(index: number, table?: SlotTable): Promise<Shard> {
+    const shard = await this.#asShard(index, table);
+    await this.#tableCheck!.beforePeerCall(table?.epoch ?? -1);
+    return shard;
   }
 
   #asMap(): ClusterMap {
@@ -274,7 +290,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   async #run(caller: ClusterName, index: number, run: Run, acceptsBare?: true): Promise<Ran | RpcReplies> {
     const { commands, resp2 } = run;
-    const shard = await this.#asShard(index);
+    // `#tableOf` sends no commands.
+    const shard = await (commands.length === 0 ? this.#forPeer(index) : this.#forClient(index, run.epoch));
     checkRouting(caller, shard.table);
     const isLevelWithMap = await shard.meet(run.epoch);
     // A caller adopts an older table, so it gets one only if the whole cluster seems to have been restored.
@@ -282,7 +299,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const epoch = mayRewind ? run.epoch : shard.table.epoch;
     this.#feeds?.prune();
     const { replies, table } = await this.#runAfterHolds(shard, commands, resp2);
-    if (shard.hasOthers) commands.forEach((args, at) => (replies[at] = this.#own(args, replies[at]!, shard)));
+    if (shard.hasOthers)
+      commands.forEach((args, at) => (replies[at] = withOwnKeys(args, replies[at]!, shard, this.#slots!)));
     return acceptsBare && !needsTable(table, epoch, replies) ? asRpcReplies(replies) : this.#ran(replies, table, epoch);
   }
 
@@ -335,24 +353,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async update(index: number, region: Region, position: Position): Promise<Update> {
-    const shard = await this.#asShard(index);
+    const shard = await this.#forClient(index);
     // Slots that are held may be written elsewhere by now.
     for (let held = shard.settled; held; held = shard.settled) await held;
     return (this.#feeds ??= new Feeds(this.#host.instance)).next(region, position, shard.table, index);
-  }
-
-  /** What tells of all keys, for those that are served here: others are on their way, or left behind, and counted elsewhere. */
-  #own(args: readonly Arg[], reply: Uint8Array, { table, index }: Shard): Uint8Array {
-    const name = word(args[0]);
-    if (reply[0] === 0x2d) return reply;
-    if (name === "dbsize") return encode(`:${this.#slots!.count(rangesOf(table, index))}\r\n`);
-    if (name !== "keys" && name !== "scan") return reply;
-    const owners = ownersOf(table);
-    const width = name === "scan" && scansWithTypes(args) ? 2 : 1;
-    const keep = (items: Reply) =>
-      (items as Uint8Array[]).filter((_, i, all) => owners[keySlot(all[i - (i % width)]!)] === index);
-    const found = decoded(reply) as Reply[];
-    return concat(encodeReply(name === "keys" ? keep(found) : [found[0]!, keep(found[1]!)]));
   }
 
   /** Makes sure that this object is that shard, for a session that stays. `end` is called when one of its slots goes elsewhere; without any, one of the shard's. */
@@ -364,7 +368,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     caller: ClusterName,
   ): Promise<() => void> {
     checkVersion("the caller", caller.version);
-    const shard = await this.#asShard(index);
+    const shard = await this.#forClient(index, epoch);
     checkRouting(caller, shard.table);
     await shard.meet(epoch);
     const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
@@ -414,17 +418,18 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async figures(index: number): Promise<ShardFigures> {
-    await this.#asShard(index);
+    const shard = await this.#forClient(index);
     const { door } = this.#host.instance;
-    return { keys: door.figures().keys, memory: door.memory };
+    const keys = shard.hasProvisionalSlots ? this.#slots!.count(rangesOf(shard.table, index)) : door.figures().keys;
+    return { keys, memory: door.memory };
   }
 
   async learn(index: number, table: SlotTable): Promise<boolean> {
-    return (await this.#asShard(index, table)).learn(table);
+    return (await this.#forPeer(index, table)).learn(table);
   }
 
   async take(index: number, table: SlotTable, move: number): Promise<number | undefined> {
-    const shard = await this.#asShard(index, table);
+    const shard = await this.#forPeer(index, table);
     // Without an error, a restored map would repeat this call forever, with no backoff.
     if (table.epoch < shard.table.epoch && !shard.table.moves.some(({ id }) => id === move))
       throw new ReplyError("ERR this move has already ended. If this persists, the map object was restored alone");
@@ -432,7 +437,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
-    const batch = (await this.#asShard(index, table)).give(table, pull);
+    const batch = (await this.#forPeer(index, table)).give(table, pull);
     return batch?.attempt === undefined
       ? batch
       : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };

@@ -1,6 +1,7 @@
 // A shard's part: it judges by its own table what is here, gives slots away and takes some over. map.ts has the steps of a move.
 import { ExportProgress } from "./export-progress.js";
 import { moveFailure, moveFailureReason } from "./move-failure.js";
+import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
 
 interface Hold {
@@ -8,12 +9,23 @@ interface Hold {
   readonly attempt: number;
 }
 
+/** An import in progress. */
+interface Taking {
+  readonly move: number;
+  /** Identifies the export. If it is empty, the import cannot be resumed. */
+  readonly source: string;
+  /** The number of stored batches. */
+  readonly batches: number;
+  /** The keys have never been complete, so the map cannot have committed them. Earlier releases omit it. */
+  readonly isPartial?: true;
+}
+
 /** What a shard keeps. */
 export interface ShardState {
   readonly index: number;
   readonly table: SlotTable;
-  /** The import: its move, its export and the number of stored batches. With an empty `source`, it cannot be resumed. */
-  readonly taking?: { readonly move: number; readonly source: string; readonly batches: number };
+  readonly provisional?: Provisional;
+  readonly taking?: Taking;
   /** The move whose slots are served no more until it is known whose they are, and the attempt that the map may commit. */
   readonly held?: Hold;
   /** The number of the next attempt: none is used twice. */
@@ -91,6 +103,7 @@ export interface ShardHost {
   /** Lets others have their turn. */
   pause(milliseconds: number): Promise<void>;
   random(): string;
+  now(): number;
 }
 
 /** A hold is withdrawn when the target has pulled no batch during this many consecutive checks. */
@@ -134,12 +147,18 @@ export class Shard {
   /** How often there was something new to delete. */
   #remains = 0;
 
-  /** A shard that was here before, or one that has the table of its birth. */
+  /** Loads a stored shard, or creates one with its `first` table. */
   constructor(host: ShardHost, first: { index: number; table: SlotTable } | undefined) {
     this.#host = host;
     const known = host.load();
     if (!known && !first) throw new TypeError("a new shard requires a slot table");
-    this.#state = known ?? { ...first!, attempt: 1, isClean: true };
+    this.#state = known ?? {
+      ...first!,
+      // The storage may be empty because it was restored to a time before this shard existed.
+      ...(first!.table.epoch > 0 ? { provisional: { epoch: -1, ranges: [], since: host.now() } } : {}),
+      attempt: 1,
+      isClean: true,
+    };
     if (!known) host.save(this.#state);
     this.#serve();
     const { held } = this.#state;
@@ -155,6 +174,17 @@ export class Shard {
 
   get table(): SlotTable {
     return this.#state.table;
+  }
+
+  /** Whether the shard would follow the map back to an older table. See provisional.ts. */
+  get isProvisional(): boolean {
+    return this.#state.provisional !== undefined;
+  }
+
+  /** Whether a provisional table has changed this shard's own slots. */
+  get hasProvisionalSlots(): boolean {
+    const { provisional, table, index } = this.#state;
+    return provisional !== undefined && changesSlots(provisional, table, index);
   }
 
   /** Whether there may be keys here that are on their way, or left behind. */
@@ -173,9 +203,26 @@ export class Shard {
    */
   async meet(epoch: number): Promise<boolean> {
     if (epoch <= this.table.epoch) return true;
-    const table = await this.#host.map.table();
-    this.adopt(table);
+    const table = await this.checkTable();
     return epoch <= this.table.epoch || table.epoch >= this.table.epoch;
+  }
+
+  /** Fetches the map's table, follows it if possible, and returns it. */
+  async checkTable(): Promise<SlotTable> {
+    const before = this.table;
+    const table = await this.#host.map.table();
+    this.#adoptProvisionally(table);
+    const { provisional, index } = this.#state;
+    // If the shard's table has changed meanwhile, the reply may simply be out of date.
+    if (!provisional || this.table !== before) return table;
+    if (table.epoch < before.epoch) {
+      if (mayReturnTo(provisional, table, index))
+        this.#switchTo(table, table.epoch === provisional.epoch ? undefined : provisional);
+    } else if (this.#host.now() - provisional.since >= CONFIRM_AFTER_MS) {
+      // If this fails, the keys stay hidden, and the next resharding deletes them.
+      this.learn(table).catch(() => {});
+    }
+    return table;
   }
 
   #move(id: number): Move | undefined {
@@ -202,22 +249,54 @@ export class Shard {
     return [...rangesOf(table, index), ...(taking ? this.#move(taking.move)!.ranges : [])];
   }
 
-  /** Takes a table over if it is newer. What it decides about is decided here, too. */
-  adopt(table: SlotTable): void {
-    if (table.epoch <= this.#state.table.epoch) return;
+  /** Adopts a table that a resharding has delivered, if it is newer, and confirms it. */
+  #adopt(table: SlotTable): void {
+    if (table.epoch > this.table.epoch) return this.#switchTo(table, undefined);
+    const { provisional, index } = this.#state;
+    if (!provisional || table.epoch <= provisional.epoch) return;
+    const confirmed = { ...provisional, epoch: table.epoch, ranges: rangesOf(table, index) };
+    this.#save({ provisional: table.epoch === this.table.epoch ? undefined : confirmed });
+  }
+
+  /** Adopts a table that this shard has fetched, if it is newer. */
+  #adoptProvisionally(table: SlotTable): void {
+    const { provisional, table: current, index } = this.#state;
+    if (table.epoch <= current.epoch) return;
+    const confirmed = provisional ?? { epoch: current.epoch, ranges: rangesOf(current, index) };
+    this.#switchTo(table, { ...confirmed, since: this.#host.now() });
+  }
+
+  /** Routes by another table, and ends the holds, exports and imports of moves that it does not contain. */
+  #switchTo(table: SlotTable, provisional: Provisional | undefined): void {
     const { taking, held } = this.#state;
     const isOpen = (move: number) => table.moves.some(({ id }) => id === move);
     const kept = this.#kept;
+    if (table.epoch > this.table.epoch) this.#dropLeftoversGainedBy(table);
     // Releasing runs the waiting commands at once, so the engine must already know the new owner.
     this.#host.slots.serve(table, this.index);
     if (held && !isOpen(held.move)) this.#host.slots.release();
     if (this.#giving && !isOpen(this.#giving.move)) this.#end();
     this.#save({
       table,
+      provisional,
       ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}),
       ...(held && !isOpen(held.move) ? { held: undefined } : {}),
     });
     if (!isWithin(kept, this.#kept)) this.#remain();
+  }
+
+  /**
+   * A restored shard can gain slots without having imported them. It may still have keys in them, from a partial import or
+   * an unfinished deletion. Those can be outdated or truncated, so they are deleted before the slots are served.
+   */
+  #dropLeftoversGainedBy(table: SlotTable): void {
+    if (!this.hasOthers) return;
+    const { taking, index } = this.#state;
+    const isAbandoned = taking?.isPartial && !table.moves.some(({ id }) => id === taking.move);
+    const valid = isAbandoned ? rangesOf(this.table, index) : this.#kept;
+    if (isWithin(rangesOf(table, index), valid)) return;
+    this.#host.slots.drop(valid);
+    while (this.#host.slots.dropSome());
   }
 
   /** There is something to delete. */
@@ -233,15 +312,19 @@ export class Shard {
 
   /** Takes a table over. Answers whether nothing is left here of what belongs elsewhere. */
   async learn(table: SlotTable): Promise<boolean> {
-    this.adopt(table);
-    await (this.#cleaning ??= this.#clean().finally(() => (this.#cleaning = undefined)));
+    this.#adopt(table);
+    await this.#cleanUp();
     return this.#state.isClean ?? false;
+  }
+
+  #cleanUp(): Promise<void> {
+    return (this.#cleaning ??= this.#clean().finally(() => (this.#cleaning = undefined)));
   }
 
   /** Deletes what is neither the shard's nor on its way here. */
   async #clean(): Promise<void> {
     for (let remains = -1; remains !== this.#remains;) {
-      if (this.#state.isClean) return;
+      if (this.#state.isClean || this.hasProvisionalSlots) return;
       remains = this.#remains;
       this.#host.slots.drop(this.#kept);
       while (this.#host.slots.dropSome()) await this.#host.pause(0);
@@ -251,7 +334,7 @@ export class Shard {
 
   /** Gives the next batch of a move's slots to their new owner. */
   give(table: SlotTable, { move: id, source, batches, isLast }: Pull): Batch | undefined {
-    this.adopt(table);
+    this.#adopt(table);
     const move = this.#move(id);
     if (move?.from !== this.index) return undefined;
     const last = this.#giving?.move === id && this.#giving.source === source ? this.#giving.last : undefined;
@@ -318,7 +401,7 @@ export class Shard {
   async #settle(held: Hold): Promise<void> {
     for (let delay = MIN_FENCE_RETRY_MS; this.#isCurrent(held); delay = Math.min(2 * delay, MAX_FENCE_RETRY_MS)) {
       try {
-        this.adopt(await this.#host.map.fence(held.move, held.attempt));
+        this.#adoptProvisionally(await this.#host.map.fence(held.move, held.attempt));
         if (!this.#isCurrent(held)) return;
         // The slots still belong to this shard, and the attempt can no longer be committed.
         this.#host.slots.release();
@@ -331,7 +414,7 @@ export class Shard {
 
   /** Takes a move's slots over. Answers the attempt under which all of it is here; undefined where it has to be asked again. */
   take(table: SlotTable, id: number): Promise<number | undefined> {
-    this.adopt(table);
+    this.#adopt(table);
     const move = this.#move(id);
     if (move?.to !== this.index) return Promise.resolve(undefined);
     if (this.#taking?.move !== id) {
@@ -359,7 +442,7 @@ export class Shard {
    * because the map may be about to commit an attempt that an earlier `take` reported.
    */
   #invalidateImport(move: Move): void {
-    this.#save({ taking: { move: move.id, source: "", batches: 0 } });
+    this.#save({ taking: { ...(this.#state.taking ?? { isPartial: true }), move: move.id, source: "", batches: 0 } });
   }
 
   async #discardImport(): Promise<void> {
@@ -367,7 +450,7 @@ export class Shard {
       this.#save({ taking: undefined, isClean: undefined });
       this.#remain();
     }
-    await this.learn(this.#state.table);
+    await this.#cleanUp();
   }
 
   async #pullBatches(move: Move): Promise<number | undefined> {
@@ -400,7 +483,7 @@ export class Shard {
   }
 
   /** Applies and stores a batch. Returns false if the import was cancelled meanwhile. */
-  async #apply(move: Move, { source, number, bytes }: Batch): Promise<boolean> {
+  async #apply(move: Move, { source, number, bytes, attempt }: Batch): Promise<boolean> {
     // Until the whole batch is stored, any error or restart must lead to a new export instead of the same batch.
     this.#invalidateImport(move);
     const { taking } = this.#state;
@@ -411,7 +494,8 @@ export class Shard {
       throw moveFailure(this.index, "import", error);
     }
     if (this.#state.taking !== taking) return false;
-    this.#save({ taking: { move: move.id, source, batches: number } });
+    const stored = { move: move.id, source, batches: number };
+    this.#save({ taking: attempt === undefined ? { ...taking, ...stored } : stored });
     return true;
   }
 }

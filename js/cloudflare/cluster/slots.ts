@@ -23,6 +23,8 @@ export class EngineSlots implements Slots {
   readonly #served: Slots["serve"];
   #export: { keys: SlotExport; batches: number } | undefined;
   #held: readonly Range[] | undefined;
+  /** The engine refuses a lower epoch, but a restore can bring back an older table. */
+  #highestEpoch = 0;
   /** The table by which the engine routes commands. */
   table: SlotTable | undefined;
 
@@ -43,8 +45,9 @@ export class EngineSlots implements Slots {
     for (const [shard, length] of table.runs) nodes.get(shard)!.push([first, (first += length) - 1]);
     // Blocked clients are redirected during `set`, and their replies must carry the new table.
     this.table = table;
+    this.#highestEpoch = Math.max(this.#highestEpoch, table.epoch);
     this.#slots.set({
-      epoch: table.epoch,
+      epoch: this.#highestEpoch,
       nodes: Array.from(nodes, ([shard, slots]) => ({ name: `${this.#name}:${shard}`, slots })),
     });
     this.#served(table, index);

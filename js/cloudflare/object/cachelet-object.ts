@@ -47,6 +47,9 @@ interface FieldTypes {
 
 declare const FIELD_TYPES: unique symbol;
 
+/** A WebSocket close code. */
+const TRY_AGAIN_LATER = 1013;
+
 /**
  * A database in a SQLite-backed Durable Object. Configure it by setting fields in a subclass. A subclass may add members of any name
  * that does not start with `cachelet`, which is reserved for later releases.
@@ -311,6 +314,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC: runs one command in a temporary session. An error reply is thrown, with Redis' text as its message. */
   async call(...args: Arg[]): Promise<RpcReply> {
+    const check = this.#member?.checkTable();
+    if (check) await check;
     return asValue(await this.#run([args], {}));
   }
 
@@ -326,6 +331,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   async execute(commands: Commands, database?: number): Promise<Uint8Array>;
   async execute(commands: Commands, database = 0, streams = false, version = 1): Promise<RpcReplies> {
     checkRpcVersion(version);
+    const check = this.#member?.checkTable();
+    if (check) await check;
     const result = this.#run(commands, { database });
     const replies = Array.isArray(result) ? result : await result;
     if (!streams) return asBytes(replies);
@@ -351,6 +358,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     version = 1,
   ): Promise<Attached> {
     checkRpcVersion(version);
+    const check = this.#member?.checkTable();
+    if (check) await check;
     return attach(write, ended, (transport) => this.#openSession(transport));
   }
 
@@ -382,6 +391,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       );
     }
     if (isUpgrade) return this.#upgrade(request, token ?? undefined);
+    try {
+      const check = this.#member?.checkTable();
+      if (check) await check;
+    } catch (error) {
+      return Response.json({ error: (error as Error).message }, { status: 503 });
+    }
     this.#rest ??= new Rest(db, {
       token: token ?? null,
       asDefaultUser: token === undefined,
@@ -411,11 +426,21 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** Handles a WebSocket message. A subclass that has its own sockets calls this for all others. */
   async webSocketMessage(socket: unknown, message: string | ArrayBuffer): Promise<void> {
+    try {
+      const check = this.#member?.checkTable();
+      if (check) await check;
+    } catch {
+      // Later messages must not run without this one.
+      return this.#guard(() => this.#sockets.closed(socket, TRY_AGAIN_LATER));
+    }
     this.#guard(() => this.#sockets.receive(socket, message));
   }
 
   /** Ends the session of a WebSocket that its client closed. */
   async webSocketClose(socket: unknown, code: number, _reason?: string, _wasClean?: boolean): Promise<void> {
+    // Messages that are waiting for the map come first.
+    const check = this.#member?.checkTable();
+    if (check) await check.catch(() => {});
     this.#guard(() => this.#sockets.closed(socket, code));
   }
 

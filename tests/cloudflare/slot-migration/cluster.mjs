@@ -1,6 +1,7 @@
 // Connects the real map and shard code to simulated objects and engines.
 import { ClusterMap } from "../../../dist/cloudflare/cluster/map.js";
 import { Shard } from "../../../dist/cloudflare/cluster/shard.js";
+import { TableCheck } from "../../../dist/cloudflare/cluster/table-check.js";
 import { Engine, Model } from "./engine.mjs";
 import { call, never, Place } from "./world.mjs";
 
@@ -78,6 +79,7 @@ export function simulatedCluster(world, born, shapes) {
           call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
       };
       let works = object.state && new Shard(host);
+      let check;
       return {
         shard: (table, index) => (works ??= new Shard(host, { index, table })),
         async request(epoch, key, value) {
@@ -85,6 +87,7 @@ export function simulatedCluster(world, born, shapes) {
             const table = await host.map.table();
             works ??= new Shard(host, { index, table });
           }
+          await (check ??= new TableCheck(works, host, false)).beforeServing(epoch);
           await works.meet(epoch);
           let reply = world.chance(0.3) ? await slots.runInSession(key, value) : slots.run(key, value);
           while (reply === "HELD") {
