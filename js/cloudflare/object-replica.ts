@@ -1,5 +1,6 @@
-// A Durable Object that follows a master. A connection that stays would keep it in memory, which costs: it catches up by alarm, in turns,
-// or is fed by `cachelet feed`. What writes is passed on to the master, and answered when it is here.
+// A Durable Object that replicates a master. A permanent connection would prevent hibernation and be billed as
+// duration, so the object polls on an alarm, or `cachelet feed` pushes changes to it. Writes are forwarded to the
+// master, and acknowledged once they have been replicated back.
 import {
   settingsFor,
   Arrivals,
@@ -23,10 +24,13 @@ import { encodeReply } from "../resp/encode-reply.js";
 import { warnOnce } from "../errors/options.js";
 import type { SettingsTable } from "./object/settings-table.js";
 
-/** What stands in the place of an address where the master is not called, but calls. */
+/**
+ * The value of `cacheletReplicaOf` with which `cachelet feed` connects to the object, instead of the object to a
+ * master.
+ */
 const FEED = "feed";
 
-/** How long an alarm waits for its turn's end, in milliseconds. */
+/** How long an alarm waits for a poll to finish. */
 const TURN = 60_000;
 
 /** The first byte of an error reply. */
@@ -59,9 +63,9 @@ function persistBackoff(instance: Instance, arrivals: Arrivals, table: SettingsT
   return true;
 }
 
-/** What an object is that follows a master. */
+/** The replication state of an object that has `cacheletReplicaOf`. */
 export class Following {
-  /** Settings that it is opened with. */
+  /** The CONFIG parameters to open the database with. */
   readonly config: Record<string, string>;
   readonly #master: RedisUrl | undefined;
   readonly #pause: number;
@@ -70,7 +74,7 @@ export class Following {
   #another!: () => ReplicaExecutor;
   #instance!: Instance;
 
-  /** Follows the master at `address`, which it calls every so many seconds. */
+  /** Replicates the master at `address`, and polls it every `seconds`. */
   constructor(address: string, seconds: number) {
     if (!(seconds > 0)) throw new RangeError(`cacheletCatchUp must be a positive number of seconds, got ${seconds}`);
     this.#master = address === FEED ? undefined : masterAt(address);
@@ -78,13 +82,16 @@ export class Following {
     this.config = this.#master ? settingsFor(this.#master) : { replicaof: `${FEED} 0` };
   }
 
-  /** Sees to an instance before it is opened. */
+  /** Configures an instance before its data is loaded. */
   readonly prepared = (instance: Instance): void => {
     if (this.#master) instance.dial = dialFor(this.#master);
     instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
   };
 
-  /** Resolves when there is data, where it can be asked for. */
+  /**
+   * Starts replication. If the object has a master to poll and no stored data, this waits for the first
+   * synchronization.
+   */
   async begin(db: Cachelet, table: SettingsTable): Promise<void> {
     const { instance } = db;
     const master = this.#master;
@@ -106,24 +113,26 @@ export class Following {
     return this.#master !== undefined && this.#pause < ms;
   }
 
-  /** Resolves when the turn that has begun is over. */
+  /** Resolves when the current poll has finished. */
   async turn(): Promise<void> {
     if (this.#master) await this.#arrivals.rested(TURN).catch(() => {});
   }
 
-  /** Whether these commands are not for this database alone. */
+  /** Whether these commands must be forwarded to the master. */
   passes(commands: readonly (readonly Arg[])[]): boolean {
     return this.#executor !== undefined && concernsMaster(commands);
   }
 
-  /** Whether a command was refused that the master would take. */
+  /** Whether a reply is an error that only a replica returns, so that the master would accept the command. */
   isRefused(reply: Uint8Array): boolean {
     return this.#executor !== undefined && reply[0] === ERROR && isRefused(new Decoder().reset(reply).read());
   }
 
-  /** Runs commands at the master; their replies in RESP3, given when what they did is here. */
+  /**
+   * Runs commands on the master. Returns their RESP3 replies once their effects have been replicated to this object.
+   */
   async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array> {
-    // What leaves something behind on a connection has one of its own.
+    // Commands that leave state on a connection get their own connection.
     const isAlone = commands.some((args) => isMarked(args, "state") || /^select$/i.test(String(args[0])));
     const executor = isAlone ? this.#another() : this.#executor!;
     executor.database = database;
@@ -134,7 +143,10 @@ export class Following {
     }
   }
 
-  /** A session at the master. What it answers is passed on when all that the master had done by then is here. */
+  /**
+   * Opens a session on the master. Its output is delayed until this object has replicated all of the master's earlier
+   * writes.
+   */
   attach(transport: Transport): Connection | undefined {
     const executor = this.#executor;
     if (!executor) return undefined;

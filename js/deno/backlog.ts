@@ -13,7 +13,7 @@ import type { Read } from "./read-ahead.js";
 /** A longer stretch of the log is divided further. */
 const MAX_SPAN_BYTES = 2 << 20;
 
-/** A place in the log. */
+/** A position in the log. */
 type Mark = Pick<Entry, "sequence" | "offset">;
 
 export class Backlog {

@@ -25,7 +25,7 @@ export class SharedClock {
     return this.#elapsed;
   }
 
-  /** Takes the time at which another instance committed. */
+  /** Advances the clock to the commit time of another instance's entry, if that is later. */
   observe(time: number): void {
     this.#time = Math.max(this.now(), time);
   }

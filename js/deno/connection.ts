@@ -79,7 +79,7 @@ export class ShardConnection implements Connection {
     return (this.session ??= door.open(true));
   }
 
-  /** Takes a task's replies from a committed draft. If some are missing, its next command is blocked. */
+  /** Records a task's replies from a committed draft. If some are missing, its next command is blocked. */
   acknowledge(task: Task, replies: readonly Reply[]): void {
     if (this.blocked) return void this.#parked.push(task);
     this.#hasState ||= keepsState(task.exchange);
@@ -95,7 +95,7 @@ export class ShardConnection implements Connection {
     return true;
   }
 
-  /** Takes the session's committed output: messages, and the reply to a blocked command. */
+  /** Handles the session's committed output: messages, and the reply to a blocked command. */
   receive(output: Uint8Array): void {
     const decoder = new Decoder();
     new FrameReader((bytes, start, end) => {
@@ -137,7 +137,7 @@ export class ShardConnection implements Connection {
     this.events.lost({ cause });
   }
 
-  /** The database is closed, and no draft is open. */
+  /** Fails all tasks and closes the connection. Call it when the database has closed and no draft is open. */
   shutDown(error: unknown): void {
     for (const task of this.#tasks) this.fail(task, error, false);
     if (this.isClosed) return;
@@ -145,7 +145,7 @@ export class ShardConnection implements Connection {
     this.events.lost({ error, isPermanent: true });
   }
 
-  /** The engine is being replaced. A connection without state in it just continues on the next one. */
+  /** Called when the engine is replaced. A connection without session state continues on the new engine. */
   detach(cause: unknown): void {
     this.session = undefined;
     if (this.#hasState || this.blocked) this.lose(cause);

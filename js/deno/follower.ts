@@ -6,7 +6,7 @@ import { after } from "../client/core/watchdog.js";
 import type { KvEntry, KvRange } from "./kv.js";
 import type { Log } from "./log.js";
 
-/** After a poll has found news, the interval starts here and doubles with each poll that finds none. */
+/** After a poll has found new entries, the interval starts here and doubles with each poll that finds none. */
 const MIN_POLL_MS = 10;
 
 export class Follower {

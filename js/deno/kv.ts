@@ -30,7 +30,7 @@ export interface Kv {
   watch(keys: readonly Key[]): ReadableStream<readonly KvEntry[]>;
 }
 
-/** The largest value, if it is a bare `Uint8Array`. */
+/** The size limit of a KV value that is a plain `Uint8Array`. */
 export const MAX_VALUE_BYTES = 65_536;
 
 /** This many of the largest values fit in a commit of 819,200 bytes, with their keys and a log entry. */

@@ -18,7 +18,9 @@ const [ENTRIES, HEAD, TICKETS, END] = [0, 1, 2, 3];
 /** Leaves room in a value for the other fields of an entry. */
 const MAX_INLINE_BYTES = 65_000;
 
-/** What an entry adds to the offset besides its effects. Reading many small entries is slow too. */
+/**
+ * The bytes that each entry adds to the offset besides its effects, because many small entries are slow to read too.
+ */
 const ENTRY_OVERHEAD = 256;
 
 /** Entries per read. The larger number is used while they are small. */
@@ -39,7 +41,7 @@ export interface Entry {
   readonly time: number;
   /** The size of the log up to the end of this entry, including the part that has been compacted. */
   readonly offset: number;
-  /** Commands in RESP, or where they are. */
+  /** Commands in RESP, or the ID and number of the parts that hold them. */
   readonly effects: Uint8Array | { readonly id: string; readonly parts: number };
 }
 
@@ -58,7 +60,10 @@ export interface Position {
   readonly sequence: number;
   readonly offset: number;
   readonly time: number;
-  /** The latest entry of each recent writer, oldest first. A writer needs it if its entry is compacted before it knows its fate. */
+  /**
+   * The latest entry of each recent writer, oldest first. A writer needs it if its entry is compacted before it has
+   * confirmed the commit.
+   */
   readonly writers: readonly (readonly [writer: string, sequence: number])[];
   /** Writers whose latest entry is not after this one may be missing from `writers`. */
   readonly forgotten: number;
@@ -111,7 +116,7 @@ export class Log {
     return this.#range.key("log", TICKETS, sequence, this.#writer);
   }
 
-  /** Reads what follows the entry `after`. `previous` is an earlier page that did not reach the head. */
+  /** Reads the entries after the sequence number `after`. `previous` is an earlier page that did not reach the head. */
   async read(after = this.sequence, previous?: Page): Promise<Page> {
     const range = this.#range;
     const span = previous ? previous.entries.at(-1)!.offset - previous.entries[0]!.offset : Infinity;
@@ -145,7 +150,7 @@ export class Log {
     return this.#parseAll(await this.#range.list(keyOf(first), keyOf(first + count), count), count);
   }
 
-  /** Reads up to ten entries, wherever they are. */
+  /** Reads up to ten entries, which need not be consecutive. */
   async readEach(sequences: readonly number[]): Promise<Entry[]> {
     const keys = sequences.map((sequence) => this.#range.key("log", ENTRIES, sequence));
     return this.#parseAll(await this.#range.getMany(keys), keys.length);
@@ -219,7 +224,7 @@ export class Log {
       return page ? { isCommitted, page } : { isCommitted };
     } catch (cause) {
       if (cause instanceof Deleted || (cause instanceof KvError && !cause.mayHaveRun && !isSent)) throw cause;
-      // The commit may still arrive. Under another name, it cannot be mistaken for a later one.
+      // The commit may still arrive. With a new writer ID, it cannot be mistaken for a later commit.
       this.#writer = randomId();
       throw new UndecidedCommit("the outcome of a commit is unknown", { cause });
     }

@@ -75,7 +75,7 @@ export class Replica {
   readonly #db: Cachelet;
   /** The sessions for reads outside drafts, by database. */
   readonly #readers: number[] = [];
-  /** Since when the savepoint exists, and the entries that were committed after it. */
+  /** When the savepoint was created, and the entries that were committed after it. */
   #savepoint: { createdAt: number; entries: Uint8Array[]; bytes: number } | undefined;
 
   constructor({ module, slots, ...options }: ReplicaOptions) {
@@ -172,8 +172,9 @@ export class Replica {
   }
 
   /**
-   * Starts an RDB file of the committed data, which writes may go on beside. Each call of the result returns up to one KV
-   * value of it: an empty one at the end, and `undefined` if a flush, a reload or a lack of memory has ended the snapshot.
+   * Starts an RDB file of the committed data. Writes may continue meanwhile. Each call of the returned function yields
+   * up to one KV value of the file: an empty one at the end, and `undefined` if a flush, a reload or a lack of memory
+   * has ended the snapshot.
    */
   beginSnapshot(): () => Uint8Array | undefined {
     const { door } = this;

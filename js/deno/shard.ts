@@ -270,7 +270,7 @@ export class Shard implements Endpoint, Dispatcher {
       await sync.catchUp(outcome.page);
       isCurrent = true;
       if (effects) conflicts++;
-      // Reads that only expired keys on the side are retried without that.
+      // A batch of reads whose only effect was active expiration is retried without it.
       const writesAgain = effects !== undefined && (mayWrite || conflicts > 1);
       needsTurn =
         writesAgain &&

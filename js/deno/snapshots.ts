@@ -92,14 +92,15 @@ export class Compactor {
     this.#atRest = atRest;
   }
 
-  /** Takes the snapshot from which a replica was loaded. */
+  /** Records the snapshot from which a replica was loaded. */
   loaded(snapshot: Snapshot): void {
     [this.#known, this.#needsReview] = [snapshot, true];
   }
 
   /**
-   * Takes the offsets around an entry of this instance, and compacts in the background if that is due. Exactly one entry
-   * crosses each step, so instances need no lock to agree on who compacts. If that one dies, the next step is another's.
+   * Receives the log offsets before and after an entry of this instance, and compacts in the background if that is due.
+   * Exactly one entry crosses each step, so instances need no lock to agree on which of them compacts. If that instance
+   * dies, another one compacts at a later step.
    */
   committed(from: number, to: number, isFlush: boolean): void {
     this.#needsReview = true;

@@ -30,7 +30,9 @@ export interface SynchronizerEvents {
   discarded(cause: unknown): void;
 }
 
-/** Whether a draft holds. `page` is a read that was needed to find out, from which to catch up. */
+/**
+ * Whether a draft was accepted. `page` is set if the log had to be read to find out, and catching up can start from it.
+ */
 export interface Outcome {
   readonly isAccepted: boolean;
   readonly page?: Page | undefined;
@@ -95,7 +97,7 @@ export class Synchronizer {
       if (last) {
         [this.log.head, this.currentAt] = [last.head, last.readAt];
         this.turns.observe(last.tickets, this.#options.clock.elapsed() - last.readAt);
-        // Loading says nothing about who is writing now.
+        // Entries that were read during a load do not show that another instance is writing now.
         this.#isContended = loaded === undefined && this.log.sequence > sequence;
         return;
       }
@@ -130,7 +132,10 @@ export class Synchronizer {
     this.#events.applied(replica);
   }
 
-  /** Loads the current snapshot, and returns its versionstamp. `tried` is that of one which the log did not continue. */
+  /**
+   * Loads the current snapshot, and returns its versionstamp. `tried` is the versionstamp of a snapshot after which
+   * entries were missing.
+   */
   async #load(tried: string | null | undefined): Promise<string | null> {
     for (;;) {
       const snapshot = await readSnapshot(this.#range);

@@ -73,7 +73,7 @@ export class Turns {
     return this.#own !== undefined && key.at(-1) === this.#own.at(-1) && key.at(-2) === this.#own.at(-2);
   }
 
-  /** Takes the tickets of a read, and how long that took. */
+  /** Records the tickets that a read returned, and the duration of that read. */
   observe(tickets: readonly KvEntry[], roundTrip: number): void {
     this.#tickets = tickets;
     // One slow read, or a pause of this process, must not make others wait long for it.
@@ -97,7 +97,8 @@ export class Turns {
     let key = (this.#own ??= this.#log.newTicketKey(this.#log.sequence));
     const timeout = (MIN_TIMEOUT_MS + TIMEOUT_ROUND_TRIPS * this.#roundTrip) * 2 ** Math.max(0, conflicts - 2);
     this.#timeout = Math.min(Math.ceil(timeout), MAX_TIMEOUT_MS);
-    // Rewriting the head stops a writer that commits without reading. With older tickets, there is none.
+    // Rewriting the head interrupts a writer that commits without reading. If older tickets exist, there is no such
+    // writer.
     const interrupts = this.mayWrite;
     if (!isStored) {
       await this.#range.commit((commit) => {

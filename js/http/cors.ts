@@ -1,21 +1,21 @@
-// What browsers ask before a page from elsewhere may use the REST protocol. Where a token or a password guards it, every page may try: it
-// brings the secret itself, as no cookie does. Where nothing does, only the server's own pages may, see `isForeign`.
+// CORS for the REST API. If a token or password protects the API, any origin is allowed, because a page must send the
+// secret itself and no cookie carries it. Otherwise only same-origin requests are allowed: see `isForeign`.
 import type { Answer, Call } from "./request.js";
 
-/** Headers of an answer that pages from elsewhere may read. */
+/** The response headers that let pages of other origins read a response and its sync token. */
 export const READABLE = { "access-control-allow-origin": "*", "access-control-expose-headers": "upstash-sync-token" };
 
-/** Whether a browser only asks for leave: the request itself is to come. */
+/** Whether a request is a CORS preflight request. */
 export const isPreflight = ({ method, header }: Call): boolean =>
   method === "OPTIONS" && header("access-control-request-method") !== null;
 
-/** Gives leave, for a day. */
+/** The response that allows a preflighted request. Browsers may cache it for a day. */
 export const preflight = ({ header }: Call): Answer => ({
   status: 204,
   headers: {
     ...READABLE,
     "access-control-allow-methods": "GET, POST, PUT, HEAD",
-    // A star would not stand for Authorization.
+    // The wildcard `*` does not cover the Authorization header.
     "access-control-allow-headers": header("access-control-request-headers") ?? "authorization",
     "access-control-max-age": "86400",
   },

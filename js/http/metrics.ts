@@ -1,8 +1,8 @@
-// What INFO says, for Prometheus: its text format, and the names that redis_exporter gave these figures, so that dashboards made for that
-// one show this server, too. A field that is not listed here is none of its figures.
+// Converts INFO to Prometheus' text format. The metrics have the names that redis_exporter uses, so that its dashboards
+// work with this server too. INFO fields that are not listed here are not exported.
 import type { Reply } from "../resp/codec.js";
 
-/** Fields that go up and down; behind a colon the exporter's own name. */
+/** The INFO fields that are gauges, as `field`, or as `field:metric` if the metric has another name. */
 const GAUGES = `
 uptime_in_seconds process_id io_threads_active configured_hz hz
 connected_clients blocked_clients maxclients:max_clients tracking_clients clients_in_timeout_table pubsub_clients watching_clients total_watched_keys
@@ -35,7 +35,7 @@ connected_slaves repl_backlog_size:replication_backlog_bytes repl_backlog_active
 repl_backlog_histlen:repl_backlog_history_bytes master_repl_offset second_repl_offset slave_expires_tracked_keys slave_priority
 sync_full:replica_resyncs_full sync_partial_ok:replica_partial_resync_accepted sync_partial_err:replica_partial_resync_denied`;
 
-/** Fields that only go up. */
+/** The INFO fields that are counters, in the same notation. */
 const COUNTERS = `
 total_connections_received:connections_received_total total_commands_processed:commands_processed_total rejected_connections:rejected_connections_total
 total_net_input_bytes:net_input_bytes_total total_net_output_bytes:net_output_bytes_total total_net_repl_input_bytes:net_repl_input_bytes_total
@@ -53,7 +53,7 @@ client_output_buffer_limit_disconnections:client_output_buffer_limit_disconnecti
 reply_buffer_expands:reply_buffer_expands_total acl_access_denied_auth:acl_access_denied_auth_total acl_access_denied_cmd:acl_access_denied_cmd_total
 acl_access_denied_key:acl_access_denied_key_total acl_access_denied_channel:acl_access_denied_channel_total`;
 
-/** Fields that every instance is described by. */
+/** The INFO fields that become labels of `instance_info`. */
 const LABELS = [
   "role",
   "redis_version",
@@ -81,11 +81,11 @@ function namesOf(table: string, kind: Kind): [string, [string, Kind]][] {
     });
 }
 
-/** `a=1,b=2` as an object. */
+/** Parses `a=1,b=2` into an object. */
 const partsOf = (text: string) =>
   Object.fromEntries(text.split(",").map((part) => part.split("=") as [string, string]));
 
-/** Figures by name: Prometheus wants those of one name together. */
+/** Collects samples by metric name, because Prometheus requires the samples of one metric to be adjacent. */
 class Page {
   readonly #lines = new Map<string, string>();
 
@@ -110,7 +110,7 @@ class Page {
   }
 }
 
-/** The page that Prometheus asks for; `call` runs a command and answers in RESP2's shapes. */
+/** Returns the body of `/metrics`. `call` runs a command and returns its reply with RESP2's shapes. */
 export function metrics(call: (...args: string[]) => Reply, now: number): string {
   names ??= new Map([...namesOf(GAUGES, "gauge"), ...namesOf(COUNTERS, "counter")]);
   const page = new Page();
@@ -139,7 +139,7 @@ export function metrics(call: (...args: string[]) => Reply, now: number): string
   return page.text;
 }
 
-/** Figures of a command, an error or a database. */
+/** Adds the metrics from an INFO line about one command, error or database. */
 function described(
   page: Page,
   group: string,

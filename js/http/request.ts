@@ -1,25 +1,25 @@
-// A request over HTTP and its answer, whatever the platform.
+// Platform-independent HTTP requests and responses, and helpers to read a request.
 import type { RequestContext } from "../database/requests.js";
 import { concat } from "../resp/codec.js";
 import { BadBody } from "./json.js";
 import type { CallSync } from "./sync-header.js";
 
-/** A request without the platform's objects. */
+/** An HTTP request. */
 export interface Call {
   method: string;
   /** Path and query, as sent. */
   target: string;
   host: string;
   header(name: string): string | null;
-  /** The body, which throws {@link BadBody} when it is longer than `most` bytes. */
+  /** Reads the body. Throws {@link BadBody} if it is longer than `most` bytes. */
   body(most: number): Promise<Uint8Array>;
-  /** What a Worker was given with it. */
+  /** The execution context that a Worker received with the request. */
   context?: RequestContext;
   /** @internal */
   sync?: CallSync;
 }
 
-/** A response without the platform's objects. */
+/** An HTTP response. */
 export interface Answer {
   status: number;
   headers: Record<string, string>;
@@ -28,12 +28,12 @@ export interface Answer {
 
 const NO_BYTES = new Uint8Array();
 
-/** A request's whole body; throws {@link BadBody} when it is longer than `most` bytes. */
+/** Reads a request's whole body. Throws {@link BadBody} if it is longer than `most` bytes. */
 export async function bodyOf(request: Request, most: number): Promise<Uint8Array> {
   if (request.body === null) return NO_BYTES;
   const announced = Number(request.headers.get("content-length") ?? 0);
   if (announced > most) throw tooLong(most, announced);
-  // Firefox has no stream of it.
+  // Firefox does not implement `Request.body`.
   if (request.body === undefined) {
     const whole = new Uint8Array(await request.arrayBuffer());
     if (whole.length > most) throw tooLong(most, whole.length);
@@ -54,12 +54,12 @@ export async function bodyOf(request: Request, most: number): Promise<Uint8Array
   }
 }
 
-/** The refusal of a body of `length` bytes or more. */
+/** The error for a body that has at least `length` bytes, and so exceeds the limit. */
 export function tooLong(most: number, length: number): BadBody {
   return new BadBody(`ERR max request size exceeded. Limit: ${most} bytes, Actual: ${length} bytes`);
 }
 
-/** `_token` of the query, or what the Authorization header holds. */
+/** Returns the token from the `_token` query parameter, or else from the Authorization header. */
 export function tokenOf(
   call: { header(name: string): string | null },
   query: readonly [string, string][],
@@ -74,7 +74,7 @@ export function tokenOf(
   );
 }
 
-/** The parameters of a query, in order; one without `=` has an empty value. */
+/** Parses a query string, preserving the order. A parameter without `=` has an empty value. */
 export function queryOf(text: string): [string, string][] {
   return text === "" ? [] : [...new URLSearchParams(text)];
 }

@@ -1,4 +1,5 @@
-// How Upstash's REST protocol says things, whoever runs the commands.
+// The parts of the Upstash REST protocol that all backends share: commands in URLs, unsupported commands and error
+// responses.
 import { isBytes } from "../resp/bytes.js";
 import { commands } from "../client/chain.js";
 import { isMarked } from "../client/marks.js";
@@ -18,7 +19,7 @@ export function nameOf(args: readonly Arg[]): string {
   return args.length === 0 ? "" : textOf(args[0]!).toLowerCase();
 }
 
-/** The refusal of a command that needs a connection which stays; undefined where it needs none. */
+/** Returns an error if a command needs a persistent connection. `mayWait` is whether it has the `blocking` flag. */
 export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyError | undefined {
   if (!(mayWait && waits(args)) && !isMarked(args, "session")) return undefined;
   return new ReplyError(
@@ -26,7 +27,10 @@ export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyErro
   );
 }
 
-/** Whether a command that may wait is one that always does, or is told to by its option BLOCK. */
+/**
+ * Whether a command with the `blocking` flag can block with these arguments. Commands such as XREAD need the BLOCK
+ * option.
+ */
 function waits(args: readonly Arg[]): boolean {
   const name = nameOf(args).toUpperCase();
   if (!commands.some(({ words }) => words[0] === name)) return true;
@@ -40,7 +44,7 @@ function waits(args: readonly Arg[]): boolean {
   return false;
 }
 
-/** A command whose name and arguments stand in the path. */
+/** Builds a command from the path segments, followed by the body and the query parameters. */
 export function inPath(path: string, body: Uint8Array, query: readonly [string, string][]): Arg[] {
   const args: Arg[] = path.slice(1).split("/").map(percentDecoded);
   if (body.length > 0) args.push(body);
@@ -52,7 +56,7 @@ export function inPath(path: string, body: Uint8Array, query: readonly [string, 
   return args;
 }
 
-/** Percent-decoded text; bytes where it is not UTF-8. */
+/** Percent-decodes a path segment. Returns bytes if the result is not valid UTF-8. */
 function percentDecoded(text: string): Arg {
   if (!text.includes("%")) return text;
   try {
@@ -84,7 +88,7 @@ export function json(status: number, body: string): Answer {
   return { status, headers: { "content-type": "application/json; charset=utf-8" }, body };
 }
 
-/** The answer to a request that failed. */
+/** Converts a thrown error to a response. */
 export function failure(error: unknown): Answer {
   if (error instanceof BadBody || error instanceof ReplyError) return refusal(400, error.message);
   if (error instanceof ClosedError || error instanceof EngineLostError) return refusal(503, `ERR ${error.message}`);

@@ -1,4 +1,4 @@
-// Tells the engine what only a server knows about a session.
+// Passes session properties that only the server knows to the engine: read-only access, visibility and buffered output.
 import type { Cachelet } from "../client/client.js";
 import type { Connection, Instance } from "../database/instance.js";
 

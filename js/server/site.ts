@@ -1,43 +1,45 @@
-// What listens, and what its HTTP port serves, whatever the platform.
+// The platform-independent types of a server's listeners: TLS options, listening sockets and the HTTP handlers.
 import type { Rest } from "../http/rest.js";
 import type { UpgradeOptions } from "../http/websocket.js";
 
-/** By what a port speaks TLS; texts and bytes are PEM. */
+/** The TLS options of a port. Certificates and keys are in PEM format, as strings or bytes. */
 export interface TlsOptions {
-  /** The server's certificate, with those between it and its authority. */
+  /** The server's certificate, followed by any intermediate certificates. */
   cert: string | Uint8Array;
-  /** Its private key, and what that is locked with. */
+  /** The certificate's private key. `passphrase` decrypts it. */
   key: string | Uint8Array;
   passphrase?: string;
-  /** The authorities whose certificates clients may show. */
+  /** The certificate authorities that are trusted for client certificates. */
   ca?: string | Uint8Array | readonly (string | Uint8Array)[];
-  /** Whether clients show a certificate; by default they must where there is a `ca`. */
+  /** Whether clients must present a certificate. Default: `"required"` if `ca` is set, and otherwise `"none"`. */
   clients?: "required" | "optional" | "none";
   minVersion?: "TLSv1.2" | "TLSv1.3";
   maxVersion?: "TLSv1.2" | "TLSv1.3";
-  /** Names of ciphers, as OpenSSL lists them. */
+  /** The allowed ciphers, in OpenSSL's cipher list format. */
   ciphers?: string;
   preferServerCiphers?: boolean;
 }
 
-/** A socket that listens. */
+/** A listening socket. */
 export interface Listener {
-  /** The address it got; the path of a Unix socket. */
+  /** The bound address, or the path of a Unix socket. */
   readonly host: string;
   readonly port: number;
-  /** Has those who connect by TLS from now on see other certificates; only where that is spoken. Throws where they are none. */
+  /**
+   * Replaces the certificates for new connections, and throws if they are invalid. Only TLS listeners have this method.
+   */
   renew?(tls: TlsOptions): void;
   /** Stops listening and closes every connection. */
   close(): Promise<void>;
 }
 
-/** What the platforms' HTTP servers serve. */
+/** The handlers and settings that each platform's HTTP server uses. */
 export interface HttpSite {
   rest: Rest;
-  /** The package's folder, when its pages are served. */
+  /** The package's directory, if its web pages are served. */
   pages: URL | undefined;
-  /** Who may open a WebSocket now. */
+  /** Returns the current access rules for WebSocket upgrades. */
   upgrade(): UpgradeOptions;
-  /** Whether requests that name this host are answered. */
+  /** Whether requests with this Host header are accepted. */
   isAllowedHost(host: string): boolean;
 }

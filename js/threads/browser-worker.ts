@@ -1,10 +1,10 @@
-// A worker of `cachelet/cluster` in browsers.
+// The entry point of a `cachelet/cluster` worker in browsers.
 import { openStored } from "../client/open.js";
 import { indexedDB as databaseIn } from "../storage/indexeddb.js";
 import { checkParts, partOf } from "./index.js";
 import { type FromThread, host, type ToThread } from "./thread.js";
 
-/** What is used of a dedicated worker's scope. */
+/** The members of a dedicated worker's global scope that this file uses. */
 const scope = globalThis as unknown as {
   postMessage(message: FromThread): void;
   onmessage: (event: MessageEvent<ToThread>) => void;

@@ -7,14 +7,17 @@ export * from "../client/errors.js";
 export type { ClusterOptions } from "./index.js";
 
 const spawn: Spawn = (hear, lost) => {
-  // Written so that bundlers find the file.
+  // Bundlers find the worker's file only in this exact form.
   const worker = new Worker(new URL("./browser-worker.js", import.meta.url), { type: "module" });
   worker.onmessage = ({ data }) => hear(data);
   worker.onerror = ({ message }) => lost(new Error(message || "failed to load a cluster worker"));
   return { say: (message) => worker.postMessage(message), end: () => worker.terminate() };
 };
 
-/** Opens a cluster of workers, and answers a client like `db.asyncClient()`: each command runs in the worker that has its keys. */
+/**
+ * Opens a cluster of workers, and returns a client like `db.asyncClient()`. Each command runs in the worker that owns
+ * its keys.
+ */
 export async function openCluster(options: ClusterOptions): Promise<AsyncClient> {
   return openOn(options, async () => options.module ?? loadEngine(), spawn);
 }

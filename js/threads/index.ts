@@ -1,27 +1,31 @@
-// `cachelet/cluster`: the async client over the engines of several worker threads. Each platform's entry adds how it starts one.
+// `cachelet/cluster`: an async client that shards keys across the engines of several worker threads. Each platform's
+// entry point supplies the function that starts a thread.
 import { checkOptions, type Size, toBytes } from "../errors/options.js";
 import { FixedShardsExecutor, fixedTopology } from "../client/core/fixed-shards.js";
 import { AsyncClient } from "../client/portable.js";
 import { type FromThread, Thread, type ToThread } from "./thread.js";
 
-/** What a cluster is opened with. */
+/** The options of `openCluster()`. */
 export interface ClusterOptions {
-  /** How many threads there are; each has an engine with its part of the keys. */
+  /** The number of worker threads. Each has its own engine and a share of the hash slots. */
   workers: number;
   /**
-   * Where the keys are kept: a folder in Node and Deno, the name of databases in IndexedDB in browsers. Without it, nowhere. What so many
-   * workers have stored, as many have to open again.
+   * Where to persist the keys: a directory in Node and Deno, or a name for the IndexedDB databases in browsers. Stored
+   * data must be reopened with the same number of workers. Default: no persistence.
    */
   storage?: string;
-  /** Settings of each engine under their CONFIG names; `maxmemory` is for one of them. */
+  /** CONFIG parameters for each engine. `maxmemory` applies to each worker separately. */
   config?: Readonly<Record<string, string | number>>;
   /** Maximum size of each worker's engine memory, in bytes or as a string such as `"256mb"`. Default: no limit. */
   memoryLimit?: Size;
-  /** The compiled engine, for platforms and bundlers that have a way of their own to get it. */
+  /** The compiled engine, for platforms and bundlers that load WebAssembly in their own way. */
   module?: WebAssembly.Module;
 }
 
-/** Starts a thread; `hear` takes what it says, `lost` is told when it is gone. */
+/**
+ * Starts a thread. `hear` receives its messages, and `lost` is called if it fails or exits. `say` sends it a message,
+ * and `end` terminates it.
+ */
 export type Spawn = (
   hear: (message: FromThread) => void,
   lost: (error: unknown) => void,
@@ -79,10 +83,10 @@ export async function openOn(
   );
 }
 
-/** The name of a part's storage. */
+/** The name of one worker's storage, such as `2-of-4`. */
 export const partOf = (part: number, parts: number): string => `${part}-of-${parts}`;
 
-/** Throws where the names beside it say that the storage is of another number of workers. */
+/** Throws if the existing storage `names` show that the data was stored by another number of workers. */
 export function checkParts(names: readonly string[], parts: number, storage: string): void {
   for (const name of names) {
     const of = /^\d+-of-(\d+)$/.exec(name)?.[1];

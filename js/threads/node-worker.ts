@@ -1,4 +1,4 @@
-// A thread of `cachelet/cluster` in Node and Deno.
+// The entry point of a `cachelet/cluster` worker thread in Node and Deno.
 import { existsSync, readdirSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
 import { files } from "../storage/files.js";

@@ -15,8 +15,8 @@ const spawn: Spawn = (hear, lost) => {
 };
 
 /**
- * Opens a cluster of worker threads, and answers a client like `db.asyncClient()`: each command runs in the thread that has its keys. It keeps
- * the program running until it is closed.
+ * Opens a cluster of worker threads, and returns a client like `db.asyncClient()`. Each command runs in the thread that
+ * owns its keys. The cluster keeps the process running until it is closed.
  *
  * ```js
  * const cluster = await openCluster({ workers: 4 });

@@ -1,9 +1,10 @@
-// Both ends of a worker thread that has an engine. Over one channel, in order:
+// Both sides of the protocol between the main thread and a worker thread that has an engine. Messages share one ordered
+// channel:
 //
-//   to the thread     { id, order, opening? }   open the engine, say when all is durable, close it
-//                     [session, bytes]          a third part says that the session begins; null instead of bytes ends it
-//   from the thread   { id, error? }            it is done, or why not
-//                     [session, bytes]          the same
+//   to the worker     { id, order, opening? }    a control request: open the engine, wait for durability, or close it
+//                     [session, bytes, isNew?]   RESP input. `isNew` opens the session, and null bytes close it
+//   from the worker   { id, error? }             the result of a control request
+//                     [session, bytes]           RESP output. Null bytes mean that the session has ended
 import type { Connection as ClientConnection, ConnectionEvents, Endpoint } from "../client/core/endpoint.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import type { Connection } from "../database/connection.js";
@@ -12,14 +13,14 @@ import { afterFirstFrame } from "../resp/frames.js";
 import { ClosedError, StorageError, StorageTakenError } from "../errors/index.js";
 import type { Cachelet } from "../index.js";
 
-/** What a thread's engine is opened with. */
+/** The options for opening a worker's engine. */
 export interface Opening {
   module: WebAssembly.Module;
   config: Readonly<Record<string, string | number>>;
   memoryLimit: number;
-  /** The name of the whole storage; without one the keys are kept nowhere. */
+  /** The cluster's `storage` option. Without it, nothing is persisted. */
   storage?: string | undefined;
-  /** Which part of the keys it has, from 1 on, and of how many. */
+  /** This worker's number, starting at 1, and the number of workers. */
   part: number;
   parts: number;
 }
@@ -33,32 +34,32 @@ interface Question {
 type Answer = { id: number; error?: { name: string; message: string } };
 type Piece = [session: number, bytes: Uint8Array | null, isNew?: true];
 
-/** What is said to a thread, and what it says. */
+/** The messages to and from a worker. */
 export type ToThread = Question | Piece;
 export type FromThread = Answer | Piece;
 
-/** An error of another thread: cloned, it would have lost its class. */
+/** Recreates an error from a worker. Structured cloning would lose its class. */
 function revived({ name, message }: { name: string; message: string }): Error {
   if (name === "StorageTakenError") return new StorageTakenError(message);
   if (name === "StorageError") return new StorageError(message);
   return name === "RangeError" ? new RangeError(message) : new Error(message);
 }
 
-/** The engine of a thread, as the program sees it. */
+/** The main thread's endpoint for one worker's engine. */
 export class Thread implements Endpoint {
   readonly name = "a worker thread";
   readonly #say: (message: ToThread) => void;
   readonly #lines = new Map<number, { take(bytes: Uint8Array): void; ended(): void }>();
   readonly #asked = new Map<number, { done(): void; fail(error: unknown): void }>();
   #last = 0;
-  /** Why it serves no more. */
+  /** Set once the worker has failed or exited. */
   error: unknown;
 
   constructor(say: (message: ToThread) => void) {
     this.#say = say;
   }
 
-  /** Takes what the thread says. */
+  /** Handles a message from the worker. */
   hear(message: FromThread): void {
     if (!Array.isArray(message)) {
       const asked = this.#asked.get(message.id);
@@ -72,7 +73,7 @@ export class Thread implements Endpoint {
     line?.ended();
   }
 
-  /** The thread is gone, and with it its sessions. */
+  /** Fails all pending requests and ends all sessions, because the worker has failed or exited. */
   lose(error: unknown): void {
     this.error ??= error;
     for (const { fail } of this.#asked.values()) fail(error);
@@ -81,7 +82,7 @@ export class Thread implements Endpoint {
     for (const { ended } of lines) ended();
   }
 
-  /** Has it do something beside commands. */
+  /** Sends a control request, and resolves when the worker has completed it. */
   ask(order: Question["order"], opening?: Opening): Promise<void> {
     if (this.error !== undefined) return Promise.reject(this.error);
     const id = ++this.#last;
@@ -120,7 +121,7 @@ export class Thread implements Endpoint {
 
 const HELLO = encodeCommand(["HELLO", 3]);
 
-/** The thread's side; answers what takes the program's messages. */
+/** The worker's side of the protocol. Returns the handler for messages from the main thread. */
 export function host(
   say: (message: FromThread) => void,
   open: (opening: Opening) => Promise<Cachelet>,
@@ -148,7 +149,7 @@ export function host(
       return;
     }
     if (isNew) {
-      // A clone of a part takes the whole along.
+      // Posting a view would clone its whole buffer.
       const write = afterFirstFrame((bytes) => say([id, bytes.slice()]));
       const close = () => {
         if (sessions.delete(id)) say([id, null]);

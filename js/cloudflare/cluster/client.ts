@@ -1,5 +1,5 @@
-// The client of a cluster of Durable Objects. It finds the shard of a key by itself: with the table that the cluster was born with, or
-// the newest one that any answer brought. A command costs one request to one object; a pipeline one to each shard that it touches.
+// The client of a cluster of Durable Objects. It routes each key by the initial slot table, or by the newest one that a
+// shard has returned. A command costs one request, and a pipeline one request per shard that it touches.
 import { checkOptions } from "../../errors/options.js";
 import { AsyncClient } from "../../client/portable.js";
 import { bodyOf } from "../../http/request.js";
@@ -21,19 +21,25 @@ import { type Duration, milliseconds } from "../../errors/duration.js";
 
 export type { ClusterCost } from "./view.js";
 
-/** What a cluster is. */
+/** The options of {@link cluster}. */
 export interface ClusterOptions {
-  /** How many objects it is born with. Later `reshard` says how many there are. */
+  /** The number of shards. It applies only when the cluster is created. Call `reshard()` to resize it. */
   shards: number;
-  /** Its name; the names of its objects begin with it. `cache` by default. */
+  /** The cluster's name, which is the prefix of its objects' names. Default: `"cache"`. */
   name?: string;
-  /** Where its objects are created, as `weur`: it counts when each is used for the first time. */
+  /** The region in which to create the objects, such as `"weur"`. It applies only to the first use of each object. */
   locationHint?: string;
-  /** Where its objects have to stay, as `eu`. A cluster in another jurisdiction is another cluster. */
+  /**
+   * The jurisdiction that the objects must stay in, such as `"eu"`. The same name in another jurisdiction is a separate
+   * cluster.
+   */
   jurisdiction?: string;
-  /** The token that requests to {@link Cluster.fetch} need; `null` asks for none. */
+  /** The token that {@link Cluster.fetch} requires. `null` disables authentication. */
   token?: string | null;
-  /** Reads from replicas in this region, as `apac`, or in the region of a request's visitor. In that of `locationHint` the shards answer. */
+  /**
+   * Reads from replicas in this region, such as `"apac"`, or in the region of a request's visitor. In the
+   * `locationHint` region, reads go to the shards.
+   */
   readFrom?: Region | Request;
   /** Maximum age of a replica's data. Default: `"1s"`. */
   maxStale?: Duration;
@@ -48,14 +54,14 @@ export interface ClusterOptions {
   readCache?: ReadCacheOptions;
 }
 
-/** How a cluster is. */
+/** The result of {@link Cluster.status}. */
 export interface ClusterStatus {
-  /** Rises with each change of who has which slots. */
+  /** The version of the slot table. It increases whenever moves are planned or committed. */
   epoch: number;
-  /** Whether slots are moving, or what was left behind by them is being deleted. */
+  /** Whether slots are moving, or shards are still deleting the keys that have moved away. */
   isBusy: boolean;
   shards: { shard: number; slots: number; keys: number; memory: number }[];
-  /** Slots on their way from one shard to another, and what stands in the way. */
+  /** The pending slot migrations. `problem` is the latest error that keeps one from progressing. */
   moves: { from: number; to: number; slots: number; problem?: string }[];
   /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
   failure?: { shards: number; reason: string };
@@ -69,7 +75,10 @@ function executorOf(view: View, resp2: boolean, limits?: ReadCacheLimits, sync?:
   return new CachingExecutor(new ClusterExecutor(view, resp2, sync), identify, limits, sync);
 }
 
-/** The client of a cluster: the methods of `db.asyncClient()`, and what a cluster has beside them. */
+/**
+ * The client of a cluster. It has the methods of `db.asyncClient()`, and methods to resize, inspect and serve the
+ * cluster.
+ */
 export class Cluster extends AsyncClient {
   readonly #view: View;
   readonly #token: string | null | undefined;
@@ -86,7 +95,7 @@ export class Cluster extends AsyncClient {
     this.#token = token;
   }
 
-  /** Answers a request for the whole cluster: Upstash's REST protocol, and RESP over WebSocket. */
+  /** Serves the Upstash REST API and RESP over WebSocket for the whole cluster. */
   async fetch(request: Request): Promise<Response> {
     const token = this.#token;
     if (token === undefined || token === "")
@@ -122,7 +131,7 @@ export class Cluster extends AsyncClient {
     known.learn(await this.#view.ask("reshard", checkShards(shards)), assumed);
   }
 
-  /** Asks all objects how they are. */
+  /** Returns each shard's slots, keys and memory, and the progress of a resharding. */
   async status(): Promise<ClusterStatus> {
     const { cluster, namespace, cost } = this.#view;
     const [table, { isBusy, problems, failure }] = await Promise.all([
@@ -148,14 +157,15 @@ export class Cluster extends AsyncClient {
     return { epoch: table.epoch, isBusy, shards, moves, ...(failure ? { failure } : {}) };
   }
 
-  /** What this client has cost so far. */
+  /** Returns the number of requests and commands that this client has sent. */
   cost(): ClusterCost {
     return { ...this.#view.cost };
   }
 }
 
 /**
- * A client of a cache over several Durable Objects of one class, `env.CACHE`. All clients of a cluster give the same name.
+ * Creates a client of a database that is sharded across Durable Objects of one class. All clients of a cluster must use
+ * the same `name`.
  *
  *     const cache = cluster(env.CACHE, { shards: 16 });
  *     await cache.mget("a", "b");

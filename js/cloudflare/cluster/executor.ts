@@ -124,20 +124,24 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     return replies;
   }
 
-  /** A command for the whole cluster may be repeated, so those behind it wait: a second FLUSHDB would delete what they wrote. */
+  /**
+   * A cluster-wide command may be repeated, so later commands wait for it. Otherwise a repeated FLUSHDB would delete
+   * their writes.
+   */
   async #inParts(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
     const { known } = this.#view;
     const parts: Reply[][] = [];
     let from = 0;
     for (const [at, args] of commands.entries()) {
       if (!isForCluster(args)) continue;
-      // An object that is no shard any more has other libraries, and a shard that was asked before refuses the repetition.
+      // FUNCTION commands need the current table first. A removed shard has outdated libraries, and a shard that has
+      // already run the command rejects a repetition.
       const isOfLibraries = word(args[0]) === "function";
       if (isOfLibraries) await this.#view.refresh();
       let { changes } = known;
       const { rewinds } = known;
       const replies = await this.scatter.run(commands.slice(from, at + 1), binary);
-      // Who asked all shards by an old table has not asked those that came since.
+      // If the table has changed, the command may have missed new shards.
       while (changes !== known.changes) {
         if (known.rewinds - rewinds > MAX_REWINDS)
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");

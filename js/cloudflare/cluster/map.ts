@@ -1,21 +1,23 @@
-// The map object's part: it owns the table, drives moves, and its write is what gives slots to another shard.
+// The map object of a cluster. It owns the slot table and coordinates slot migrations, which are called moves.
 //
-// A move of ranges R from shard A to shard B, where every step may be repeated and none needs the one before it to be remembered by
-// anybody but the storage:
+// These are the steps to move slot ranges R from shard A to shard B. Each step can be repeated, and relies only on
+// stored state:
 //
-//   1. The map writes the table with the planned moves. Its alarm rings until nothing is left to do.
-//   2. The map asks B to take R. B pulls from A what is in R, and then what was changed meanwhile, batch by batch. Each is stored
-//      together with its number.
-//   3. When little is left, A writes down that it holds R under attempt t, and serves R no more. B pulls and stores the rest, and
-//      answers the map: ready under attempt t.
-//   4. The map writes the table in which R is B's: the one point of no return. It refuses where A has taken attempt t back.
-//   5. A and B learn the table. A deletes what is in R.
+//   1. The map stores the table with the planned moves. Its alarm keeps firing until they are done.
+//   2. The map asks B to take R. B pulls the keys in R from A in batches, followed by the keys that have changed meanwhile.
+//      It stores each batch together with its number.
+//   3. When little is left, A stores that it holds R under attempt number t, and pauses commands on R. B pulls and stores
+//      the rest, and reports attempt t to the map.
+//   4. The map stores the table in which B owns R. This is the commit point. The map refuses if A has withdrawn attempt t.
+//   5. The map sends the table to A and B. A deletes its keys in R.
 //
-// A that holds R for long, or finds after a restart that it did, asks the map to take the attempt back. The answer is a table: either R
-// is B's by now, or no message that is still on its way can give away what A accepts from then on.
+// If a hold lasts too long, or A restarts during one, A asks the map to withdraw the attempt, which is called fencing.
+// The map replies with its table. Either B already owns R, or no delayed message can commit that attempt, so A can
+// safely accept writes again.
 //
-// If an engine refuses a move several times, the map plans moves back to the layout from before the resharding. If one of those fails
-// too, the slots stay where they are. Any other error is transient, and is retried with exponential backoff.
+// If an engine refuses a move several times, the map plans moves back to the layout from before the resharding. If one
+// of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
+// backoff.
 import { ReplyError } from "../../errors/index.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
 import {
@@ -54,13 +56,16 @@ interface Backoff {
   readonly problems: readonly (readonly [shard: number, message: string])[];
 }
 
-/** What the map keeps. */
+/** The stored state of the map. */
 export interface MapState {
   readonly table: SlotTable;
   readonly nextMove: number;
-  /** For moves whose attempts were taken back: the first attempt that may still be committed. */
+  /** By move ID, the lowest attempt that may still be committed. Earlier attempts have been withdrawn. */
   readonly floors: Readonly<Record<number, number>>;
-  /** Shards that have to learn the table of this epoch, and to delete what is not theirs. */
+  /**
+   * By shard, the epoch of a table that it has yet to acknowledge. It does so after deleting the keys that it does not
+   * own.
+   */
   readonly behind: Readonly<Record<number, number>>;
   /** The layout to restore if the resharding fails. Absent during a rollback, and in plans of earlier releases. */
   readonly previous?: Layout | undefined;
@@ -70,21 +75,24 @@ export interface MapState {
   readonly backoff?: Backoff | undefined;
 }
 
-/** What the map asks of a shard. */
+/** The calls that the map makes to a shard. */
 export interface ShardCalls {
-  /** Takes a move's slots. Answers the attempt under which all of it is stored; undefined where it needs another call. */
+  /**
+   * Imports a move's slots. Returns the attempt number once all keys are stored, or undefined if another call is
+   * needed.
+   */
   take(table: SlotTable, move: number): Promise<number | undefined>;
-  /** Takes over a table. Answers whether nothing is left of what is not the shard's. */
+  /** Delivers a table. Returns whether the shard has deleted all keys that it does not own. */
   learn(table: SlotTable): Promise<boolean>;
 }
 
-/** Where the map lives. */
+/** The storage, clock and RPC that the map runs on. */
 export interface MapHost {
   load(): MapState | undefined;
-  /** Written when the current turn ends, before anybody hears of it. */
+  /** The state is written at the end of the current turn of the event loop, before any message leaves the object. */
   save(state: MapState): void;
   shard(index: number): ShardCalls;
-  /** Has {@link ClusterMap.round} called. */
+  /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
 }
@@ -92,7 +100,7 @@ export interface MapHost {
 export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
-  /** Why a move does not get on, by the shard that says so. */
+  /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
   /** The calls of the current round that have succeeded and failed. */
   #calls = { succeeded: 0, failed: 0 };
@@ -108,7 +116,7 @@ export class ClusterMap {
     this.#state = state;
   }
 
-  /** The table; a cluster that is not there yet is born with so many shards. */
+  /** Returns the table. If the cluster does not exist yet, creates it with these options. */
   table(shards: number, ratelimitPrefix?: string): SlotTable {
     if (!this.#state)
       this.#save({ table: tableAtBirth(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
@@ -123,7 +131,7 @@ export class ClusterMap {
     this.#save({ table, nextMove: this.#host.now(), floors: {}, behind });
   }
 
-  /** Whether there is something to do. */
+  /** Whether moves are pending, or a shard has yet to acknowledge the table. */
   get isBusy(): boolean {
     return (
       this.#state !== undefined && (this.#state.table.moves.length > 0 || Object.keys(this.#state.behind).length > 0)
@@ -140,7 +148,7 @@ export class ClusterMap {
     return this.#state?.backoff?.until ?? 0;
   }
 
-  /** Plans the way to so many shards, from wherever the last plan has got to. */
+  /** Plans the moves from the current layout to this number of shards. They replace any pending moves. */
   reshard(shards: number): SlotTable {
     checkShards(shards);
     const state = this.#state;
@@ -179,7 +187,7 @@ export class ClusterMap {
     });
   }
 
-  /** Takes an attempt back: it can be committed no more. Answers the table, which tells whether it was before. */
+  /** Withdraws an attempt, so that it can no longer be committed. The returned table shows whether it already was. */
   fence(move: number, attempt: number): SlotTable {
     const state = this.#state;
     if (!state) throw new ReplyError("ERR no such cluster");
@@ -189,7 +197,7 @@ export class ClusterMap {
     return state.table;
   }
 
-  /** Gives a move's slots to their new owner, unless that was called off meanwhile. */
+  /** Assigns a move's slots to their new owner, unless the move was cancelled or the attempt withdrawn. */
   #commit(id: number, attempt: number): boolean {
     const state = this.#state!;
     const move = state.table.moves.find((move) => move.id === id);
@@ -205,12 +213,12 @@ export class ClusterMap {
     return true;
   }
 
-  /** Does what can be done now. Answers whether something is left. */
+  /** Delivers the table to shards that are behind, and advances the moves. Returns whether work remains. */
   async round(): Promise<boolean> {
     if (!this.#state) return false;
     this.#calls = { succeeded: 0, failed: 0 };
     await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#tell(Number(shard))));
-    // A shard does one thing at a time; others go on meanwhile.
+    // Each shard takes part in one move at a time. Moves between other shards run concurrently.
     const busy = new Set(Object.keys(this.#state.behind).map(Number));
     const moves = this.#state.table.moves.filter(({ from, to }) => {
       if (busy.has(from) || busy.has(to)) return false;
@@ -246,13 +254,13 @@ export class ClusterMap {
     const { table } = this.#state!;
     if (!(await this.#ask(index, (shard) => shard.learn(table)))) return;
     const state = this.#state!;
-    // It may have to learn more by now.
+    // A newer table may have become due during the call.
     if (!(state.behind[index]! <= table.epoch)) return;
     const { [index]: _, ...behind } = state.behind;
     this.#save({ ...state, behind });
   }
 
-  /** Asks a shard; undefined where it cannot answer, which the next round tries again. */
+  /** Calls a shard. Returns undefined if the call fails, and the next round tries again. */
   async #ask<T>(
     index: number,
     call: (shard: ShardCalls) => Promise<T>,
@@ -272,7 +280,7 @@ export class ClusterMap {
     }
   }
 
-  /** Every shard that is there, or will be. */
+  /** The shards that own slots or will receive some. */
   get shards(): number[] {
     return this.#state ? shardsOf(this.#state.table) : [];
   }

@@ -1,9 +1,12 @@
-// What a Durable Object is in a cluster: one of its shards, the map, or a read replica. It is told by its first caller.
+// Handles the cluster RPC of a Durable Object, which is a shard, the map or a read replica. Its first caller decides
+// which.
 //
-//   name:0 … name:N-1    the shards, each with an engine        name:map    the table of slots        name:0@apac    a replica, which stores nothing
+//   name:0 … name:N-1    the shards, each with an engine
+//   name:map             the slot table
+//   name:0@apac          a read replica, which stores nothing
 //
-// Its state is a row beside the database's, written in the transaction of the turn: what was taken over and the note of it are stored
-// together, and nobody hears of either before.
+// The cluster state is one SQLite row. It is committed in the same transaction as the database's writes, before any
+// reply leaves the object.
 import { word } from "../../client/marks.js";
 import type { Connection, Instance } from "../../database/instance.js";
 import { concat, type Reply } from "../../resp/codec.js";
@@ -57,7 +60,7 @@ function namespaceOf({ env, exports, id }: MemberHost): ObjectNamespace {
   );
 }
 
-/** The object that is a member. */
+/** The services that a member needs from its Durable Object. */
 export interface MemberHost {
   readonly storage: ObjectStorage;
   readonly env: unknown;
@@ -73,13 +76,13 @@ export interface MemberHost {
     resp2: boolean,
     stopsAt?: (reply: Uint8Array) => boolean,
   ): Promise<Uint8Array[]>;
-  /** What an answer may carry. */
+  /** Joins replies into an RPC result, which is a stream if they are large. */
   answer(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uint8Array>;
-  /** Has the alarm ring at that time, or before. */
+  /** Ensures that the alarm fires at this time or earlier. */
   ringBy(at: number): void;
 }
 
-/** What an object keeps of it. */
+/** The stored cluster state of an object. */
 export interface Membership {
   /** The {@link CLUSTER_VERSION} that wrote it. */
   readonly version?: number;
@@ -103,11 +106,11 @@ export function membershipOf({ sql }: ObjectStorage): Membership | undefined {
   }
 }
 
-/** So long the map works at one ring of its alarm, and so long after it is called again where it ended meanwhile, in milliseconds. */
+/** How long the map works per alarm, and the further delay of the alarm that resumes the work after a crash. */
 const STRETCH = 5_000;
 const CALLED_AGAIN = 2_000;
 
-/** Between two rounds that did not get everything done. */
+/** The delay between two rounds of the map. */
 const PAUSE = 20;
 
 const CLOCK = {
@@ -127,9 +130,9 @@ const isTryAgain = (reply: Uint8Array) => startsWith(reply, TRY_AGAIN);
 const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Array[]) =>
   table.epoch !== epoch || replies.some((reply) => startsWith(reply, MOVED));
 
-/** A listener that has to look for its channels elsewhere when slots move. */
+/** A session, such as a subscription, that must reconnect to another shard when its slots move. */
 interface Listening {
-  /** What they need of the shard's slots. */
+  /** The slots that the session depends on. */
   readonly ranges: readonly Range[];
   end(): void;
 }
@@ -191,7 +194,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     this.#kept = kept;
   }
 
-  /** Another object of the cluster. A stub that has failed once is of no use. */
+  /**
+   * Creates a stub for another object of the cluster. Stubs are not cached, because one that has failed stays broken.
+   */
   #other(which: number | "map"): MemberStub {
     return stubOf((this.#namespace ??= namespaceOf(this.#host)), this.#cluster, which);
   }
@@ -238,7 +243,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return shard;
   }
 
-  /** A shard without slots hears no FUNCTION LOAD: it gets the libraries with its first ones. */
+  /**
+   * Pulls a batch. A shard without slots receives no FUNCTION LOAD, so it gets the libraries along with its first
+   * slots.
+   */
   async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const batch = await this.#other(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
     const shard = this.#shard!;
@@ -253,7 +261,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return reply;
   }
 
-  /** The shard that this object is. A new one asks the map once whether the cluster has it, and what is its own. */
+  /**
+   * Returns this object's shard, and creates it if necessary. Without `table`, a new shard fetches one from the map.
+   */
   #asShard(index: number, table?: SlotTable): Shard | Promise<Shard> {
     if (this.#map) throw new ReplyError("ERR this object holds a cluster's slot map. Access it through cluster()");
     if (this.#shard) return this.#shard;
@@ -354,12 +364,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   async update(index: number, region: Region, position: Position): Promise<Update> {
     const shard = await this.#forClient(index);
-    // Slots that are held may be written elsewhere by now.
+    // Held slots may already belong to another shard, which may have accepted writes to them.
     for (let held = shard.settled; held; held = shard.settled) await held;
     return (this.#feeds ??= new Feeds(this.#host.instance)).next(region, position, shard.table, index);
   }
 
-  /** Makes sure that this object is that shard, for a session that stays. `end` is called when one of its slots goes elsewhere; without any, one of the shard's. */
+  /**
+   * Registers a session on this shard, and returns a function that unregisters it. `end` is called when one of `slots`
+   * moves away. `slots` defaults to all slots of the shard.
+   */
   async attach(
     index: number,
     epoch: number,
@@ -405,7 +418,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return () => (sent === this.#slots!.table ? undefined : (sent = this.#slots!.table));
   }
 
-  /** Ends the sessions whose slots are no longer here. */
+  /** Ends the sessions whose slots have moved away. */
   #look(table: SlotTable, index: number): void {
     if (this.#listening.size === 0) return;
     const own = rangesOf(table, index);
@@ -491,13 +504,13 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return { isBusy, problems: [...problems], ...(failure ? { failure } : {}) };
   }
 
-  /** The alarm rings: the map gets on with its moves. */
+  /** Handles the alarm. If this object is the map, it advances the moves. */
   async ring(): Promise<void> {
     const map = this.#map;
     if (!map?.isBusy) return;
     if (Date.now() < map.nextRoundAt) return this.#host.ringBy(map.nextRoundAt);
     const end = Date.now() + STRETCH;
-    // Should the object end now.
+    // This alarm resumes the work if the object crashes.
     this.#host.ringBy(Date.now() + STRETCH + CALLED_AGAIN);
     while (await map.round()) {
       const next = Math.max(Date.now() + PAUSE, map.nextRoundAt);

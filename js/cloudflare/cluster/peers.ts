@@ -53,14 +53,14 @@ export interface Run {
 export interface Ran {
   readonly replies: RpcReplies;
   readonly table?: SlotTable;
-  /** A replica had to ask its shard. */
+  /** Set if a replica forwarded the read to its shard. */
   readonly isPassedOn?: true;
 }
 
 /** A shard's statistics. */
 export interface ShardFigures {
   readonly keys: number;
-  /** Bytes of the engine's memory, of which some are free. */
+  /** The size of the engine's memory in bytes, including free space. */
   readonly memory: number;
 }
 

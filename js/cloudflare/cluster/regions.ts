@@ -1,14 +1,17 @@
-// Cloudflare's regions, and which of them a visitor is in.
+// Cloudflare's location hints, and the mapping from a visitor's location to one of them.
 
 const REGIONS = ["wnam", "enam", "sam", "weur", "eeur", "apac", "apac-ne", "apac-se", "oc", "afr", "me"] as const;
 
-/** Where a Durable Object can be asked to live. */
+/** A region in which a Durable Object can be created. */
 export type Region = (typeof REGIONS)[number];
 
-/** A region by its name, or that of a request's visitor. Undefined where Cloudflare does not say where that is. */
+/**
+ * Validates a region's name, or returns the region of a request's visitor. Returns undefined if the request has no
+ * known location.
+ */
 export function regionOf(place: Region | Request): Region | undefined {
   if (typeof place === "string") {
-    // Each name makes objects: a misspelt one would, too.
+    // The name becomes part of object names, so a typo would create new objects.
     if (!REGIONS.includes(place))
       throw new RangeError(`readFrom must be a Request or one of ${REGIONS.join(", ")}, got ${JSON.stringify(place)}`);
     return place;

@@ -1,8 +1,10 @@
-// Read replicas: a shard's keys in an object of another region. A replica pulls them as the new owner of a move does: all keys, then
-// those written since. It pulls only while it is read, and stores nothing. Whichever side ends, the copy begins anew.
+// Read replicas: copies of a shard's keys in objects of other regions. A replica pulls an export, as the target of a
+// move does: first all keys, then those written since. It pulls only while it is being read, and stores nothing. If
+// either side restarts, the copy starts again.
 //
-// A replica answers only behind a batch that left nothing to send. Its keys are then the shard's of one instant, so no transaction shows
-// by half. That instant is no older than the pull, by the replica's own clock: no two clocks are compared.
+// A replica serves reads only after a batch that left nothing to send. Its keys are then a consistent snapshot of the
+// shard, with no partial transaction. The snapshot is no older than the start of that pull by the replica's own clock,
+// so clocks are never compared.
 //
 // The same rule hides a large key that has only partly arrived: until it is complete, reads go to the shard.
 import type { Instance } from "../../database/instance.js";
@@ -14,7 +16,7 @@ import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
 import { rangesOf, type SlotTable } from "./table.js";
 
-/** How far a replica is: so many batches of this export. */
+/** A replica's progress: the ID of an export, and the number of batches applied. */
 export interface Position {
   readonly source: string;
   readonly batches: number;
@@ -22,7 +24,7 @@ export interface Position {
 
 const START: Position = { source: "", batches: 0 };
 
-/** A batch, and the position behind it. */
+/** A batch, and the position after it. */
 export interface Update extends Position {
   readonly bytes: Uint8Array;
   /** Nothing is left to send. */
@@ -32,17 +34,17 @@ export interface Update extends Position {
   readonly table: SlotTable;
 }
 
-/** A shard notes written keys for a replica so long after its last pull, in milliseconds. */
+/** A shard stops tracking writes for a replica that has not pulled for this long. */
 const UNREAD = 60_000;
 
-/** How long a replica that could not catch up leaves its shard alone, in milliseconds: at first, and at most. */
+/** The first and the longest delay after a replica has failed to catch up. */
 const RETRY = 250;
 const LONGEST_RETRY = 60_000;
 
-/** Most batches of one catching up: twice what an isolate holds. */
+/** The maximum number of batches in one catch-up. They hold twice as much data as an isolate can. */
 const BATCHES = 256;
 
-/** The shard's side: an export for each region. */
+/** The shard's side of replication: one export per region. */
 export class Feeds {
   readonly #slots: Slots;
   readonly #feeds = new Map<
@@ -54,7 +56,10 @@ export class Feeds {
     this.#slots = new Slots(instance);
   }
 
-  /** What follows a position; the first batch of a new export where that is unknown, or the shard has other slots now. */
+  /**
+   * Returns the batch after a position. Starts a new export if the position is unknown or the shard's slots have
+   * changed.
+   */
   next(region: Region, { source, batches }: Position, table: SlotTable, index: number): Update {
     const ranges = rangesOf(table, index);
     let feed = this.#feeds.get(region);
@@ -81,7 +86,7 @@ export class Feeds {
     }
   }
 
-  /** Ends the exports that nobody pulls. */
+  /** Ends the exports that have not been pulled recently. */
   prune(): void {
     for (const [region, { keys, pulledAt }] of this.#feeds) {
       if (Date.now() - pulledAt < UNREAD) continue;
@@ -91,14 +96,14 @@ export class Feeds {
   }
 }
 
-/** The replica's side. */
+/** The replica's side of replication. */
 export class ReadReplica {
   readonly #instance: Instance;
   readonly #slots: EngineSlots;
   readonly #index: number;
   readonly #pull: (position: Position) => Promise<Update>;
   #position = START;
-  /** The keys are as the shard had them by this table, at this time or later. */
+  /** Set while the keys are a consistent snapshot. It was taken under `table`, at the time `at` or later. */
   #whole: { table: SlotTable; at: number } | undefined;
   #isPulling = false;
   #failures = 0;
@@ -112,7 +117,10 @@ export class ReadReplica {
     this.#pull = pull;
   }
 
-  /** Answers reads for a caller with a table of `epoch`. Undefined where the shard has to: the copy is too old. */
+  /**
+   * Runs reads for a caller whose table has this epoch. Returns undefined if the copy is too old, so the shard must run
+   * them.
+   */
   read(
     commands: readonly (readonly Arg[])[],
     epoch: number,
@@ -121,7 +129,7 @@ export class ReadReplica {
   ): { replies: Uint8Array[]; table: SlotTable } | undefined {
     const whole = this.#whole;
     const age = whole && whole.table.epoch >= epoch ? Date.now() - whole.at : Infinity;
-    // Early enough that steady readers never wait for the shard.
+    // Refreshing early means that frequent reads never wait for the shard.
     if (age >= maxStale / 2) void this.#catchUp();
     if (!whole || age >= maxStale) return undefined;
     return { replies: this.#run([["HELLO", resp2 ? 2 : 3], ...commands]).slice(1), table: whole.table };
@@ -140,7 +148,7 @@ export class ReadReplica {
   async #catchUp(): Promise<void> {
     if (this.#isPulling || Date.now() < this.#retryAt) return;
     this.#isPulling = true;
-    // Nobody waits for this. Where it fails, reads go to the shard, and its errors reach their callers.
+    // This runs in the background. If it fails, reads go to the shard, whose errors reach their callers.
     const isWhole = await this.#pullAll().catch((error: unknown) => {
       warnOnce(`the read replica of shard ${this.#index} cannot catch up, so reads go to the shard: ${String(error)}`);
       return false;
@@ -160,11 +168,11 @@ export class ReadReplica {
       this.#whole = undefined;
       // If this batch fails partway, the copy starts again.
       this.#position = START;
-      // Keys of slots that the shard has given away go, too.
+      // This also removes the keys of slots that the shard has lost.
       if (batches === 1) this.#run([["FLUSHALL", "SYNC"]]);
       if (isOtherTable) this.#slots.serve(table, this.#index);
       this.#slots.take(rangesOf(table, this.#index), bytes);
-      // No timer frees what was replaced.
+      // This engine has no timers, so replaced values are freed here.
       this.#instance.tick();
       this.#position = { source, batches };
       if (left !== undefined) progress.record(left);

@@ -1,4 +1,5 @@
-// A shard's part: it judges by its own table what is here, gives slots away and takes some over. map.ts has the steps of a move.
+// The state machine of one shard. It routes by its own copy of the slot table, exports slots to other shards and
+// imports slots from them. map.ts lists the steps of a move.
 import { ExportProgress } from "./export-progress.js";
 import { moveFailure, moveFailureReason } from "./move-failure.js";
 import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
@@ -20,23 +21,26 @@ interface Taking {
   readonly isPartial?: true;
 }
 
-/** What a shard keeps. */
+/** The stored state of a shard. */
 export interface ShardState {
   readonly index: number;
   readonly table: SlotTable;
   readonly provisional?: Provisional;
   readonly taking?: Taking;
-  /** The move whose slots are served no more until it is known whose they are, and the attempt that the map may commit. */
+  /**
+   * Set while commands on a move's slots are paused until their owner is known. It names the attempt that the map may
+   * commit.
+   */
   readonly held?: Hold;
-  /** The number of the next attempt: none is used twice. */
+  /** The number of the next attempt. Numbers are never reused. */
   readonly attempt: number;
-  /** Nothing is here of what is neither the shard's nor on its way here. */
+  /** Set if the shard stores only keys that it owns or is importing. */
   readonly isClean?: true;
 }
 
-/** A part of what is in a move's slots. */
+/** One part of an export. */
 export interface Batch {
-  /** Names the export: another one begins with all keys again. */
+  /** The ID of the export. A new export starts again with all keys. */
   readonly source: string;
   readonly number: number;
   readonly bytes: Uint8Array;
@@ -44,13 +48,13 @@ export interface Batch {
   readonly isNearEnd: boolean;
   /** Whether the source holds the slots. Earlier releases omit it, and do not detect a stalled export. */
   readonly isHeld?: boolean;
-  /** Nothing is left behind this batch, and nothing is added: the attempt that may be committed. */
+  /** Set if the slots are held and this batch completes the export. It is the attempt that the map may commit. */
   readonly attempt?: number;
-  /** With the attempt: the libraries of functions, as FUNCTION DUMP has them. */
+  /** The function libraries, as returned by FUNCTION DUMP. They accompany `attempt`. */
   readonly functions?: Uint8Array;
 }
 
-/** What is asked for: the batch behind those that are stored. */
+/** A request for the next batch. The target has stored `batches` batches of the export `source`. */
 export interface Pull {
   readonly move: number;
   readonly source: string;
@@ -59,20 +63,22 @@ export interface Pull {
   readonly isLast: boolean;
 }
 
-/** The engine, as far as slots go. All of it is done when it returns, and stored with what {@link ShardHost.save} keeps. */
+/**
+ * The slot operations of the engine. Their changes are committed together with the state from {@link ShardHost.save}.
+ */
 export interface Slots {
-  /** Serves the slots of this shard, and answers MOVED for the others. */
+  /** Serves this shard's slots, and replies with MOVED for all others. */
   serve(table: SlotTable, index: number): void;
-  /** Begins to export ranges: all that is in them, then what changes. */
+  /** Starts an export of these ranges: first all keys, then those that change. */
   export(ranges: readonly Range[]): void;
   /**
    * The next commands of the export, an estimate of what remains, and the number of batches that were sent in vain so
    * far. The export is complete when `left` is 0.
    */
   pull(): { bytes: Uint8Array; left: number; wasted: number };
-  /** Serves these ranges no more: nothing changes in them. */
+  /** Pauses commands on these ranges, so that their keys cannot change. */
   hold(ranges: readonly Range[]): void;
-  /** Has what is held served again; the export goes on. */
+  /** Resumes commands on the held ranges. The export continues. */
   release(): void;
   /** Ends the export. */
   end(): void;
@@ -80,27 +86,32 @@ export interface Slots {
   take(ranges: readonly Range[], bytes: Uint8Array): void;
   /** Resolves when all imported batches are stored, and rejects if the storage refuses them. */
   durable(): Promise<void>;
-  /** Begins to delete what is in slots outside of these ranges, without telling anybody. */
+  /** Starts deleting the keys outside these ranges, without keyspace notifications. */
   drop(kept: readonly Range[]): void;
-  /** Deletes some of it. Answers whether something is left. */
+  /** Deletes some of those keys. Returns whether any remain. */
   dropSome(): boolean;
 }
 
-/** Where a shard lives, and whom it knows. */
+/** The engine, storage, clock and RPC that a shard runs on. */
 export interface ShardHost {
   readonly slots: Slots;
   load(): ShardState | undefined;
-  /** Written when the current turn ends, together with what the engine changed in it, before anybody hears of it. */
+  /**
+   * The state is written at the end of the current turn of the event loop, with the engine's changes, before any
+   * message leaves the object.
+   */
   save(state: ShardState): void;
   map: {
-    /** The table. */
     table(): Promise<SlotTable>;
-    /** Takes an attempt back, and answers the table. */
+    /** Withdraws an attempt, and returns the table. */
     fence(move: number, attempt: number): Promise<SlotTable>;
   };
-  /** Asks another shard for a batch; undefined where it does not give that move away. */
+  /**
+   * Requests a batch from another shard. Returns undefined if that shard is not exporting the move, or cannot start a
+   * new export yet.
+   */
   pull(shard: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
-  /** Lets others have their turn. */
+  /** Waits, which lets other requests run. */
   pause(milliseconds: number): Promise<void>;
   random(): string;
   now(): number;
@@ -139,12 +150,12 @@ export class Shard {
   #giving: Giving | undefined;
   /** Counts exported batches. A hold lasts as long as this number rises. */
   #batchesGiven = 0;
-  /** The import that is under way. */
+  /** The `take` call in progress, which concurrent calls share. */
   #taking: { move: number; attempt: Promise<number | undefined> } | undefined;
-  /** Who waits for what is held. */
+  /** Callbacks that wait for the hold to end. */
   #waiting: (() => void)[] = [];
   #cleaning: Promise<void> | undefined;
-  /** How often there was something new to delete. */
+  /** Increases whenever more keys need deleting, so that a cleanup in progress runs again. */
   #remains = 0;
 
   /** Loads a stored shard, or creates one with its `first` table. */
@@ -163,7 +174,7 @@ export class Shard {
     this.#serve();
     const { held } = this.#state;
     if (!held) return;
-    // It may be another's by now: nothing is served before that is known.
+    // The move may have been committed, so its slots stay held until the map has answered.
     host.slots.hold(this.#move(held.move)!.ranges);
     void this.#settle(held);
   }
@@ -187,12 +198,12 @@ export class Shard {
     return provisional !== undefined && changesSlots(provisional, table, index);
   }
 
-  /** Whether there may be keys here that are on their way, or left behind. */
+  /** Whether the shard may store keys that it does not own: imported keys, or those of slots that it has lost. */
   get hasOthers(): boolean {
     return this.#state.taking !== undefined || !this.#state.isClean;
   }
 
-  /** Resolves when what is held is served here or elsewhere; undefined where nothing is held. */
+  /** Resolves when the current hold ends. Undefined if no slots are held. */
   get settled(): Promise<void> | undefined {
     return this.#state.held && new Promise((resolve) => this.#waiting.push(resolve));
   }
@@ -243,7 +254,7 @@ export class Shard {
     this.#host.slots.serve(this.table, this.index);
   }
 
-  /** What belongs here: the shard's own slots, and those on their way. */
+  /** The slots whose keys must not be deleted: the shard's own, and those that it is importing. */
   get #kept(): Range[] {
     const { taking, table, index } = this.#state;
     return [...rangesOf(table, index), ...(taking ? this.#move(taking.move)!.ranges : [])];
@@ -299,7 +310,7 @@ export class Shard {
     while (this.#host.slots.dropSome());
   }
 
-  /** There is something to delete. */
+  /** Records that the shard stores keys that must be deleted. */
   #remain(): void {
     this.#remains++;
     if (this.#state.isClean) this.#save({ isClean: undefined });
@@ -310,7 +321,7 @@ export class Shard {
     this.#host.slots.end();
   }
 
-  /** Takes a table over. Answers whether nothing is left here of what belongs elsewhere. */
+  /** Adopts and confirms a table, and deletes the keys of other shards. Returns whether none remain. */
   async learn(table: SlotTable): Promise<boolean> {
     this.#adopt(table);
     await this.#cleanUp();
@@ -321,7 +332,7 @@ export class Shard {
     return (this.#cleaning ??= this.#clean().finally(() => (this.#cleaning = undefined)));
   }
 
-  /** Deletes what is neither the shard's nor on its way here. */
+  /** Deletes the keys that the shard neither owns nor is importing. */
   async #clean(): Promise<void> {
     for (let remains = -1; remains !== this.#remains;) {
       if (this.#state.isClean || this.hasProvisionalSlots) return;
@@ -332,13 +343,13 @@ export class Shard {
     this.#save({ isClean: true });
   }
 
-  /** Gives the next batch of a move's slots to their new owner. */
+  /** Returns the next batch of a move's keys to its target. */
   give(table: SlotTable, { move: id, source, batches, isLast }: Pull): Batch | undefined {
     this.#adopt(table);
     const move = this.#move(id);
     if (move?.from !== this.index) return undefined;
     const last = this.#giving?.move === id && this.#giving.source === source ? this.#giving.last : undefined;
-    // Its answer was lost.
+    // The reply with the previous batch was lost.
     if (last && batches === last.number - 1) return last;
     const continues = last !== undefined && last.number === batches;
     // A new export has to wait until the attempt of the previous one is settled.
@@ -412,7 +423,10 @@ export class Shard {
     }
   }
 
-  /** Takes a move's slots over. Answers the attempt under which all of it is here; undefined where it has to be asked again. */
+  /**
+   * Imports a move's slots. Returns the attempt number once all keys are stored, or undefined if another call is
+   * needed.
+   */
   take(table: SlotTable, id: number): Promise<number | undefined> {
     this.#adopt(table);
     const move = this.#move(id);
@@ -461,7 +475,7 @@ export class Shard {
       const { taking } = this.#state;
       const { source, batches } = taking?.move === move.id ? taking : { source: "", batches: 0 };
       const batch = await this.#host.pull(move.from, this.#state.table, { move: move.id, source, batches, isLast });
-      // The move was called off, or another call was faster.
+      // The move was cancelled, or a concurrent call has changed the import.
       if (!this.#move(move.id) || this.#state.taking !== taking) return undefined;
       if (!batch) return undefined;
       if (batch.source !== source) {
@@ -469,7 +483,8 @@ export class Shard {
         await this.#discardImport();
         // Earlier releases can misnumber the first batch of a restarted export.
         if (batch.number !== 1) return undefined;
-        // The map may have asked for another move meanwhile: what comes here of two at once would be nobody's to delete.
+        // The map may have started another move meanwhile. The state records only one import, so a second one's keys
+        // could never be cleaned up.
         if (!this.#move(move.id) || this.#state.taking || !this.#state.isClean) return undefined;
       }
       if (!(await this.#apply(move, batch))) return undefined;

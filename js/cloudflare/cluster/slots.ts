@@ -1,10 +1,10 @@
-// The slots of an object's engine.
+// Implements a shard's slot operations on the engine of a Durable Object.
 import type { Instance } from "../../database/instance.js";
 import { type SlotExport, Slots as HostedSlots } from "../../database/slots.js";
 import type { Slots } from "./shard.js";
 import { type Range, shardsOf, SLOTS, type SlotTable } from "./table.js";
 
-/** All slots outside of some ranges. */
+/** Returns the slots that are outside these ranges. */
 function others(ranges: readonly Range[]): Range[] {
   const found: Range[] = [];
   let next = 0;
@@ -29,8 +29,8 @@ export class EngineSlots implements Slots {
   table: SlotTable | undefined;
 
   /**
-   * @param name the cluster's: MOVED names a shard by it
-   * @param served is told of each table that is gone by
+   * @param name the cluster's name, which identifies a shard in MOVED errors
+   * @param served called with each table that the engine starts to route by
    */
   constructor(instance: Instance, name: string, served: Slots["serve"]) {
     this.#instance = instance;
@@ -88,7 +88,7 @@ export class EngineSlots implements Slots {
     } finally {
       keys.end();
     }
-    // What a batch has deleted at once is to be gone with it: nobody would know of it after a restart.
+    // A batch can start a bulk deletion. It must finish in the same transaction, because a restart would not resume it.
     while (this.dropSome());
   }
 
@@ -96,7 +96,7 @@ export class EngineSlots implements Slots {
     await this.#instance.persistence?.acknowledged(true);
   }
 
-  /** How many keys there are in some slots. */
+  /** Counts the keys in these ranges. */
   count(ranges: readonly Range[]): number {
     return this.#slots.count(ranges);
   }

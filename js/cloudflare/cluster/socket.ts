@@ -1,5 +1,6 @@
-// RESP over WebSocket in front of a whole cluster: a connection is a session of this program, which keeps what the client said to it, and
-// asks the shards. What arrives together costs one request to each shard that it touches.
+// Serves RESP over WebSocket for a whole cluster. The Worker keeps each connection's state, such as its protocol,
+// transaction and subscriptions, and forwards commands to the shards. The commands of one message cost one request per
+// shard that they touch.
 import { takesOver } from "../../client/arguments.js";
 import { word } from "../../client/marks.js";
 import type { Backend, SubscriptionHandle } from "../../client/backend.js";
@@ -18,10 +19,10 @@ type Args = readonly Arg[];
 /** The largest request, in bytes. */
 const MAX_REQUEST = 32 << 20;
 
-/** What runs a connection's commands, in either protocol. */
+/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. */
 export type Executors = (resp2: boolean) => Backend;
 
-/** One client of the whole cluster. */
+/** The state of one WebSocket connection to the cluster. */
 export class ClusterSession {
   readonly #write: (bytes: Uint8Array) => void;
   readonly #close: () => void;
@@ -32,7 +33,7 @@ export class ClusterSession {
   #queue: Args[] | undefined;
   #isSpoilt = false;
   readonly #listening = new Map<string, SubscriptionHandle>();
-  /** Answers come in the order of the requests. */
+  /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
   #isOpen = true;
 
@@ -53,7 +54,7 @@ export class ClusterSession {
       });
   }
 
-  /** The client is gone. */
+  /** Releases the session's subscriptions and connections. */
   end(): void {
     this.#isOpen = false;
     for (const line of this.#listening.values()) line.close();
@@ -91,7 +92,9 @@ export class ClusterSession {
     await send();
   }
 
-  /** Who waits does so in RESP3, whose maps of streams are lists of pairs in RESP2. */
+  /**
+   * Converts the reply of a blocking command, which runs in RESP3. A map of streams becomes a list of pairs in RESP2.
+   */
   #shaped(reply: Reply): Reply {
     if (
       !this.#resp2 ||
@@ -105,7 +108,7 @@ export class ClusterSession {
     return Object.entries(reply).map(([name, value]) => [encode(name), value]);
   }
 
-  /** What the connection itself answers; undefined for all else. */
+  /** Returns the handler for a command that the session handles itself, or undefined if the shards run it. */
   #own(args: Args): (() => Promise<Reply | undefined> | Reply | undefined) | undefined {
     const name = word(args[0]);
     if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
@@ -219,7 +222,7 @@ export class ClusterSession {
     return Object.fromEntries(about.flatMap((item, at) => (at % 2 === 0 ? [[word(item as Arg), about[at + 1]!]] : [])));
   }
 
-  /** Subscribes to each channel separately, so that each can be left separately. */
+  /** Subscribes to each channel separately, so that each can be unsubscribed separately. */
   async #listen(name: string, channels: Args): Promise<undefined> {
     if (channels.length === 0) throw new ReplyError(`ERR wrong number of arguments for '${name}' command`);
     const kind = name.replace("subscribe", "");
@@ -273,7 +276,7 @@ export class ClusterSession {
     return undefined;
   }
 
-  /** Channels and patterns are counted together, shard channels apart. */
+  /** Counts subscriptions as Redis does: channels and patterns together, and shard channels separately. */
   #count = (kind: string) =>
     [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
@@ -284,7 +287,7 @@ export class ClusterSession {
 
 declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket & { accept(): void } };
 
-/** Answers a WebSocket's upgrade in a Worker. The connection ends with the Worker's instance. */
+/** Handles a WebSocket upgrade request in a Worker. The connection closes when the Worker instance stops. */
 export function upgrade(
   header: (name: string) => string | null,
   url: URL,

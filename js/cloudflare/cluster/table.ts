@@ -1,16 +1,16 @@
-// Which shard owns which slots, and what is on the move: one small document with an epoch, kept by the map object. Every change
-// makes a new one with the next epoch, and whoever sees a higher epoch takes that table for true. So a shard or a client that has
-// missed any number of changes needs one answer to know all of them.
+// The slot table, which records the owner of each hash slot and the pending moves. The map object stores it. Every
+// change creates a complete table with a higher epoch, so a shard or client that has missed any number of changes
+// catches up with one reply.
 
 export const SLOTS = 16_384;
 
-/** The most shards: each has 16 slots then. */
+/** With this many shards, each has 16 slots. */
 export const MOST_SHARDS = 1_024;
 
-/** Neighbouring slots, both ends included. */
+/** An inclusive range of slots. */
 export type Range = readonly [first: number, last: number];
 
-/** Slots that are to go from one shard to another. A move's number is never used again. */
+/** A planned migration of slots from one shard to another. IDs are never reused. */
 export interface Move {
   readonly id: number;
   readonly from: number;
@@ -20,11 +20,11 @@ export interface Move {
 
 export interface SlotTable {
   readonly epoch: number;
-  /** How many shards there are when all moves are done. */
+  /** The number of shards once all moves are done. */
   readonly shards: number;
-  /** The owners of all slots, from slot 0 on: a shard, and how many slots in a row it has. */
+  /** The owners of all slots, run-length encoded from slot 0. */
   readonly runs: readonly (readonly [shard: number, length: number])[];
-  /** What is on its way and still belongs to where it comes from. */
+  /** The pending moves. Their slots still belong to the source shard. */
   readonly moves: readonly Move[];
   /** Set when the cluster is created. Every client must use the same one. */
   readonly ratelimitPrefix?: string;
@@ -33,7 +33,7 @@ export interface SlotTable {
 /** An assignment of slots to shards. */
 export type Layout = Pick<SlotTable, "shards" | "runs">;
 
-/** The number of shards that a caller gave; throws for one that cannot be. */
+/** Returns the number of shards, or throws if it is invalid. */
 export function checkShards(shards: unknown): number {
   if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MOST_SHARDS) {
     throw new RangeError(`shards must be an integer from 1 to ${MOST_SHARDS}, got ${String(shards)}`);
@@ -41,7 +41,7 @@ export function checkShards(shards: unknown): number {
   return shards;
 }
 
-/** The table that a cluster is born with, which everybody knows without being told. */
+/** The initial table of a cluster. Clients compute it themselves, without asking the map. */
 export function tableAtBirth(shards: number, ratelimitPrefix?: string): SlotTable {
   const firstSlot = (shard: number) => Math.ceil((shard * SLOTS) / shards);
   return {
@@ -88,21 +88,21 @@ export function rangesOf(table: SlotTable, shard: number): Range[] {
   return ranges;
 }
 
-/** Whether all slots of some ranges are among those of others. */
+/** Whether every slot of `ranges` is in `others`. */
 export function isWithin(ranges: readonly Range[], others: readonly Range[]): boolean {
   const found = new Uint8Array(SLOTS);
   for (const [first, last] of others) found.fill(1, first, last + 1);
   return ranges.every(([first, last]) => !found.subarray(first, last + 1).includes(0));
 }
 
-/** All shards that own slots or are to get some. */
+/** The shards that own slots or will receive some, in ascending order. */
 export function shardsOf(table: SlotTable): number[] {
   const shards = new Set(table.runs.map(([shard]) => shard));
   for (let shard = 0; shard < table.shards; shard++) shards.add(shard);
   return [...shards].sort((a, b) => a - b);
 }
 
-/** The table behind a move that was committed. */
+/** The table after a move has been committed. */
 export function committed(table: SlotTable, move: Move): SlotTable {
   const owners = ownersOf(table);
   for (const [first, last] of move.ranges) owners.fill(move.to, first, last + 1);
@@ -115,15 +115,15 @@ export function committed(table: SlotTable, move: Move): SlotTable {
 }
 
 /**
- * The table with the moves that lead to so many shards of equal parts. As few slots as possible move: each shard that has too
- * many gives the last of them. Moves that are under way are called off.
+ * The table with the moves that divide the slots evenly among this number of shards. As few slots as possible move:
+ * each shard that has too many gives away its highest ones. Moves in progress are cancelled.
  */
 export function planned(table: SlotTable, shards: number, firstMove: number): SlotTable {
   const owners = ownersOf(table);
   const has = new Map<number, number>();
   for (const shard of owners) has.set(shard, (has.get(shard) ?? 0) + 1);
   const [part, rest] = [Math.floor(SLOTS / shards), SLOTS % shards];
-  // Who has most keeps one of those that are over.
+  // If the slots do not divide evenly, the shards that have the most get one extra slot each.
   const byCount = Array.from({ length: shards }, (_, shard) => shard).sort(
     (a, b) => (has.get(b) ?? 0) - (has.get(a) ?? 0) || a - b,
   );
@@ -176,7 +176,7 @@ export function restored(table: SlotTable, layout: Layout, firstMove: number): S
   return { ...table, epoch: table.epoch + 1, shards: layout.shards, moves };
 }
 
-/** Ascending slots as ranges. */
+/** Groups ascending slots into ranges. */
 function inRanges(slots: readonly number[]): Range[] {
   const ranges: [number, number][] = [];
   for (const slot of slots) {

@@ -1,4 +1,4 @@
-// What a client knows of a cluster of Durable Objects, and how it reaches one of them.
+// A client's cached slot table, and its connections to the objects of a cluster.
 import type { Args, Endpoint } from "../../client/core/endpoint.js";
 import { FanOut, type Routes } from "../../client/core/sharded.js";
 import { word } from "../../client/marks.js";
@@ -19,27 +19,30 @@ import {
 import type { Region } from "./regions.js";
 import { ownerOf, ownersOf, type SlotTable, tableAtBirth } from "./table.js";
 
-/** What a client has cost, as Cloudflare counts. */
+/** A client's usage, counted as Cloudflare bills it. */
 export interface ClusterCost {
-  /** Requests to objects. A session that stays, for a subscription or a wait, is one; a read that a replica passes on is two. */
+  /**
+   * Requests to objects. A session for a subscription or blocking command counts as one, and a read that a replica
+   * forwards as two.
+   */
   requests: number;
-  /** Commands in them. */
+  /** The commands in those requests. */
   commands: number;
 }
 
-/** The replicas that a client reads from, and how many milliseconds old their keys may be. */
+/** The region of the replicas that a client reads from, and the maximum age of their data in milliseconds. */
 export interface Replicas {
   readonly region: Region;
   readonly maxStale: number;
 }
 
-/** What is known of a cluster in this isolate. */
+/** The slot table that this isolate has cached for a cluster. */
 class Known {
   table!: SlotTable;
   owners!: Uint16Array;
-  /** All that have slots. */
+  /** The shards that own slots. */
   shards!: readonly number[];
-  /** Rises when slots turn out to be elsewhere. */
+  /** Increases whenever a new table assigns the slots differently. */
   changes = 0;
   /** A hash of the slots' owners, the same in every isolate. It is 0 while they are as they were at creation. */
   layout = 0;
@@ -47,7 +50,7 @@ class Known {
   rewinds = 0;
   readonly #initialRuns: string;
 
-  /** @param shards how many it may have been born with: the first answer says what is so */
+  /** @param shards the assumed initial number of shards. The first reply brings the real table */
   constructor(shards: number) {
     const table = tableAtBirth(shards);
     this.#initialRuns = String(table.runs);
@@ -109,7 +112,10 @@ const tableOfError = new WeakMap<ReplyError, SlotTable>();
 /** A cluster as one client sees it. */
 export class View {
   readonly known: Known;
-  /** By shard: how many writes of this client are on their way, and until when a replica may lack the others. */
+  /**
+   * By shard, the number of this client's outstanding writes, and the time until which a replica may lack its finished
+   * ones.
+   */
   readonly #writes = new Map<number, { open: number; until: number }>();
 
   constructor(
@@ -127,7 +133,7 @@ export class View {
     return new View(this.namespace, this.cluster, this.commandTimeout, this.replicas, this.cost);
   }
 
-  /** Notes a request that may write. */
+  /** Tracks a request that may write. */
   writing<T>(shard: number, request: Promise<T>): Promise<T> {
     const { replicas } = this;
     if (!replicas) return request;
@@ -146,7 +152,7 @@ export class View {
     return writes !== undefined && (writes.open > 0 || Date.now() <= writes.until);
   }
 
-  /** Asks the map. */
+  /** Calls the map. */
   ask<M extends "table" | "reshard" | "progress">(
     call: M,
     ...args: Parameters<MemberCalls[M]>

@@ -132,7 +132,10 @@ export class Alarms {
     });
   }
 
-  /** Follows `deleteAll()`, which deletes the row. The compatibility date decides whether it also deletes the alarm. */
+  /**
+   * Must be called after `deleteAll()`, which deletes the row. The compatibility date decides whether it also deletes
+   * the alarm.
+   */
   cleared(): void {
     if (!this.#isLoaded) return;
     this.#internalAt = Infinity;
@@ -203,7 +206,7 @@ export class Alarms {
     return reading;
   }
 
-  /** Determines whose time the real alarm is. */
+  /** Determines whether the real alarm belongs to the application or to Cachelet. */
   #readOwners(): void {
     const hasHandler = this.#owner.hasHandler();
     const [row] = hasHandler ? this.#table.read("alarm") : [];
