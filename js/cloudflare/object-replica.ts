@@ -31,7 +31,7 @@ import type { SettingsTable } from "./object/settings-table.js";
 const FEED = "feed";
 
 /** How long an alarm waits for a poll to finish. */
-const TURN = 60_000;
+const POLL_TIMEOUT_MS = 60_000;
 
 /** The first byte of an error reply. */
 const ERROR = 0x2d;
@@ -68,24 +68,24 @@ export class Following {
   /** The CONFIG parameters to open the database with. */
   readonly config: Record<string, string>;
   readonly #master: RedisUrl | undefined;
-  readonly #pause: number;
+  readonly #pollIntervalMs: number;
   #arrivals!: Arrivals;
   #executor: ReplicaExecutor | undefined;
-  #another!: () => ReplicaExecutor;
+  #newExecutor!: () => ReplicaExecutor;
   #instance!: Instance;
 
   /** Replicates the master at `address`, and polls it every `seconds`. */
   constructor(address: string, seconds: number) {
     if (!(seconds > 0)) throw new RangeError(`cacheletCatchUp must be a positive number of seconds, got ${seconds}`);
     this.#master = address === FEED ? undefined : masterAt(address);
-    this.#pause = seconds * 1000;
+    this.#pollIntervalMs = seconds * 1000;
     this.config = this.#master ? settingsFor(this.#master) : { replicaof: `${FEED} 0` };
   }
 
   /** Configures an instance before its data is loaded. */
   readonly prepared = (instance: Instance): void => {
     if (this.#master) instance.dial = dialFor(this.#master);
-    instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
+    instance.door.rarely((engine) => engine.follow_in_turns(this.#pollIntervalMs));
   };
 
   /**
@@ -101,21 +101,21 @@ export class Following {
     if (!master) return;
     // Idle connections would keep the object awake.
     const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), closesIdle: true });
-    this.#another = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
-    executors.set(instance, this.#another);
-    this.#executor = this.#another();
+    this.#newExecutor = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
+    executors.set(instance, this.#newExecutor);
+    this.#executor = this.#newExecutor();
     // After a failure, the next attempt may be minutes away. Until then, reads fail with MASTERDOWN.
     if (!db.recovered?.found && !hasFailed) await this.#arrivals.first(master, db);
   }
 
   /** Whether it polls its master at an interval of less than `ms`. */
   pollsWithin(ms: number): boolean {
-    return this.#master !== undefined && this.#pause < ms;
+    return this.#master !== undefined && this.#pollIntervalMs < ms;
   }
 
   /** Resolves when the current poll has finished. */
   async turn(): Promise<void> {
-    if (this.#master) await this.#arrivals.rested(TURN).catch(() => {});
+    if (this.#master) await this.#arrivals.rested(POLL_TIMEOUT_MS).catch(() => {});
   }
 
   /** Whether these commands must be forwarded to the master. */
@@ -134,7 +134,7 @@ export class Following {
   async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array> {
     // Commands that leave state on a connection get their own connection.
     const isAlone = commands.some((args) => isMarked(args, "state") || /^select$/i.test(String(args[0])));
-    const executor = isAlone ? this.#another() : this.#executor!;
+    const executor = isAlone ? this.#newExecutor() : this.#executor!;
     executor.database = database;
     try {
       return concat((await executor.pass(commands, true)).flatMap((reply) => encodeReply(reply)));

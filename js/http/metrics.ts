@@ -125,7 +125,7 @@ export function metrics(call: (...args: string[]) => Reply, now: number): string
     const known = names.get(field);
     const [, group, which] = /^(cmdstat|latency_percentiles_usec|errorstat|db(?=\d))_?(.*)$/.exec(field) ?? [];
     if (known) page.add(known[0], known[1], value);
-    else if (group) described(page, group, which!, partsOf(value), calls);
+    else if (group) addGroupMetrics(page, group, which!, partsOf(value), calls);
   }
   page.add("start_time_seconds", "gauge", Math.floor(now / 1000) - Number(fields["uptime_in_seconds"]));
   page.add("config_maxclients", "gauge", fields["maxclients"]);
@@ -140,7 +140,7 @@ export function metrics(call: (...args: string[]) => Reply, now: number): string
 }
 
 /** Adds the metrics from an INFO line about one command, error or database. */
-function described(
+function addGroupMetrics(
   page: Page,
   group: string,
   which: string,

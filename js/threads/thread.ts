@@ -25,18 +25,18 @@ export interface Opening {
   parts: number;
 }
 
-interface Question {
+interface ControlRequest {
   id: number;
   order: "open" | "durable" | "close";
   opening?: Opening;
 }
 
-type Answer = { id: number; error?: { name: string; message: string } };
-type Piece = [session: number, bytes: Uint8Array | null, isNew?: true];
+type ControlResult = { id: number; error?: { name: string; message: string } };
+type SessionData = [session: number, bytes: Uint8Array | null, isNew?: true];
 
 /** The messages to and from a worker. */
-export type ToThread = Question | Piece;
-export type FromThread = Answer | Piece;
+export type ToThread = ControlRequest | SessionData;
+export type FromThread = ControlResult | SessionData;
 
 /** Recreates an error from a worker. Structured cloning would lose its class. */
 function revived({ name, message }: { name: string; message: string }): Error {
@@ -48,47 +48,47 @@ function revived({ name, message }: { name: string; message: string }): Error {
 /** The main thread's endpoint for one worker's engine. */
 export class Thread implements Endpoint {
   readonly name = "a worker thread";
-  readonly #say: (message: ToThread) => void;
-  readonly #lines = new Map<number, { take(bytes: Uint8Array): void; ended(): void }>();
-  readonly #asked = new Map<number, { done(): void; fail(error: unknown): void }>();
-  #last = 0;
+  readonly #post: (message: ToThread) => void;
+  readonly #sessions = new Map<number, { take(bytes: Uint8Array): void; ended(): void }>();
+  readonly #pending = new Map<number, { done(): void; fail(error: unknown): void }>();
+  #lastId = 0;
   /** Set once the worker has failed or exited. */
   error: unknown;
 
-  constructor(say: (message: ToThread) => void) {
-    this.#say = say;
+  constructor(post: (message: ToThread) => void) {
+    this.#post = post;
   }
 
   /** Handles a message from the worker. */
   hear(message: FromThread): void {
     if (!Array.isArray(message)) {
-      const asked = this.#asked.get(message.id);
-      this.#asked.delete(message.id);
-      return message.error === undefined ? asked?.done() : asked?.fail(revived(message.error));
+      const pending = this.#pending.get(message.id);
+      this.#pending.delete(message.id);
+      return message.error === undefined ? pending?.done() : pending?.fail(revived(message.error));
     }
     const [id, bytes] = message;
-    const line = this.#lines.get(id);
-    if (bytes) return line?.take(bytes);
-    this.#lines.delete(id);
-    line?.ended();
+    const session = this.#sessions.get(id);
+    if (bytes) return session?.take(bytes);
+    this.#sessions.delete(id);
+    session?.ended();
   }
 
   /** Fails all pending requests and ends all sessions, because the worker has failed or exited. */
   lose(error: unknown): void {
     this.error ??= error;
-    for (const { fail } of this.#asked.values()) fail(error);
-    const lines = [...this.#lines.values()];
-    this.#lines.clear();
-    for (const { ended } of lines) ended();
+    for (const { fail } of this.#pending.values()) fail(error);
+    const sessions = [...this.#sessions.values()];
+    this.#sessions.clear();
+    for (const { ended } of sessions) ended();
   }
 
   /** Sends a control request, and resolves when the worker has completed it. */
-  ask(order: Question["order"], opening?: Opening): Promise<void> {
+  ask(order: ControlRequest["order"], opening?: Opening): Promise<void> {
     if (this.error !== undefined) return Promise.reject(this.error);
-    const id = ++this.#last;
+    const id = ++this.#lastId;
     return new Promise((done, fail) => {
-      this.#asked.set(id, { done, fail });
-      this.#say({ id, order, ...(opening ? { opening } : {}) });
+      this.#pending.set(id, { done, fail });
+      this.#post({ id, order, ...(opening ? { opening } : {}) });
     });
   }
 
@@ -98,21 +98,21 @@ export class Thread implements Endpoint {
 
   open(events: ConnectionEvents): ClientConnection {
     if (this.error !== undefined) throw this.error;
-    const id = ++this.#last;
+    const id = ++this.#lastId;
     let isNew = true;
     const ended = () => {
       const { error } = this;
       events.lost({ cause: error ?? new ClosedError("this session"), error, isPermanent: error !== undefined });
     };
     return new RespConnection(events, (take) => {
-      this.#lines.set(id, { take, ended });
+      this.#sessions.set(id, { take, ended });
       return {
         send: (bytes) => {
-          this.#say(isNew ? [id, bytes, true] : [id, bytes]);
+          this.#post(isNew ? [id, bytes, true] : [id, bytes]);
           isNew = false;
         },
         close: () => {
-          if (this.#lines.delete(id) && !isNew) this.#say([id, null]);
+          if (this.#sessions.delete(id) && !isNew) this.#post([id, null]);
         },
       };
     });
@@ -123,12 +123,12 @@ const HELLO = encodeCommand(["HELLO", 3]);
 
 /** The worker's side of the protocol. Returns the handler for messages from the main thread. */
 export function host(
-  say: (message: FromThread) => void,
+  post: (message: FromThread) => void,
   open: (opening: Opening) => Promise<Cachelet>,
 ): (message: ToThread) => void {
   const sessions = new Map<number, Connection>();
   let db: Cachelet | undefined;
-  const obey = async ({ order, opening }: Question) => {
+  const handleControl = async ({ order, opening }: ControlRequest) => {
     if (order === "open") db = await open(opening!);
     else if (order === "durable") await db!.durable();
     else await db?.close();
@@ -136,9 +136,9 @@ export function host(
   return (message) => {
     if (!Array.isArray(message)) {
       const { id } = message;
-      obey(message).then(
-        () => say({ id }),
-        ({ name, message }: Error) => say({ id, error: { name, message } }),
+      handleControl(message).then(
+        () => post({ id }),
+        ({ name, message }: Error) => post({ id, error: { name, message } }),
       );
       return;
     }
@@ -150,9 +150,9 @@ export function host(
     }
     if (isNew) {
       // Posting a view would clone its whole buffer.
-      const write = afterFirstFrame((bytes) => say([id, bytes.slice()]));
+      const write = afterFirstFrame((bytes) => post([id, bytes.slice()]));
       const close = () => {
-        if (sessions.delete(id)) say([id, null]);
+        if (sessions.delete(id)) post([id, null]);
       };
       const connection = db!.instance.connect({ write: (bytes) => (write(bytes), true), close }, { trusted: true });
       sessions.set(id, connection);

@@ -217,7 +217,7 @@ export class ClusterMap {
   async round(): Promise<boolean> {
     if (!this.#state) return false;
     this.#calls = { succeeded: 0, failed: 0 };
-    await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#tell(Number(shard))));
+    await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#deliverTable(Number(shard))));
     // Each shard takes part in one move at a time. Moves between other shards run concurrently.
     const busy = new Set(Object.keys(this.#state.behind).map(Number));
     const moves = this.#state.table.moves.filter(({ from, to }) => {
@@ -242,17 +242,18 @@ export class ClusterMap {
   }
 
   async #advance({ id, from, to }: Move): Promise<void> {
-    const attempt = await this.#ask(
+    const attempt = await this.#callShard(
       to,
       (shard) => shard.take(this.#state!.table, id),
       (reason) => this.#refused(id, reason),
     );
-    if (attempt !== undefined && this.#commit(id, attempt)) await Promise.all([this.#tell(from), this.#tell(to)]);
+    if (attempt !== undefined && this.#commit(id, attempt))
+      await Promise.all([this.#deliverTable(from), this.#deliverTable(to)]);
   }
 
-  async #tell(index: number): Promise<void> {
+  async #deliverTable(index: number): Promise<void> {
     const { table } = this.#state!;
-    if (!(await this.#ask(index, (shard) => shard.learn(table)))) return;
+    if (!(await this.#callShard(index, (shard) => shard.learn(table)))) return;
     const state = this.#state!;
     // A newer table may have become due during the call.
     if (!(state.behind[index]! <= table.epoch)) return;
@@ -261,7 +262,7 @@ export class ClusterMap {
   }
 
   /** Calls a shard. Returns undefined if the call fails, and the next round tries again. */
-  async #ask<T>(
+  async #callShard<T>(
     index: number,
     call: (shard: ShardCalls) => Promise<T>,
     onRefusal?: (reason: string) => void,

@@ -107,11 +107,11 @@ export function membershipOf({ sql }: ObjectStorage): Membership | undefined {
 }
 
 /** How long the map works per alarm, and the further delay of the alarm that resumes the work after a crash. */
-const STRETCH = 5_000;
-const CALLED_AGAIN = 2_000;
+const WORK_PER_ALARM_MS = 5_000;
+const RESUME_AFTER_MS = 2_000;
 
 /** The delay between two rounds of the map. */
-const PAUSE = 20;
+const ROUND_DELAY_MS = 20;
 
 const CLOCK = {
   now: () => Date.now(),
@@ -131,7 +131,7 @@ const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Arra
   table.epoch !== epoch || replies.some((reply) => startsWith(reply, MOVED));
 
 /** A session, such as a subscription, that must reconnect to another shard when its slots move. */
-interface Listening {
+interface SlotSession {
   /** The slots that the session depends on. */
   readonly ranges: readonly Range[];
   end(): void;
@@ -140,7 +140,7 @@ interface Listening {
 export class Member implements Omit<MemberCalls, "run" | "read"> {
   readonly #host: MemberHost;
   readonly #cluster: ClusterName;
-  #kept: Membership;
+  #stored: Membership;
   #namespace: ObjectNamespace | undefined;
   #map: ClusterMap | undefined;
   #shard: Shard | undefined;
@@ -148,20 +148,20 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #slots: EngineSlots | undefined;
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
-  #first: Promise<Shard> | undefined;
+  #creatingShard: Promise<Shard> | undefined;
   #checkingMap: Promise<void> | undefined;
-  readonly #listening = new Set<Listening>();
+  readonly #sessions = new Set<SlotSession>();
 
-  constructor(host: MemberHost, kept: Membership) {
+  constructor(host: MemberHost, stored: Membership) {
     // Without stored state, `cluster` comes from the first caller.
-    if (!kept.shard && !kept.map) checkVersion("the caller", kept.cluster.version);
+    if (!stored.shard && !stored.map) checkVersion("the caller", stored.cluster.version);
     this.#host = host;
-    this.#kept = kept;
+    this.#stored = stored;
     // A caller that uses `namespace.jurisdiction()` names none, but this object's bindings are unrestricted.
-    const jurisdiction = (host.id as ObjectId).jurisdiction ?? kept.cluster.jurisdiction;
-    this.#cluster = { ...kept.cluster, jurisdiction, version: CLUSTER_VERSION };
-    if (kept.shard) this.#shard = this.#makeShard();
-    else if (kept.map) {
+    const jurisdiction = (host.id as ObjectId).jurisdiction ?? stored.cluster.jurisdiction;
+    this.#cluster = { ...stored.cluster, jurisdiction, version: CLUSTER_VERSION };
+    if (stored.shard) this.#shard = this.#makeShard();
+    else if (stored.map) {
       this.#map = this.#makeMap();
       if (this.#map.isBusy) host.ringBy(Math.max(Date.now(), this.#map.nextRoundAt));
     }
@@ -180,10 +180,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   #save(part: Pick<Membership, "map" | "shard">): void {
-    const kept = { version: CLUSTER_VERSION, cluster: this.#cluster, ...part };
+    const stored = { version: CLUSTER_VERSION, cluster: this.#cluster, ...part };
     const { sql } = this.#host.storage;
     const write = () =>
-      sql.exec("INSERT OR REPLACE INTO cachelet_cluster VALUES (0, ?)", JSON.stringify(kept)).toArray();
+      sql.exec("INSERT OR REPLACE INTO cachelet_cluster VALUES (0, ?)", JSON.stringify(stored)).toArray();
     try {
       write();
     } catch (error) {
@@ -191,25 +191,25 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       sql.exec(CREATE).toArray();
       write();
     }
-    this.#kept = kept;
+    this.#stored = stored;
   }
 
   /**
    * Creates a stub for another object of the cluster. Stubs are not cached, because one that has failed stays broken.
    */
-  #other(which: number | "map"): MemberStub {
+  #stubOf(which: number | "map"): MemberStub {
     return stubOf((this.#namespace ??= namespaceOf(this.#host)), this.#cluster, which);
   }
 
   #makeMap(): ClusterMap {
     const cluster = this.#cluster;
     return new ClusterMap({
-      load: () => this.#kept.map,
+      load: () => this.#stored.map,
       save: (map) => this.#save({ map }),
       wake: () => this.#host.ringBy(Date.now()),
       now: () => Date.now(),
       shard: (index) => {
-        const stub = this.#other(index);
+        const stub = this.#stubOf(index);
         return {
           take: (table, move) => stub.cacheletCluster(cluster, "take", index, table, move),
           learn: (table) => stub.cacheletCluster(cluster, "learn", index, table),
@@ -220,15 +220,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   #makeShard(first?: { index: number; table: SlotTable }, isFromMap = false): Shard {
     const cluster = this.#cluster;
-    const map = () => this.#other("map");
+    const map = () => this.#stubOf("map");
     const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) =>
-      this.#look(table, index),
+      this.#endMovedSessions(table, index),
     ));
     const shard = new Shard(
       {
         ...CLOCK,
         slots,
-        load: () => this.#kept.shard,
+        load: () => this.#stored.shard,
         save: (shard) => this.#save({ shard }),
         map: {
           table: () => map().cacheletCluster(cluster, "table"),
@@ -248,7 +248,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
    * slots.
    */
   async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
-    const batch = await this.#other(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
+    const batch = await this.#stubOf(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
     const shard = this.#shard!;
     if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
       await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
@@ -268,10 +268,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (this.#map) throw new ReplyError("ERR this object holds a cluster's slot map. Access it through cluster()");
     if (this.#shard) return this.#shard;
     if (table) return (this.#shard = this.#makeShard({ index, table }));
-    return (this.#first ??= this.#other("map")
+    return (this.#creatingShard ??= this.#stubOf("map")
       .cacheletCluster(this.#cluster, "table")
       .then((table) => (this.#shard ??= this.#makeShard({ index, table }, true)))
-      .finally(() => (this.#first = undefined)));
+      .finally(() => (this.#creatingShard = undefined)));
   }
 
   /** Returns a promise if this object is a shard that must ask the map before it serves a client. See table-check.ts. */
@@ -305,7 +305,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     checkRouting(caller, shard.table);
     const isLevelWithMap = await shard.meet(run.epoch);
     // A caller adopts an older table, so it gets one only if the whole cluster seems to have been restored.
-    const mayRewind = run.epoch <= shard.table.epoch || (isLevelWithMap && (await this.#isLevelWithFirst(shard)));
+    const mayRewind = run.epoch <= shard.table.epoch || (isLevelWithMap && (await this.#isLevelWithShardZero(shard)));
     const epoch = mayRewind ? run.epoch : shard.table.epoch;
     this.#feeds?.prune();
     const { replies, table } = await this.#runAfterHolds(shard, commands, resp2);
@@ -315,7 +315,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   /** Whether shard 0, which takes part in nearly every resharding, has no newer table than this shard. */
-  async #isLevelWithFirst(shard: Shard): Promise<boolean> {
+  async #isLevelWithShardZero(shard: Shard): Promise<boolean> {
     const first = shard.index === 0 ? shard.table : await this.#tableOf(0).catch(() => undefined);
     return first !== undefined && first.epoch <= shard.table.epoch;
   }
@@ -351,14 +351,14 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async #read(caller: ClusterName, index: number, run: Run, region: Region, maxStale: number): Promise<Ran> {
     const cluster = this.#cluster;
     this.#replica ??= new ReadReplica(this.#host.openInMemory(), cluster.name, index, (position) =>
-      this.#other(index).cacheletCluster(cluster, "update", index, region, position),
+      this.#stubOf(index).cacheletCluster(cluster, "update", index, region, position),
     );
     const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
     if (found) {
       checkRouting(caller, found.table);
       return this.#ran(found.replies, found.table, run.epoch);
     }
-    const { replies, table } = (await this.#other(index).cacheletCluster(caller, "run", index, run)) as Ran;
+    const { replies, table } = (await this.#stubOf(index).cacheletCluster(caller, "run", index, run)) as Ran;
     return { replies, ...(table ? { table } : {}), isPassedOn: true };
   }
 
@@ -384,9 +384,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const shard = await this.#forClient(index, epoch);
     checkRouting(caller, shard.table);
     await shard.meet(epoch);
-    const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
-    if (listening.ranges.length > 0) this.#listening.add(listening);
-    return () => void this.#listening.delete(listening);
+    const session = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
+    if (session.ranges.length > 0) this.#sessions.add(session);
+    return () => void this.#sessions.delete(session);
   }
 
   /** Makes a session's input wait while slots are held, as other commands do, so that its commands never get TRYAGAIN. */
@@ -419,14 +419,13 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   /** Ends the sessions whose slots have moved away. */
-  #look(table: SlotTable, index: number): void {
-    if (this.#listening.size === 0) return;
+  #endMovedSessions(table: SlotTable, index: number): void {
+    if (this.#sessions.size === 0) return;
     const own = rangesOf(table, index);
-    for (const listening of this.#listening) {
-      if (listening.ranges.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1])))
-        continue;
-      this.#listening.delete(listening);
-      listening.end();
+    for (const session of this.#sessions) {
+      if (session.ranges.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1]))) continue;
+      this.#sessions.delete(session);
+      session.end();
     }
   }
 
@@ -467,7 +466,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async reshard(shards: number): Promise<SlotTable> {
     const map = this.#asMap();
     // If the map cannot derive its own ID, the keys would move to objects that no client reads.
-    if (String(this.#other("map").id) !== String(this.#host.id))
+    if (String(this.#stubOf("map").id) !== String(this.#host.id))
       throw new ReplyError(
         "ERR cannot reshard: the namespace given to cluster() derives other IDs than the objects' own binding. Pass the binding itself, with the name and jurisdiction options. No data was moved",
       );
@@ -496,7 +495,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   /** A shard of any release returns its table to a caller whose epoch is lower. */
   async #tableOf(shard: number): Promise<SlotTable> {
     const run = { commands: [], epoch: -1, resp2: false };
-    return ((await this.#other(shard).cacheletCluster(this.#cluster, "run", shard, run)) as Ran).table!;
+    return ((await this.#stubOf(shard).cacheletCluster(this.#cluster, "run", shard, run)) as Ran).table!;
   }
 
   async progress(): Promise<Progress> {
@@ -509,11 +508,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const map = this.#map;
     if (!map?.isBusy) return;
     if (Date.now() < map.nextRoundAt) return this.#host.ringBy(map.nextRoundAt);
-    const end = Date.now() + STRETCH;
+    const end = Date.now() + WORK_PER_ALARM_MS;
     // This alarm resumes the work if the object crashes.
-    this.#host.ringBy(Date.now() + STRETCH + CALLED_AGAIN);
+    this.#host.ringBy(Date.now() + WORK_PER_ALARM_MS + RESUME_AFTER_MS);
     while (await map.round()) {
-      const next = Math.max(Date.now() + PAUSE, map.nextRoundAt);
+      const next = Math.max(Date.now() + ROUND_DELAY_MS, map.nextRoundAt);
       if (next > end) return this.#host.ringBy(next);
       await new Promise((wake) => setTimeout(wake, next - Date.now()));
     }

@@ -35,14 +35,14 @@ export interface Update extends Position {
 }
 
 /** A shard stops tracking writes for a replica that has not pulled for this long. */
-const UNREAD = 60_000;
+const FEED_IDLE_MS = 60_000;
 
 /** The first and the longest delay after a replica has failed to catch up. */
-const RETRY = 250;
-const LONGEST_RETRY = 60_000;
+const MIN_RETRY_MS = 250;
+const MAX_RETRY_MS = 60_000;
 
 /** The maximum number of batches in one catch-up. They hold twice as much data as an isolate can. */
-const BATCHES = 256;
+const MAX_BATCHES = 256;
 
 /** The shard's side of replication: one export per region. */
 export class Feeds {
@@ -89,7 +89,7 @@ export class Feeds {
   /** Ends the exports that have not been pulled recently. */
   prune(): void {
     for (const [region, { keys, pulledAt }] of this.#feeds) {
-      if (Date.now() - pulledAt < UNREAD) continue;
+      if (Date.now() - pulledAt < FEED_IDLE_MS) continue;
       keys.end();
       this.#feeds.delete(region);
     }
@@ -104,7 +104,7 @@ export class ReadReplica {
   readonly #pull: (position: Position) => Promise<Update>;
   #position = START;
   /** Set while the keys are a consistent snapshot. It was taken under `table`, at the time `at` or later. */
-  #whole: { table: SlotTable; at: number } | undefined;
+  #snapshot: { table: SlotTable; at: number } | undefined;
   #isPulling = false;
   #failures = 0;
   #retryAt = 0;
@@ -127,12 +127,12 @@ export class ReadReplica {
     resp2: boolean,
     maxStale: number,
   ): { replies: Uint8Array[]; table: SlotTable } | undefined {
-    const whole = this.#whole;
-    const age = whole && whole.table.epoch >= epoch ? Date.now() - whole.at : Infinity;
+    const snapshot = this.#snapshot;
+    const age = snapshot && snapshot.table.epoch >= epoch ? Date.now() - snapshot.at : Infinity;
     // Refreshing early means that frequent reads never wait for the shard.
     if (age >= maxStale / 2) void this.#catchUp();
-    if (!whole || age >= maxStale) return undefined;
-    return { replies: this.#run([["HELLO", resp2 ? 2 : 3], ...commands]).slice(1), table: whole.table };
+    if (!snapshot || age >= maxStale) return undefined;
+    return { replies: this.#run([["HELLO", resp2 ? 2 : 3], ...commands]).slice(1), table: snapshot.table };
   }
 
   #run(commands: readonly (readonly Arg[])[]): Uint8Array[] {
@@ -155,17 +155,17 @@ export class ReadReplica {
     });
     this.#isPulling = false;
     if (isWhole) this.#failures = 0;
-    else this.#retryAt = Date.now() + Math.min(RETRY * 2 ** this.#failures++, LONGEST_RETRY);
+    else this.#retryAt = Date.now() + Math.min(MIN_RETRY_MS * 2 ** this.#failures++, MAX_RETRY_MS);
   }
 
   async #pullAll(): Promise<boolean> {
     // A replica cannot hold slots, so it backs off if the shard's writes outpace it.
     const progress = new ExportProgress();
-    for (let round = 0; round < BATCHES && !progress.isStalled; round++) {
+    for (let round = 0; round < MAX_BATCHES && !progress.isStalled; round++) {
       const at = Date.now();
       const { bytes, isWhole, left, table, source, batches } = await this.#pull(this.#position);
-      const isOtherTable = this.#whole?.table.epoch !== table.epoch;
-      this.#whole = undefined;
+      const isOtherTable = this.#snapshot?.table.epoch !== table.epoch;
+      this.#snapshot = undefined;
       // If this batch fails partway, the copy starts again.
       this.#position = START;
       // This also removes the keys of slots that the shard has lost.
@@ -177,7 +177,7 @@ export class ReadReplica {
       this.#position = { source, batches };
       if (left !== undefined) progress.record(left);
       if (!isWhole) continue;
-      this.#whole = { table, at };
+      this.#snapshot = { table, at };
       return true;
     }
     return false;

@@ -136,7 +136,7 @@ const MAX_BATCHES = 64;
 const LEGACY_HOLD_AFTER_BATCHES = 32;
 
 /** An export in progress. */
-interface Giving {
+interface ActiveExport {
   readonly move: number;
   readonly source: string;
   readonly progress: ExportProgress;
@@ -147,16 +147,16 @@ interface Giving {
 export class Shard {
   readonly #host: ShardHost;
   #state: ShardState;
-  #giving: Giving | undefined;
+  #export: ActiveExport | undefined;
   /** Counts exported batches. A hold lasts as long as this number rises. */
-  #batchesGiven = 0;
+  #batchesExported = 0;
   /** The `take` call in progress, which concurrent calls share. */
   #taking: { move: number; attempt: Promise<number | undefined> } | undefined;
   /** Callbacks that wait for the hold to end. */
   #waiting: (() => void)[] = [];
   #cleaning: Promise<void> | undefined;
   /** Increases whenever more keys need deleting, so that a cleanup in progress runs again. */
-  #remains = 0;
+  #cleanupRequests = 0;
 
   /** Loads a stored shard, or creates one with its `first` table. */
   constructor(host: ShardHost, first: { index: number; table: SlotTable } | undefined) {
@@ -255,7 +255,7 @@ export class Shard {
   }
 
   /** The slots whose keys must not be deleted: the shard's own, and those that it is importing. */
-  get #kept(): Range[] {
+  get #retainedRanges(): Range[] {
     const { taking, table, index } = this.#state;
     return [...rangesOf(table, index), ...(taking ? this.#move(taking.move)!.ranges : [])];
   }
@@ -281,19 +281,19 @@ export class Shard {
   #switchTo(table: SlotTable, provisional: Provisional | undefined): void {
     const { taking, held } = this.#state;
     const isOpen = (move: number) => table.moves.some(({ id }) => id === move);
-    const kept = this.#kept;
+    const kept = this.#retainedRanges;
     if (table.epoch > this.table.epoch) this.#dropLeftoversGainedBy(table);
     // Releasing runs the waiting commands at once, so the engine must already know the new owner.
     this.#host.slots.serve(table, this.index);
     if (held && !isOpen(held.move)) this.#host.slots.release();
-    if (this.#giving && !isOpen(this.#giving.move)) this.#end();
+    if (this.#export && !isOpen(this.#export.move)) this.#endExport();
     this.#save({
       table,
       provisional,
       ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}),
       ...(held && !isOpen(held.move) ? { held: undefined } : {}),
     });
-    if (!isWithin(kept, this.#kept)) this.#remain();
+    if (!isWithin(kept, this.#retainedRanges)) this.#markUnclean();
   }
 
   /**
@@ -304,20 +304,20 @@ export class Shard {
     if (!this.hasOthers) return;
     const { taking, index } = this.#state;
     const isAbandoned = taking?.isPartial && !table.moves.some(({ id }) => id === taking.move);
-    const valid = isAbandoned ? rangesOf(this.table, index) : this.#kept;
+    const valid = isAbandoned ? rangesOf(this.table, index) : this.#retainedRanges;
     if (isWithin(rangesOf(table, index), valid)) return;
     this.#host.slots.drop(valid);
     while (this.#host.slots.dropSome());
   }
 
   /** Records that the shard stores keys that must be deleted. */
-  #remain(): void {
-    this.#remains++;
+  #markUnclean(): void {
+    this.#cleanupRequests++;
     if (this.#state.isClean) this.#save({ isClean: undefined });
   }
 
-  #end(): void {
-    this.#giving = undefined;
+  #endExport(): void {
+    this.#export = undefined;
     this.#host.slots.end();
   }
 
@@ -334,10 +334,10 @@ export class Shard {
 
   /** Deletes the keys that the shard neither owns nor is importing. */
   async #clean(): Promise<void> {
-    for (let remains = -1; remains !== this.#remains;) {
+    for (let remains = -1; remains !== this.#cleanupRequests;) {
       if (this.#state.isClean || this.hasProvisionalSlots) return;
-      remains = this.#remains;
-      this.#host.slots.drop(this.#kept);
+      remains = this.#cleanupRequests;
+      this.#host.slots.drop(this.#retainedRanges);
       while (this.#host.slots.dropSome()) await this.#host.pause(0);
     }
     this.#save({ isClean: true });
@@ -348,7 +348,7 @@ export class Shard {
     this.#adopt(table);
     const move = this.#move(id);
     if (move?.from !== this.index) return undefined;
-    const last = this.#giving?.move === id && this.#giving.source === source ? this.#giving.last : undefined;
+    const last = this.#export?.move === id && this.#export.source === source ? this.#export.last : undefined;
     // The reply with the previous batch was lost.
     if (last && batches === last.number - 1) return last;
     const continues = last !== undefined && last.number === batches;
@@ -356,33 +356,33 @@ export class Shard {
     if (!continues && this.#state.held) return undefined;
     if (continues && isLast && last.isNearEnd && !this.#state.held) this.#hold(move);
     try {
-      return this.#nextBatch(continues ? this.#giving! : this.#beginExport(move));
+      return this.#nextBatch(continues ? this.#export! : this.#beginExport(move));
     } catch (error) {
       // An export that has thrown is never continued, so a key that it skipped cannot be missing from a commit.
-      if (this.#giving) this.#end();
+      if (this.#export) this.#endExport();
       throw moveFailure(this.index, "export", error);
     }
   }
 
-  #beginExport(move: Move): Giving {
-    if (this.#giving) this.#end();
+  #beginExport(move: Move): ActiveExport {
+    if (this.#export) this.#endExport();
     this.#host.slots.export(move.ranges);
-    const giving = (this.#giving = { move: move.id, source: this.#host.random(), progress: new ExportProgress() });
+    const active = (this.#export = { move: move.id, source: this.#host.random(), progress: new ExportProgress() });
     // An object with a pending timer does not hibernate.
-    void this.#targetIdle(() => this.#giving === giving, EXPORT_IDLE_CHECKS, EXPORT_CHECK_MS);
-    return giving;
+    void this.#targetIdle(() => this.#export === active, EXPORT_IDLE_CHECKS, EXPORT_CHECK_MS);
+    return active;
   }
 
-  #nextBatch(giving: Giving): Batch {
+  #nextBatch(active: ActiveExport): Batch {
     const { bytes, left, wasted } = this.#host.slots.pull();
     const { held } = this.#state;
-    this.#batchesGiven++;
-    giving.progress.record(left, wasted);
-    return (giving.last = {
-      source: giving.source,
-      number: (giving.last?.number ?? 0) + 1,
+    this.#batchesExported++;
+    active.progress.record(left, wasted);
+    return (active.last = {
+      source: active.source,
+      number: (active.last?.number ?? 0) + 1,
       bytes,
-      isNearEnd: left === 0 || giving.progress.isStalled,
+      isNearEnd: left === 0 || active.progress.isStalled,
       isHeld: held !== undefined,
       ...(held && left === 0 ? { attempt: held.attempt } : {}),
     });
@@ -402,9 +402,9 @@ export class Shard {
   /** Resolves when the target has pulled no batch during so many consecutive `checks`, or `isActive` returns false. */
   async #targetIdle(isActive: () => boolean, checks: number, intervalMs: number): Promise<void> {
     for (let idle = 0; idle < checks && isActive();) {
-      const before = this.#batchesGiven;
+      const before = this.#batchesExported;
       await this.#host.pause(intervalMs);
-      idle = this.#batchesGiven === before ? idle + 1 : 0;
+      idle = this.#batchesExported === before ? idle + 1 : 0;
     }
   }
 
@@ -462,7 +462,7 @@ export class Shard {
   async #discardImport(): Promise<void> {
     if (this.#state.taking) {
       this.#save({ taking: undefined, isClean: undefined });
-      this.#remain();
+      this.#markUnclean();
     }
     await this.#cleanUp();
   }

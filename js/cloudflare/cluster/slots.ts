@@ -5,7 +5,7 @@ import type { Slots } from "./shard.js";
 import { type Range, shardsOf, SLOTS, type SlotTable } from "./table.js";
 
 /** Returns the slots that are outside these ranges. */
-function others(ranges: readonly Range[]): Range[] {
+function complementOf(ranges: readonly Range[]): Range[] {
   const found: Range[] = [];
   let next = 0;
   for (const [first, last] of [...ranges].sort(([a], [b]) => a - b)) {
@@ -20,7 +20,7 @@ export class EngineSlots implements Slots {
   readonly #instance: Instance;
   readonly #slots: HostedSlots;
   readonly #name: string;
-  readonly #served: Slots["serve"];
+  readonly #onTable: Slots["serve"];
   #export: { keys: SlotExport; batches: number } | undefined;
   #held: readonly Range[] | undefined;
   /** The engine refuses a lower epoch, but a restore can bring back an older table. */
@@ -30,13 +30,13 @@ export class EngineSlots implements Slots {
 
   /**
    * @param name the cluster's name, which identifies a shard in MOVED errors
-   * @param served called with each table that the engine starts to route by
+   * @param onTable called with each table that the engine starts to route by
    */
-  constructor(instance: Instance, name: string, served: Slots["serve"]) {
+  constructor(instance: Instance, name: string, onTable: Slots["serve"]) {
     this.#instance = instance;
     this.#slots = new HostedSlots(instance);
     this.#name = name;
-    this.#served = served;
+    this.#onTable = onTable;
   }
 
   serve(table: SlotTable, index: number): void {
@@ -50,7 +50,7 @@ export class EngineSlots implements Slots {
       epoch: this.#highestEpoch,
       nodes: Array.from(nodes, ([shard, slots]) => ({ name: `${this.#name}:${shard}`, slots })),
     });
-    this.#served(table, index);
+    this.#onTable(table, index);
   }
 
   export(ranges: readonly Range[]): void {
@@ -102,7 +102,7 @@ export class EngineSlots implements Slots {
   }
 
   drop(kept: readonly Range[]): void {
-    const dropped = others(kept);
+    const dropped = complementOf(kept);
     if (dropped.length > 0) this.#slots.drop(dropped);
   }
 

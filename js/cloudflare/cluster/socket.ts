@@ -17,7 +17,7 @@ import { refusedUpgrade, SUBPROTOCOL } from "../../http/websocket.js";
 type Args = readonly Arg[];
 
 /** The largest request, in bytes. */
-const MAX_REQUEST = 32 << 20;
+const MAX_REQUEST_BYTES = 32 << 20;
 
 /** Creates the backend that runs a connection's commands, for RESP2 or RESP3. */
 export type Executors = (resp2: boolean) => Backend;
@@ -27,12 +27,12 @@ export class ClusterSession {
   readonly #write: (bytes: Uint8Array) => void;
   readonly #close: () => void;
   readonly #executors: Executors;
-  readonly #requests = new RequestReader(MAX_REQUEST);
+  readonly #requests = new RequestReader(MAX_REQUEST_BYTES);
   #executor: Backend;
   #resp2 = true;
   #queue: Args[] | undefined;
-  #isSpoilt = false;
-  readonly #listening = new Map<string, SubscriptionHandle>();
+  #isAborted = false;
+  readonly #subscriptions = new Map<string, SubscriptionHandle>();
   /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
   #isOpen = true;
@@ -48,7 +48,7 @@ export class ClusterSession {
     this.#done = this.#done
       .then(() => this.#serve(bytes))
       .catch((error: unknown) => {
-        this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+        this.#reply([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
         this.end();
         this.#close();
       });
@@ -57,12 +57,12 @@ export class ClusterSession {
   /** Releases the session's subscriptions and connections. */
   end(): void {
     this.#isOpen = false;
-    for (const line of this.#listening.values()) line.close();
-    this.#listening.clear();
+    for (const subscription of this.#subscriptions.values()) subscription.close();
+    this.#subscriptions.clear();
     void this.#executor.close();
   }
 
-  #say(replies: readonly Reply[]): void {
+  #reply(replies: readonly Reply[]): void {
     if (this.#isOpen) this.#write(concat(replies.flatMap((reply) => encodeReply(reply, this.#resp2))));
   }
 
@@ -71,22 +71,22 @@ export class ClusterSession {
     const send = async () => {
       const commands = together;
       together = [];
-      if (commands.length > 0) this.#say((await this.#executor.batch(commands, false, true))!);
+      if (commands.length > 0) this.#reply((await this.#executor.batch(commands, false, true))!);
     };
     for (const args of this.#requests.take(bytes)) {
       if (!this.#isOpen) return;
-      const own = this.#own(args);
+      const own = this.#localHandler(args);
       if (!own && !mayBlock(args)) {
         together.push(args);
         continue;
       }
       await send();
       try {
-        const reply = own ? await own() : this.#shaped(await this.#executor.wait(args, true));
-        if (reply !== undefined) this.#say([reply]);
+        const reply = own ? await own() : this.#toProtocol(await this.#executor.wait(args, true));
+        if (reply !== undefined) this.#reply([reply]);
       } catch (error) {
         if (!(error instanceof ReplyError)) throw error;
-        this.#say([error]);
+        this.#reply([error]);
       }
     }
     await send();
@@ -95,7 +95,7 @@ export class ClusterSession {
   /**
    * Converts the reply of a blocking command, which runs in RESP3. A map of streams becomes a list of pairs in RESP2.
    */
-  #shaped(reply: Reply): Reply {
+  #toProtocol(reply: Reply): Reply {
     if (
       !this.#resp2 ||
       typeof reply !== "object" ||
@@ -109,12 +109,12 @@ export class ClusterSession {
   }
 
   /** Returns the handler for a command that the session handles itself, or undefined if the shards run it. */
-  #own(args: Args): (() => Promise<Reply | undefined> | Reply | undefined) | undefined {
+  #localHandler(args: Args): (() => Promise<Reply | undefined> | Reply | undefined) | undefined {
     const name = word(args[0]);
     if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
       return () => {
         if (takesOver(args)) {
-          this.#isSpoilt = true;
+          this.#isAborted = true;
           throw new ReplyError("ERR Command not allowed inside a transaction");
         }
         this.#queue!.push(args);
@@ -125,7 +125,7 @@ export class ClusterSession {
       case "hello":
         return () => this.#hello(args);
       case "ping":
-        return this.#resp2 && this.#listening.size > 0
+        return this.#resp2 && this.#subscriptions.size > 0
           ? () => [encode("pong"), args[1] === undefined ? encode("") : (args[1] as Uint8Array)]
           : undefined;
       case "auth":
@@ -135,21 +135,21 @@ export class ClusterSession {
           );
       case "quit":
         return () => {
-          this.#say(["OK"]);
+          this.#reply(["OK"]);
           this.end();
           this.#close();
           return undefined;
         };
       case "reset":
         return () => {
-          this.#renew(true);
+          this.#reset(true);
           return "RESET";
         };
       case "multi":
         return () => {
           if (this.#queue) throw new ReplyError("ERR MULTI calls can not be nested");
           this.#queue = [];
-          this.#isSpoilt = false;
+          this.#isAborted = false;
           return "OK";
         };
       case "discard":
@@ -164,7 +164,7 @@ export class ClusterSession {
           const queue = this.#queue;
           if (!queue) throw new ReplyError("ERR EXEC without MULTI");
           this.#queue = undefined;
-          if (this.#isSpoilt) throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
+          if (this.#isAborted) throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
           return queue.length === 0 ? [] : this.#executor.batch(queue, true, true);
         };
       case "watch":
@@ -172,11 +172,11 @@ export class ClusterSession {
       case "subscribe":
       case "psubscribe":
       case "ssubscribe":
-        return () => this.#listen(name, args.slice(1));
+        return () => this.#subscribe(name, args.slice(1));
       case "unsubscribe":
       case "punsubscribe":
       case "sunsubscribe":
-        return () => this.#leave(name, args.slice(1));
+        return () => this.#unsubscribe(name, args.slice(1));
       default:
         return takesOver(args)
           ? () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`)
@@ -184,9 +184,9 @@ export class ClusterSession {
     }
   }
 
-  #renew(resp2: boolean): void {
-    for (const line of this.#listening.values()) line.close();
-    this.#listening.clear();
+  #reset(resp2: boolean): void {
+    for (const subscription of this.#subscriptions.values()) subscription.close();
+    this.#subscriptions.clear();
     this.#queue = undefined;
     this.#resp2 = resp2;
     void this.#executor.close();
@@ -201,7 +201,7 @@ export class ClusterSession {
           ? "NOPROTO unsupported protocol version"
           : "ERR Protocol version is not an integer or out of range",
       );
-    if ((version === 2) !== this.#resp2) this.#renew(version === 2);
+    if ((version === 2) !== this.#resp2) this.#reset(version === 2);
     const about = [
       encode("server"),
       encode("redis"),
@@ -223,7 +223,7 @@ export class ClusterSession {
   }
 
   /** Subscribes to each channel separately, so that each can be unsubscribed separately. */
-  async #listen(name: string, channels: Args): Promise<undefined> {
+  async #subscribe(name: string, channels: Args): Promise<undefined> {
     if (channels.length === 0) throw new ReplyError(`ERR wrong number of arguments for '${name}' command`);
     const kind = name.replace("subscribe", "");
     const outcomes = channels.map((channel) => {
@@ -231,7 +231,7 @@ export class ClusterSession {
       // Messages that arrive before the confirmation has been sent wait for it.
       let early: Reply[][] | undefined = [];
       const subscription =
-        this.#listening.get(key) ??
+        this.#subscriptions.get(key) ??
         this.#executor.listen([name, channel], true, {
           push: (items) => (early ? early.push(items) : this.#push(items)),
           subscribed() {},
@@ -240,15 +240,15 @@ export class ClusterSession {
             this.#close();
           },
         });
-      this.#listening.set(key, subscription);
+      this.#subscriptions.set(key, subscription);
       const confirmation = [encode(name), channel as Uint8Array, this.#count(kind)];
       const confirm = () => {
         for (const items of [confirmation, ...early!]) this.#push(items);
         early = undefined;
       };
       const refuse = (error: unknown) => {
-        this.#listening.delete(key);
-        this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+        this.#subscriptions.delete(key);
+        this.#reply([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
       };
       return subscription.confirmed.then(
         () => confirm,
@@ -259,17 +259,17 @@ export class ClusterSession {
     return undefined;
   }
 
-  #leave(name: string, channels: Args): Reply | undefined {
+  #unsubscribe(name: string, channels: Args): Reply | undefined {
     const kind = name.replace("unsubscribe", "");
-    const all = [...this.#listening.keys()]
+    const all = [...this.#subscriptions.keys()]
       .filter((key) => key.startsWith(`${kind} `))
       .map((key) => encode(key.slice(kind.length + 1)));
     const left = channels.length > 0 ? channels : all;
     for (const channel of left) {
       const key = `${kind} ${textOf(channel)}`;
-      const line = this.#listening.get(key);
-      this.#listening.delete(key);
-      line?.close();
+      const subscription = this.#subscriptions.get(key);
+      this.#subscriptions.delete(key);
+      subscription?.close();
       this.#push([encode(name), channel as Uint8Array, this.#count(kind)]);
     }
     if (left.length === 0) this.#push([encode(name), null, this.#count(kind)]);
@@ -278,7 +278,7 @@ export class ClusterSession {
 
   /** Counts subscriptions as Redis does: channels and patterns together, and shard channels separately. */
   #count = (kind: string) =>
-    [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
+    [...this.#subscriptions.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
   #push(items: Reply[]): void {
     if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));

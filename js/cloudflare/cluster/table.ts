@@ -5,7 +5,7 @@
 export const SLOTS = 16_384;
 
 /** With this many shards, each has 16 slots. */
-export const MOST_SHARDS = 1_024;
+export const MAX_SHARDS = 1_024;
 
 /** An inclusive range of slots. */
 export type Range = readonly [first: number, last: number];
@@ -35,8 +35,8 @@ export type Layout = Pick<SlotTable, "shards" | "runs">;
 
 /** Returns the number of shards, or throws if it is invalid. */
 export function checkShards(shards: unknown): number {
-  if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MOST_SHARDS) {
-    throw new RangeError(`shards must be an integer from 1 to ${MOST_SHARDS}, got ${String(shards)}`);
+  if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MAX_SHARDS) {
+    throw new RangeError(`shards must be an integer from 1 to ${MAX_SHARDS}, got ${String(shards)}`);
   }
   return shards;
 }
