@@ -107,6 +107,19 @@ export const migrationScenarios = {
     assert.equal((await finish()).failure, undefined);
   },
 
+  async "a target that is restored to the middle of an import does not serve a truncated key"() {
+    const { world, model, shard, start, finish } = prepared(1, [LAST, 10]);
+    start(2);
+    await world.run(() => shard(1).disk.keys.get("k0")?.length === 3, HOUR);
+    const bookmark = structuredClone(shard(1).disk);
+    await finish();
+    shard(1).end();
+    shard(1).disk = bookmark;
+    const reading = shard(1).get().works.request(-1, "k0", 0);
+    await world.run(() => false, 1_000);
+    assert.deepEqual([(await reading).reply, model.problems], [0, []]);
+  },
+
   async "a shrink that does not fit restores the previous layout, and can be repeated"() {
     const { map, model, counts, world, birth, start, finish } = prepared(3, [0, 4], [SLOTS / 2, 4], [LAST, 4]);
     model.capacity = 10;
