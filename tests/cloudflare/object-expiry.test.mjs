@@ -9,7 +9,7 @@ import { startMeteredWorker } from "./metered-worker.mjs";
 const MB = 1 << 20;
 
 const master = await open();
-const server = await serve(master, { port: 0 });
+const server = await serve(master, { port: 0, httpPort: false });
 after(() => server.close().then(() => master.close()));
 
 const { act, connect } = await startMeteredWorker(
