@@ -4,7 +4,9 @@ import { checkArgs, Command, isPlain } from "./arguments.js";
 import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, splitAtBlocking } from "./blocking.js";
 import { rethrow, withCallerStack } from "./caller-stack.js";
 import { blockingMethods, chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised, skipTransaction, transact } from "./chain.js";
-import { ClosedError, ReplyError } from "../errors/index.js";
+import { isRepeatable } from "./core/traits.js";
+import { word } from "./names.js";
+import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 import { warnOnce } from "../errors/options.js";
 import { thrownFor } from "../errors/oversized.js";
 import { type Commands, type HscanOptions, type ScanOptions, type SscanOptions, type Waiting, type ZscanOptions } from "../generated/commands.js";
@@ -50,6 +52,7 @@ export class LocalExecutor implements Executor {
   readonly connect: Sessions["connect"];
   readonly whyEnded: Sessions["whyEnded"];
   readonly attend: Sessions["attend"];
+  readonly hasOutput: NonNullable<Sessions["hasOutput"]>;
   readonly isForRequests: boolean;
   readonly traits: ClientTraits = { reads: "in-process" };
   database = 0;
@@ -59,7 +62,7 @@ export class LocalExecutor implements Executor {
   constructor(instance: Instance) {
     this.#instance = instance;
     this.#session = instance.door.open(true);
-    ({ connect: this.connect, whyEnded: this.whyEnded, attend: this.attend } = sessionsOf(instance));
+    ({ connect: this.connect, whyEnded: this.whyEnded, attend: this.attend, hasOutput: this.hasOutput } = sessionsOf(instance) as Required<Sessions>);
     this.isForRequests = instance.isForRequests;
   }
 
@@ -162,12 +165,15 @@ class Lane {
   #skipped = 0;
   #settle: ((reply: Reply | undefined) => void) | undefined;
   isOpen = true;
+  /** Called after the reply to a SELECT. */
+  onSelected: (() => void) | undefined;
 
   constructor(sessions: Sessions, binary: boolean) {
     const take = (reply: Reply, isPush: boolean) => {
       if (isPush) return;
-      if (this.#skipped > 0) this.#skipped--;
-      else this.#end(reply);
+      if (this.#skipped === 0) return this.#end(reply);
+      this.#skipped--;
+      if (this.onSelected) soon(this.onSelected);
     };
     this.connection = sessions.connect(
       inbox(binary, take, () => {
@@ -217,6 +223,8 @@ export class AsyncClient<B = string> {
   readonly #subscriptions = new Set<{ unsubscribe(): void }>();
   #other: AsyncClient<unknown> | undefined;
   #isClosed = false;
+  /** How many calls of `#runInParts` are in progress. */
+  #pipelines = 0;
   #tracer: CommandTracer | undefined;
 
   constructor(executor: Executor | Backend, isBinary = false) {
@@ -314,7 +322,9 @@ export class AsyncClient<B = string> {
       while (spare && !spare.isOpen) spare = this.#spare.pop();
       const lane = spare ?? new Lane(sessions, this.#isBinary);
       let rest = () => {};
+      let isFinished = false;
       const finish = () => {
+        isFinished = true;
         rest();
         signal?.removeEventListener("abort", abort);
         this.#busy.delete(lane);
@@ -325,18 +335,24 @@ export class AsyncClient<B = string> {
         lane.close();
         reject(error);
       };
+      // A reply that waits for the store may hold a popped element, so the command is left to finish.
+      const cancel = (error: unknown) => {
+        if (isFinished) return;
+        if (sessions.hasOutput?.(lane.connection)) lane.onSelected = () => cancel(error);
+        else fail(error);
+      };
       const abort = () => {
         void aborted(waiting);
-        fail(signal!.reason);
+        cancel(signal!.reason);
       };
-      this.#busy.set(lane, fail);
+      this.#busy.set(lane, cancel);
       lane.send(wire, this.#executor.database, (reply) => {
         finish();
         if (reply === undefined) {
           reject(sessions.whyEnded() ?? new ClosedError());
           return;
         }
-        if (lane.isOpen && this.#spare.length < SPARE) this.#spare.push(lane);
+        if (lane.isOpen && !this.#isClosed && this.#spare.length < SPARE) this.#spare.push(lane);
         else soon(() => lane.close());
         if (reply instanceof ReplyError) reject(reply);
         else resolve(reply);
@@ -398,15 +414,33 @@ export class AsyncClient<B = string> {
 
   /** Runs a pipeline on an engine in this thread. Its blocking commands run like single ones, and the rest follows each reply. */
   async #runInParts(commands: readonly (readonly Arg[])[]): Promise<Reply[]> {
+    if (this.#isClosed) throw new ClosedError("this client");
     const results: Promise<Reply[] | null>[] = [];
-    for (const part of splitAtBlocking(commands)) {
-      const blocked = this.#busy.size;
-      if (this.#isClosed) results.push(Promise.reject(new ClosedError("this client")));
-      else results.push(part.isBlocking ? this.#wait(part.commands[0]!, undefined).then((reply) => [reply], asReplies) : this.#executor.batch(part.commands, false, this.#isBinary));
-      // The engine has already run the part, unless it blocks.
-      if (this.#busy.size > blocked) await Promise.all(results);
+    let ran = 0;
+    this.#pipelines++;
+    try {
+      for (const part of splitAtBlocking(commands)) {
+        const blocked = this.#busy.size;
+        if (this.#isClosed && part.isBlocking) results.push(Promise.reject(new ClosedError("this client")));
+        else results.push(part.isBlocking ? this.#wait(part.commands[0]!, undefined).then((reply) => [reply], asReplies) : this.#executor.batch(part.commands, false, this.#isBinary));
+        // The engine has already run the part, unless it blocks.
+        if (this.#busy.size > blocked || this.#isClosed) await Promise.all(results);
+        ran += part.commands.length;
+      }
+      return (await Promise.all(results)).flat();
+    } catch (error) {
+      // A ClosedError would say that nothing has run.
+      const isPartial = error instanceof ClosedError && ran < commands.length && !commands.slice(0, ran).every(isRepeatable);
+      throw isPartial ? new InterruptedError(word(commands[0]![0]).toUpperCase(), error) : error;
+    } finally {
+      this.#pipelines--;
+      if (this.#isClosed) await this.#closeExecutor();
     }
-    return (await Promise.all(results)).flat();
+  }
+
+  /** A pipeline whose blocking command has succeeded needs the session for its remaining commands, and closes it afterwards. */
+  #closeExecutor(): Promise<void> | undefined {
+    return this.#pipelines > 0 || (this.#other && this.#other.#pipelines > 0) ? undefined : this.#executor.close();
   }
 
   /** Gathers commands, to be run by `exec` as one transaction that depends on the keys watched before. */
@@ -500,15 +534,15 @@ export class AsyncClient<B = string> {
     for await (const [member, score] of promisedScanPairs(this.#resumable((cursor) => this.zscan(key, cursor, options)))) yield [member, scoreOf(score)];
   }
 
-  /** Ends this client's sessions. What waits on them is rejected; the database stays open. */
+  /** Closes this client's sessions and cancels its blocking commands. One that has already popped an element resolves with it. The database stays open. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     for (const lane of this.#spare.splice(0)) lane.close();
-    for (const fail of [...this.#busy.values()]) fail(new ClosedError("this client"));
+    for (const cancel of [...this.#busy.values()]) cancel(new ClosedError("this client"));
     await this.#other?.close();
-    await this.#executor.close();
+    await this.#closeExecutor();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -176,7 +176,8 @@ export class ReplicaExecutor extends LocalExecutor {
   #selected: number | undefined;
   #selecting: Promise<unknown> | undefined;
   #cancelDisconnect = () => {};
-  readonly #closeMaster = () => void this.#master.close();
+  #isClosed = false;
+  readonly #closeMaster = () => ((this.#isClosed = true), this.#master.close());
 
   constructor(instance: Instance, master: SessionExecutor, arrivals: Arrivals) {
     super(instance);
@@ -245,7 +246,8 @@ export class ReplicaExecutor extends LocalExecutor {
       if (!atomic && commands.some((args) => blocks(args))) {
         // Its blocking commands run on other connections, so the offset is known only afterwards.
         const replies = (await this.#master.batch(commands, false, binary))!;
-        await this.#replicated(commands);
+        // close() lets such a pipeline finish, and its replies may hold a popped element.
+        await this.#replicated(commands).catch((error: unknown) => this.#isClosed || Promise.reject(error));
         return replies;
       }
       const sent = this.#master.request(commands, atomic, binary);
@@ -257,7 +259,8 @@ export class ReplicaExecutor extends LocalExecutor {
     } finally {
       this.#cancelDisconnect();
       // An open connection would keep a Durable Object awake.
-      if (this.#arrivals.inTurns) this.#cancelDisconnect = timer(() => this.#master.session.disconnectIfIdle(), STAY);
+      if (this.#arrivals.inTurns && !this.#isClosed)
+        this.#cancelDisconnect = timer(() => this.#master.session.disconnectIfIdle(), STAY);
     }
   }
 
@@ -300,10 +303,9 @@ export class ReplicaExecutor extends LocalExecutor {
     return new ReplicaExecutor(this.#instance, await this.#master.borrow(), this.#arrivals);
   }
 
-  override close(): Promise<void> {
+  override async close(): Promise<void> {
     this.#cancelDisconnect();
     this.#instance.closing.delete(this.#closeMaster);
-    this.#closeMaster();
-    return super.close();
+    await Promise.all([this.#closeMaster(), super.close()]);
   }
 }

@@ -69,6 +69,8 @@ export interface Sessions {
   whyEnded(): unknown;
   /** Sees to it that time passes and the program lives on, for somebody who waits, until what it returns is called. */
   attend(waiter?: Waiter): () => void;
+  /** Whether the engine has replied on a connection, and the reply still waits for the store or for its turn. */
+  hasOutput?(connection: Connection): boolean;
   /** What comes for a waiter is given to it by its own {@link attend}, nobody else's. */
   readonly isForRequests?: boolean;
 }
@@ -85,6 +87,7 @@ export function sessionsOf(instance: Instance): Sessions {
       if (instance.isForRequests) instance.door.rarely((engine) => engine.set_asking(connection.id!));
       return connection;
     },
+    hasOutput: ({ id }) => !instance.closed && instance.door.output(id!, 1).length > 0,
     whyEnded() {
       if (!instance.closed) return new ClosedError("this session");
       try {

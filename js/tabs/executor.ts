@@ -23,6 +23,7 @@ interface Tracking {
 }
 
 export class TabExecutor extends SessionExecutor {
+  protected override readonly closesEndpoint = true;
   readonly #cache: ReplyCache;
   readonly #tracking: Tracking;
 

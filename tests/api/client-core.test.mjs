@@ -13,9 +13,11 @@ import { ClosedError } from "../../dist/errors/index.js";
 import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
+import { memory } from "../../dist/storage/memory.js";
 import { until } from "../support/wait.mjs";
 import { folder, servedRedis } from "../clients/_redis.mjs";
 import { freePort } from "../clients/_server.mjs";
+import { Proxy } from "../contract/proxy.mjs";
 
 const { redis } = servedRedis();
 let server;
@@ -280,4 +282,63 @@ test("closing a client closes all of its connections", async () => {
   await db.close();
   await blocked;
   await until(async () => (await info("connected_clients")) === 1);
+});
+
+const untilBlocked = (count) => until(async () => (await info("blocked_clients")) === count);
+
+test("without permission for CLIENT UNBLOCK, a cancelled pop reports that its outcome is unknown", async (t) => {
+  await server.link.call("ACL", "SETUSER", "worker", "on", ">secret", "~*", "+@all", "-@dangerous");
+  const db = await connect(`redis://worker:secret@127.0.0.1:${server.port}`);
+  t.after(() => db.close());
+  const controller = new AbortController();
+  const { signal } = controller;
+  const outcomes = Promise.allSettled([
+    db.blpop("nothing", 0, { signal }),
+    db.xread({ stream: "$" }, { block: 0, signal }),
+    db.blpop("nothing", 0),
+  ]);
+  await untilBlocked(3);
+  controller.abort();
+  await db.close();
+  const [popped, read, closed] = (await outcomes).map(({ reason }) => reason);
+  assert.deepEqual([popped.name, popped.command, popped.cause], ["InterruptedError", "BLPOP", signal.reason]);
+  assert.equal(read, signal.reason);
+  assert.deepEqual([closed.name, closed.cause.name], ["InterruptedError", "ClosedError"]);
+  await untilBlocked(0);
+});
+
+test("close() gives up on a server that does not confirm the cancellation", { timeout: 8_000 }, async (t) => {
+  const proxy = await Proxy.start(server.port);
+  t.after(() => proxy.close());
+  const db = await connect(`redis://127.0.0.1:${proxy.port}`);
+  const blocked = assert.rejects(db.blpop("nothing", 0), { name: "InterruptedError" });
+  await untilBlocked(1);
+  proxy.freeze();
+  await db.close();
+  await blocked;
+});
+
+test("in process, a popped element whose reply waits for the store survives an abort and close()", async () => {
+  const inner = memory();
+  const openStore = async (...args) => {
+    const store = await inner.open(...args);
+    const write = store.write.bind(store);
+    const slowWrite = (...batch) => new Promise((resolve) => setTimeout(resolve, 2)).then(() => write(...batch));
+    return Object.defineProperties(store, { synchronous: { value: false }, write: { value: slowWrite } });
+  };
+  const storage = { description: "a slow store", open: openStore };
+  const db = await open({ storage, config: { appendonly: "yes", appendfsync: "always" } });
+  const worker = db.asyncClient();
+  const controller = new AbortController();
+  const { signal } = controller;
+  const popped = [worker.blpop("jobs", 0, { signal }), worker.blpop("jobs", 0)];
+  db.rpush("jobs", ["a", "b"]);
+  // The reply to its SELECT is held back too, although this command is still blocked.
+  void worker.select(1);
+  const blocked = assert.rejects(worker.blpop("jobs", 0), { name: "ClosedError" });
+  controller.abort();
+  await worker.close();
+  await db.close();
+  assert.deepEqual((await Promise.all(popped)).flat(), ["jobs", "a", "jobs", "b"]);
+  await blocked;
 });

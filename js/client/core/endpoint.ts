@@ -113,6 +113,8 @@ export interface Endpoint {
   readonly refusesBlocking?: boolean;
   /** Whether the engine is in this thread, so that closing a connection cancels its blocking command at once. */
   readonly cancelsByClosing?: boolean;
+  /** Set while such an engine holds replies back until a commit. Closing would drop them. It never rejects. */
+  readonly pendingCommit?: Promise<void> | undefined;
   /** Whether this is a server at a network address, which may lead to another server after a failover. */
   readonly isServer?: boolean;
   /** Maintained by the core: the last attempts to connect failed. Commands then fail with their first attempt. */

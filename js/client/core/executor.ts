@@ -6,12 +6,13 @@ import type { ClientTraits, SessionBackend, Subscriber, SubscriptionHandle } fro
 import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, splitAtBlocking } from "../blocking.js";
 import { rethrow, withCallerStack } from "../caller-stack.js";
 import { transact } from "../chain.js";
-import { word } from "../marks.js";
+import { isMarked, word } from "../marks.js";
 import type { Args } from "./endpoint.js";
 import { listen } from "./listen.js";
 import type { Pool } from "./pool.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
+import { isRepeatable } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
 
 /** Returns a request's only reply, or throws it if it is an error. */
@@ -57,9 +58,13 @@ export const newSession = (pool: Pool, role: "shared" | "exclusive", database = 
 export class SessionExecutor implements SessionBackend {
   readonly pool: Pool;
   readonly session: Session;
+  /** Whether closing this client also disconnects the other clients of its pool. */
+  protected readonly closesEndpoint: boolean = false;
   readonly #onClose: () => unknown;
   readonly #unregister: () => void;
   readonly #blocked = new Set<Session>();
+  /** From the start of close(). Until `#isClosed`, pipelines that have begun may still send commands. */
+  #isClosing = false;
   #isClosed = false;
 
   /** `onClose` disposes of the session. */
@@ -95,23 +100,17 @@ export class SessionExecutor implements SessionBackend {
   }
 
   batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    if (this.#isClosing) return Promise.reject(new ClosedError("this client"));
     if (atomic) return this.request(commands, true, binary).then((replies) => transactionReplies(replies, commands));
-    if (!commands.some((args) => hasBlockingForm(args[0]))) return this.request(commands, false, binary);
-    const at = this.#firstToRunApart(commands);
-    if (at >= 0)
-      return this.request(commands.slice(0, at), false, binary).then((done) => this.#resume(commands, done, binary));
-    return this.request(commands, false, binary).then((replies) => {
-      const refusedAt = replies.findIndex(
-        (reply, index) => reply instanceof ReplyError && reply.message === NEEDS_SESSION && blocks(commands[index]!),
-      );
-      return refusedAt < 0 ? replies : this.#resume(commands, replies.slice(0, refusedAt), binary);
-    });
+    if (!commands.some((args) => hasBlockingForm(args[0])) || this.#firstToRunApart(commands) < 0)
+      return this.request(commands, false, binary);
+    return this.pool.cancellable(this, (signal) => this.#runInParts(commands, binary, signal));
   }
 
   /** The position of the first command that would hold up the client's other commands, or -1. */
   #firstToRunApart(commands: readonly Args[]): number {
-    const { isServer, refusesBlocking } = this.pool.endpoint;
-    if (refusesBlocking || this.session.role !== "shared" || this.session.isQueueing) return -1;
+    const { isServer } = this.pool.endpoint;
+    if (this.session.isQueueing) return -1;
     let at = 0;
     for (const { commands: part, isBlocking } of splitAtBlocking(commands)) {
       if (isBlocking && blocks(part[0]!, isServer) && !this.#waitsOnOwnSession(part[0]!)) return at;
@@ -125,18 +124,36 @@ export class SessionExecutor implements SessionBackend {
     return this.pool.endpoint.isServer === true && /^wait(?:aof)?$/.test(word(args[0]));
   }
 
-  /** Runs the rest of a pipeline, which begins with a blocking command. `done` has the replies so far. */
-  async #resume(commands: readonly Args[], done: Reply[], binary: boolean): Promise<Reply[]> {
-    const at = done.length;
+  /** Runs a pipeline, with its blocking commands on pooled sessions. */
+  async #runInParts(commands: readonly Args[], binary: boolean, signal: AbortSignal): Promise<Reply[]> {
+    let done: Reply[] = [];
     try {
-      const reply = await this.wait(commands[at]!, binary).then((one) => [one], asReplies);
-      const rest = at + 1 < commands.length ? await this.batch(commands.slice(at + 1), false, binary) : [];
-      return [...done, ...reply, ...rest!];
+      while (done.length < commands.length) {
+        done = done.concat(await this.#runUntilBlocking(commands.slice(done.length), binary));
+        const blocking = commands[done.length];
+        if (blocking) done.push(...(await this.wait(blocking, binary, signal).then((one) => [one], asReplies)));
+      }
+      return done;
     } catch (error) {
-      // A ClosedError for a lost connection would say that nothing has run.
-      const isPartial = commands.length > 1 && error instanceof ClosedError && error.cause !== undefined;
+      // A ClosedError would say that nothing has run.
+      const isPartial =
+        error instanceof ClosedError &&
+        (error.cause === undefined ? !commands.slice(0, done.length).every(isRepeatable) : done.length > 0);
       throw isPartial ? new InterruptedError(word(commands[0]![0]).toUpperCase(), error) : error;
     }
+  }
+
+  /** Returns the replies to the commands before the first one that needs a pooled session. */
+  async #runUntilBlocking(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
+    // If the endpoint refuses to block, sending everything saves requests whenever an element is already there.
+    const sendsAll =
+      this.pool.endpoint.refusesBlocking && !this.session.hasState && !commands.some((args) => isMarked(args, "state"));
+    const at = sendsAll ? -1 : this.#firstToRunApart(commands);
+    const replies = await this.request(at < 0 ? commands : commands.slice(0, at), false, binary);
+    const refusedAt = replies.findIndex(
+      (reply, index) => reply instanceof ReplyError && reply.message === NEEDS_SESSION && blocks(commands[index]!),
+    );
+    return refusedAt < 0 ? replies : replies.slice(0, refusedAt);
   }
 
   /** Returns the reply of every command as it was sent, including MULTI and EXEC. */
@@ -153,19 +170,17 @@ export class SessionExecutor implements SessionBackend {
     }
     if (this.#waitsOnOwnSession(args))
       return abortable(signal, this.run(args, binary), (reason) => this.session.reconnect(reason));
-    const session = this.pool.acquire("blocking", this.session.state, signal);
-    return this.#block(session instanceof Session ? session : await session, args, binary, signal);
+    if (this.#isClosing) throw new ClosedError("this client");
+    return this.pool.cancellable(this, (either) => this.#block(args, binary, either), signal);
   }
 
-  async #block(session: Session, args: Args, binary: boolean, signal: AbortSignal | undefined): Promise<Reply> {
+  async #block(args: Args, binary: boolean, signal: AbortSignal): Promise<Reply> {
+    const acquired = this.pool.acquire("blocking", this.session.state, signal);
+    const session = acquired instanceof Session ? acquired : await acquired;
     this.#blocked.add(session);
     try {
-      if (this.#isClosed) throw new ClosedError("this client");
-      signal?.throwIfAborted();
-      const request = signal
-        ? blockUntilAborted(this.pool, session, args, binary, signal)
-        : session.request([args], false, binary);
-      return onlyReply(await request);
+      signal.throwIfAborted();
+      return onlyReply(await blockUntilAborted(this.pool, session, args, binary, signal));
     } finally {
       this.#blocked.delete(session);
       this.pool.release(session);
@@ -191,9 +206,11 @@ export class SessionExecutor implements SessionBackend {
   }
 
   async close(): Promise<void> {
-    if (this.#isClosed) return;
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    const cancelled = this.pool.cancelCalls(this.closesEndpoint ? undefined : this);
+    if (cancelled) await cancelled;
     this.#isClosed = true;
-    for (const session of this.#blocked) session.close();
     const closed = this.#onClose();
     this.#unregister();
     await closed;

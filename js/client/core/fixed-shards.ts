@@ -58,7 +58,9 @@ export class FixedShardsExecutor extends ShardedExecutor<Pool> {
   override async close(): Promise<void> {
     if (this.isClosed) return;
     this.#flush();
-    await super.close();
+    // Closing the shards disconnects their other clients too.
+    const cancelled = this.#onClose ? this.topology.all().flatMap((pool) => pool.cancelCalls() ?? []) : [];
+    await Promise.all([super.close(), ...cancelled]);
     await this.#onClose?.();
   }
 }

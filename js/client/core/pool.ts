@@ -8,12 +8,23 @@ import { after, timeoutError } from "./watchdog.js";
 
 const MAX_IDLE = 8;
 
+/** How long the engine has to confirm that a blocking command was cancelled. Then its connection is closed. */
+export const CONFIRM_TIMEOUT_MS = 1_000;
+
+/** A blocking command in progress, or a pipeline that contains one. */
+interface BlockingCall {
+  readonly client: object;
+  readonly controller: AbortController;
+  readonly settled: Promise<void>;
+}
+
 export class Pool {
   readonly endpoint: Endpoint;
   #idle: Session[] = [];
   /** Sessions that are lent, or promised to a waiter. */
   #lent = 0;
   readonly #waiters = new Set<() => void>();
+  readonly #calls = new Set<BlockingCall>();
   #clients = 0;
   #prober: Session | undefined;
 
@@ -57,6 +68,36 @@ export class Pool {
     } finally {
       if (this.endpoint.closesIdle) prober.disconnectIfIdle();
     }
+  }
+
+  /** Runs a client's blocking call. The signal that `work` gets is aborted by `signal` and by {@link cancelCalls}. */
+  async cancellable<T>(client: object, work: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    signal?.throwIfAborted();
+    const controller = new AbortController();
+    const abort = () => controller.abort(signal!.reason);
+    let settle!: () => void;
+    const call = { client, controller, settled: new Promise<void>((resolve) => (settle = resolve)) };
+    this.#calls.add(call);
+    signal?.addEventListener("abort", abort);
+    try {
+      return await work(controller.signal);
+    } finally {
+      signal?.removeEventListener("abort", abort);
+      this.#calls.delete(call);
+      settle();
+    }
+  }
+
+  /** Cancels the blocking calls of one client, or of all. If there are any, returns a promise to await before closing. */
+  cancelCalls(client?: object): Promise<void> | undefined {
+    const calls = [...this.#calls].filter((call) => !client || call.client === client);
+    if (calls.length === 0) return undefined;
+    for (const { controller } of calls) controller.abort(new ClosedError("this client"));
+    return new Promise((resolve) => {
+      // A pipeline whose blocking command has succeeded gets as long again for its remaining commands.
+      const cancel = after(2 * CONFIRM_TIMEOUT_MS, resolve);
+      void Promise.all(calls.map(({ settled }) => settled)).then(() => (cancel(), resolve()));
+    });
   }
 
   /** Lends a session with the database and user of `like`. The result is a promise only if all sessions are in use. */

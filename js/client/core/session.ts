@@ -3,7 +3,7 @@
 import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js";
 import { isBytes } from "../../resp/bytes.js";
 import type { Reply } from "../../resp/codec.js";
-import { word } from "../marks.js";
+import { isMarked, word } from "../marks.js";
 import { Connector, type Handshake } from "./connector.js";
 import { type Args, clearedCause, type Endpoint, type Exchange, type Loss, type Role } from "./endpoint.js";
 import { batchesOf, Collector } from "./pipelining.js";
@@ -67,8 +67,12 @@ export class Session {
   readonly state: SessionState;
   /** How many connections were lost or closed. */
   disconnections = 0;
-  /** The server's ID for the latest connection, if the handshake reported one. */
+  /** The server's ID for the latest connection, if the handshake or CLIENT ID reported one. */
   clientId: number | undefined;
+  /** For a blocking session that had to ask for {@link clientId}: resolves when the latest connection has replied. */
+  identified: Promise<void> | undefined;
+  /** Whether a command such as WATCH or AUTH has ever needed a connection that keeps state. */
+  hasState: boolean;
   readonly #endpoint: Endpoint;
   readonly #hooks: SessionHooks;
   readonly #connector: Connector;
@@ -85,6 +89,7 @@ export class Session {
   /** Whether a transaction will be open once the outstanding stateful requests have succeeded. */
   #willQueue = false;
   #isProbing = false;
+  #stopIdentifying: (() => void) | undefined;
   /** A blocking exchange that the server no longer has blocked, so that its reply is due. */
   #unblocked: Exchange | undefined;
   /** How often the database had been cleared when the last connection was made. */
@@ -94,6 +99,7 @@ export class Session {
   constructor(endpoint: Endpoint, role: Role, state = new SessionState(), hooks: SessionHooks = {}) {
     this.role = role;
     this.state = state;
+    this.hasState = role !== "shared" || state.auth !== undefined;
     this.#endpoint = endpoint;
     this.#hooks = hooks;
     this.#connectedClears = this.#clears;
@@ -117,6 +123,11 @@ export class Session {
   /** Whether a request has been sent on the current connection, and not answered. */
   get isAwaitingReply(): boolean {
     return this.#inFlight.size > 0;
+  }
+
+  /** Whether a request may have run without its reply having arrived, on this connection or a lost one. */
+  get hasUnansweredRequest(): boolean {
+    return this.isAwaitingReply || this.#undecided !== undefined;
   }
 
   get isClosed(): boolean {
@@ -161,6 +172,7 @@ export class Session {
       if (request.isStateful) {
         this.#willQueue = atomic ? this.isQueueing : commands.reduce(queuesAfter, this.isQueueing);
         this.#statefulRequests++;
+        this.hasState ||= !atomic && commands.some((args) => isMarked(args, "state"));
       }
       this.#unsent.push(request);
       if (this.#connector.connection?.isLocal) this.#sendUnsent();
@@ -223,6 +235,7 @@ export class Session {
 
   #forgetConnection(): void {
     this.disconnections++;
+    this.#stopIdentifying?.();
     this.#watchdog.close();
     if (this.state.watch === "active") this.state.watch = "lost";
     this.#hooks.disconnected?.();
@@ -254,7 +267,22 @@ export class Session {
   #connected(): void {
     this.#connectedClears = this.#clears;
     if (this.#hooks.staysConnected) this.#watchdog.start();
+    const { isServer, cancelsByClosing } = this.#endpoint;
+    if (this.role === "blocking" && !isServer && !cancelsByClosing) this.#identify();
     this.#sendUnsent();
+  }
+
+  /** CLIENT UNBLOCK needs the ID. This is no part of the handshake, so that the blocking command need not wait for it. */
+  #identify(): void {
+    this.identified = new Promise((done) => {
+      this.#stopIdentifying = done;
+      const resolve = ([id]: Reply[]) => {
+        if (typeof id === "number") this.clientId = id;
+        done();
+      };
+      const exchange = { commands: [["CLIENT", "ID"]], atomic: false, binary: false, resolve, reject: () => done() };
+      this.#connector.connection!.send([exchange]);
+    });
   }
 
   readonly #sendUnsent = (): void => {

@@ -1,20 +1,23 @@
-// Aborts a blocking command without losing an element.
+// Cancels a blocking command, for an abort signal or close(), without losing an element.
 //
 // Closing its connection is not enough: until the engine notices that, it may pop an element for a reply that nobody
 // reads. So another connection sends CLIENT UNBLOCK, and the command's own reply shows which came first.
+import { InterruptedError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { word } from "../marks.js";
 import type { Args } from "./endpoint.js";
-import type { Pool } from "./pool.js";
+import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import type { Session } from "./session.js";
+import { isWrite, mayBlock } from "./traits.js";
 import { after } from "./watchdog.js";
-
-/** If the engine has not confirmed an abort by then, the connection is closed. */
-const CONFIRM_TIMEOUT_MS = 1_000;
 
 /** The pause before CLIENT UNBLOCK is repeated for a command that had not arrived. */
 const RETRY_MS = 5;
 
-/** Runs a blocking command on a pooled session. After an abort, it rejects unless the command had already succeeded. */
+/**
+ * Runs a blocking command on a pooled session. After an abort, it resolves if the command had already succeeded, rejects
+ * with the signal's reason if the command changed nothing, and rejects with an InterruptedError if that is unknown.
+ */
 export async function blockUntilAborted(
   pool: Pool,
   session: Session,
@@ -22,38 +25,42 @@ export async function blockUntilAborted(
   binary: boolean,
   signal: AbortSignal,
 ): Promise<Reply[]> {
-  const { isServer, cancelsByClosing } = pool.endpoint;
-  // A server reports the ID in its handshake. An ID is valid only for the connection that reported it.
-  let asked: { id: Reply | undefined; connection: number } | undefined;
-  const asksForId = !isServer && !cancelsByClosing;
-  const record = ([id]: Reply[]) => void (asked = { id, connection: session.disconnections });
-  const hasAsked = asksForId && session.request([["CLIENT", "ID"]], false, false).then(record, () => {});
-  const clientId = () => (asked?.connection === session.disconnections ? asked.id : session.clientId);
-  const request = session.request([args], false, binary);
-
+  const { endpoint } = pool;
   let isSettled = false;
   let isUnblocked = false;
   let cancelTimeout = () => {};
   let cancelRetry = () => {};
-  const giveUp = () => session.close(signal.reason);
+  const mayHaveWritten = () => isWrite(args) && session.hasUnansweredRequest;
+  const cancel = () => session.close(signal.reason);
+  const giveUp = () =>
+    mayHaveWritten() ? session.close(new InterruptedError(word(args[0]).toUpperCase(), signal.reason)) : cancel();
   const unblock = async () => {
-    await hasAsked;
+    if (endpoint.cancelsByClosing) {
+      while (endpoint.pendingCommit) await endpoint.pendingCommit;
+      return cancel();
+    }
+    await session.identified;
     if (isSettled) return;
-    const id = clientId();
-    const reply = typeof id === "number" && session.isAwaitingReply ? await pool.unblock(id) : undefined;
+    if (!mayHaveWritten()) return cancel();
+    const id = session.clientId;
+    // While the session reconnects, there is nothing to unblock yet.
+    const reply = session.isAwaitingReply ? id && (await pool.unblock(id)) : 0;
     isUnblocked = reply === 1;
+    if (isSettled || isUnblocked) return;
+    if (reply === 0) cancelRetry = after(RETRY_MS, tryToUnblock);
     // Without an ID, or permission for the command, closing is the only way.
-    if (reply !== 0 && reply !== 1) giveUp();
-    else if (!isUnblocked && !isSettled) cancelRetry = after(RETRY_MS, tryToUnblock);
+    else giveUp();
   };
   const tryToUnblock = () => void unblock().catch(giveUp);
   const abort = () => {
     pool.flush();
-    if (cancelsByClosing || !session.isAwaitingReply) return giveUp();
+    // MIGRATE waits for another server, and cannot be taken back.
+    if (!mayHaveWritten() || !mayBlock(args)) return giveUp();
     cancelTimeout = after(CONFIRM_TIMEOUT_MS, giveUp);
     tryToUnblock();
   };
 
+  const request = session.request([args], false, binary);
   signal.addEventListener("abort", abort);
   try {
     const replies = await request;

@@ -105,6 +105,48 @@ quietScenario(
   },
 );
 
+for (const [kind, pop] of Object.entries({
+  command: (worker, jobs) => worker.blpop(jobs, 0),
+  pipeline: (worker, jobs) => worker.pipeline().blpop(jobs, 0).llen(jobs).exec(),
+})) {
+  quietScenario("commands", `close() during a blocking ${kind} loses no element`, async ({ client, key }) => {
+    const jobs = key("jobs");
+    for (const round of range(12)) {
+      const worker = client.client();
+      const received = pop(worker, jobs).then(
+        () => 1,
+        (error) => (same(error.name, "ClosedError", `the error in round ${round}`), 0),
+      );
+      for (const _ of range(round % 4)) await client.ping();
+      // The push comes just before close(), just after it, or after it has resolved.
+      const pushed = round % 3 === 0 && client.rpush(jobs, "job");
+      const closed = worker.close();
+      if (round % 3 === 2) await closed;
+      await Promise.all([received, closed, pushed || client.rpush(jobs, "job")]);
+      same((await received) + (await client.del(jobs)), 1, `the elements after round ${round}`);
+    }
+  });
+}
+
+quietScenario(
+  "pipelines",
+  "close() reports whether a blocked pipeline has written",
+  async ({ client, key, eventually }) => {
+    const worker = client.client();
+    const reading = failureOf(worker.pipeline().get(key("n")).blpop(key("jobs"), 0).exec());
+    const stream = failureOf(worker.xread({ [key("stream")]: "$" }, { block: 0 }));
+    const writing = failureOf(worker.pipeline().incr(key("n")).blpop(key("jobs"), 0).exec());
+    await eventually("the pipeline has written", async () => (await client.get(key("n"))) === "1");
+    await worker.close();
+    const [read, streamed, wrote] = await Promise.all([reading, stream, writing]);
+    same(
+      [read.name, streamed.name, wrote.name, wrote.cause.name],
+      ["ClosedError", "ClosedError", "InterruptedError", "ClosedError"],
+      "the errors",
+    );
+  },
+);
+
 quietScenario("commands", "an aborted blocking pop loses no element", async ({ client, key }) => {
   const jobs = key("jobs");
   let received = 0;
