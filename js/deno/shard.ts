@@ -86,6 +86,10 @@ export class Shard implements Endpoint, Dispatcher {
     this.#follower = new Follower(range, this.#sync.log, options.pollInterval, () => this.#refresh());
   }
 
+  get pendingCommit(): Promise<void> | undefined {
+    return this.#running;
+  }
+
   open(events: ConnectionEvents, role: Role): ShardConnection {
     if (this.#isClosed) throw new ClosedError();
     const connection = new ShardConnection(this, events, role);
