@@ -326,10 +326,14 @@ export class Scatter<N> {
       try {
         await (sent.length === 1 ? sent[0] : Promise.all(sent));
       } catch (error) {
-        // One node was unreachable, but the others may have run their parts.
-        const write = parts.find(({ args }) => !isRepeatable(args));
-        const isPartial = error instanceof ClosedError && error.cause !== undefined && (batches.size > 1 || tries > 1);
-        throw write && isPartial ? new InterruptedError(word(write.args[0]).toUpperCase(), error) : error;
+        const writes = parts.filter(({ args }) => !isRepeatable(args));
+        if (!(error instanceof ClosedError) || writes.length === 0 || (batches.size === 1 && tries === 1)) throw error;
+        // Other nodes may have run their parts. If the client was closed, they report that soon.
+        const isPartial =
+          error.cause !== undefined ||
+          (await Promise.allSettled(sent)).some((one) => "reason" in one && one.reason instanceof InterruptedError) ||
+          writes.some(({ reply }) => reply !== undefined);
+        throw isPartial ? new InterruptedError(word(writes[0]!.args[0]).toUpperCase(), error) : error;
       }
       left = again;
     }

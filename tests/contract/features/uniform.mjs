@@ -136,7 +136,9 @@ quietScenario(
     const reading = failureOf(worker.pipeline().get(key("n")).blpop(key("jobs"), 0).exec());
     const stream = failureOf(worker.xread({ [key("stream")]: "$" }, { block: 0 }));
     const writing = failureOf(worker.pipeline().incr(key("n")).blpop(key("jobs"), 0).exec());
-    await eventually("the pipeline has written", async () => (await client.get(key("n"))) === "1");
+    const spanning = failureOf(worker.pipeline().incr("{b}n").incr("{c}n").blpop(key("jobs"), 0).exec());
+    const counters = [key("n"), "{b}n", "{c}n"];
+    await eventually("the pipelines have written", async () => (await client.mget(counters)).every(Boolean));
     await worker.close();
     const [read, streamed, wrote] = await Promise.all([reading, stream, writing]);
     same(
@@ -144,6 +146,7 @@ quietScenario(
       ["ClosedError", "ClosedError", "InterruptedError", "ClosedError"],
       "the errors",
     );
+    same((await spanning).name, "InterruptedError", "the error of a pipeline that spans shards");
   },
 );
 
