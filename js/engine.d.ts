@@ -1,3 +1,3 @@
-// The types of `cachelet/engine.wasm`, as bundlers for Workers and Deno hand it in.
+// The type of `cachelet/engine.wasm`, as imported through bundlers for Workers and Deno.
 declare const module: WebAssembly.Module;
 export default module;

@@ -1,6 +1,6 @@
-// The engine inside its JavaScript, for whatever loses files: bundlers that leave them out, test runners, single-file programs.
-// It costs a third more bytes on the disk and next to none on the way, and is unpacked at the first open. Cloudflare Workers
-// compile nothing at run time and have the plain entry.
+// `cachelet/inline`: the engine embedded in JavaScript, for setups that lose the wasm file, such as some bundlers, test
+// runners and single-file executables. It is a third larger on disk, about the same size over the network, and is
+// unpacked on first use. Cloudflare Workers cannot compile at run time, so they get the ordinary entry point.
 import { openStored, openWith } from "./client/open.js";
 import type { Cachelet, OpenOptions } from "./index.js";
 import { flushedWhenHidden } from "./platform/hidden.js";
@@ -12,12 +12,18 @@ export * from "./index.js";
 
 let compiled: WebAssembly.Module | undefined;
 
-/** The compiled engine, for `module` of {@link open} and for other threads; the same at every call. */
+/**
+ * Resolves to the compiled engine, for the `module` option of {@link open} and for other threads. Every call returns
+ * the same one.
+ */
 export async function loadEngine(): Promise<WebAssembly.Module> {
   return engineModule();
 }
 
-/** @deprecated {@link loadEngine} is the same on every platform; this answers without a promise here, and is missing in Workers. */
+/**
+ * @deprecated Use {@link loadEngine}, which is the same on every platform. This function is synchronous here, and
+ * missing in Workers.
+ */
 export function engineModule(): WebAssembly.Module {
   try {
     return (compiled ??= new WebAssembly.Module(engineBytes()));
@@ -39,7 +45,7 @@ const kept = (db: Cachelet, options: OpenOptions): Cachelet => {
   return settledAtExit(db, endingOf((globalThis as { process?: Program }).process));
 };
 
-/** Opens a database, without waiting. */
+/** Opens a database synchronously. */
 export function openSync(options: OpenOptions = {}): Cachelet {
   return kept(openWith(options.module ?? engineModule(), options), options);
 }

@@ -1,5 +1,5 @@
-// What `cachelet/slim` exports beside its ways to open a database: the package with the types of clients whose engine lacks families.
-// The engine is another, everything else the same: scripts/slim.mjs makes an entry for each platform.
+// The exports of `cachelet/slim`, except the functions that open a database. Only the engine differs from `cachelet`,
+// so the client types omit the commands that it lacks. scripts/slim.mjs generates an entry point for each platform.
 import type { Multi, Pipeline, AsyncMulti, AsyncPipeline } from "./client/chain.js";
 import { Cachelet as Client } from "./client/client.js";
 import { AsyncClient as PromisingClient } from "./client/portable.js";
@@ -8,7 +8,7 @@ import type { LeftOut } from "./generated/slim.js";
 export * from "./index.js";
 export type { LeftOut } from "./generated/slim.js";
 
-/** What was left out cannot be called; such a client is one for all that takes clients. */
+/** Makes the omitted commands uncallable, while the client stays assignable to the full client type. */
 type Without = { readonly [Name in LeftOut]: never };
 
 interface Views<B> {
@@ -27,11 +27,11 @@ interface AsyncViews<B> {
   multi(): AsyncMulti<B> & Without;
 }
 
-/** A client of a database in this program: see `Cachelet` of `cachelet`. */
+/** The synchronous client. See `Cachelet` in `cachelet`. */
 export type Cachelet<B = string> = Without & Views<B> & Client<B>;
 export const Cachelet: typeof Client = Client;
 
-/** The client that promises its replies: see `AsyncClient` of `cachelet`. */
+/** The async client. See `AsyncClient` in `cachelet`. */
 export type AsyncClient<B = string> = Without & AsyncViews<B> & PromisingClient<B>;
 export const AsyncClient: typeof PromisingClient = PromisingClient;
 

@@ -1,8 +1,12 @@
-// Commands from standard input and files of configuration, as editors and shells save them: Notepad and PowerShell write UTF-16, or a mark before UTF-8.
+// Converts standard input and configuration files to UTF-8. Notepad and PowerShell write UTF-16, or UTF-8 with a byte
+// order mark (BOM).
 
 const encoder = new TextEncoder();
 
-/** What the first bytes of a text say of its encoding, and how many of them are its mark. No command has a zero among its first two. */
+/**
+ * Detects the encoding and the length of the BOM from the first bytes. Without a BOM, a zero in the first two bytes
+ * means UTF-16, because no command starts that way.
+ */
 function encodingOf([a, b, c]: Uint8Array): [encoding: "utf-8" | "utf-16le" | "utf-16be", mark: number] {
   if (a === 0xef && b === 0xbb && c === 0xbf) return ["utf-8", 3];
   if (a === 0xff && b === 0xfe) return ["utf-16le", 2];
@@ -16,13 +20,13 @@ export function toUtf8(file: Uint8Array): Uint8Array {
   return encoding === "utf-8" ? file.subarray(mark) : encoder.encode(new TextDecoder(encoding).decode(file));
 }
 
-/** A whole file in UTF-8 without a mark, its lines ended by line feeds, which some editors leave out. */
+/** Like {@link toUtf8}, and also converts CR line endings to LF if the file has no LF. */
 export function textOf(file: Uint8Array): Uint8Array {
   const text = toUtf8(file);
   return text.includes(0x0a) ? text : text.map((byte) => (byte === 0x0d ? 0x0a : byte));
 }
 
-/** The same in UTF-8 without a mark. Bytes that are UTF-8 already, or RESP, pass as they are. */
+/** Like {@link toUtf8}, for a stream. UTF-8 and RESP pass through unchanged. */
 export async function* utf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let first: Uint8Array | undefined = new Uint8Array();
   let decoder: TextDecoder | undefined;

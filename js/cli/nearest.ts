@@ -1,6 +1,6 @@
-// What somebody may have meant who misspelt a word.
+// Suggests the closest known name for a misspelled word.
 
-/** How many letters differ: one that is missing, too many, another, or in its neighbour's place. */
+/** The edit distance: the number of insertions, deletions, substitutions and swaps of adjacent letters. */
 function distance(a: string, b: string): number {
   let before: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, at) => at);
@@ -17,7 +17,7 @@ function distance(a: string, b: string): number {
   return last[b.length]!;
 }
 
-/** `; did you mean X?` where one of the names is near enough, else nothing. `shown` makes the text of a name. */
+/** Returns `; did you mean X?` if one of `names` is close enough, and otherwise "". `shown` formats the name. */
 export function meant(word: string, names: Iterable<string>, shown = (name: string) => name): string {
   let best = "";
   let least = Math.min(3, Math.ceil(word.length / 3)) + 1;

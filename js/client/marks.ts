@@ -1,4 +1,4 @@
-// What the declarations of commands say to the rest of the program: src/commands/spec.rs explains each mark.
+// Tests for the marks (flags) in the declarations of commands. src/commands/spec.rs explains each mark.
 import { MARKS, SECRETS } from "../generated/marks.js";
 import type { Arg } from "../resp/codec.js";
 import { membersOf, word } from "./names.js";
@@ -12,7 +12,7 @@ const tests: Partial<Record<Mark, (args: readonly Arg[]) => boolean>> = {};
 /** Whether the declaration of the command in `args` has a mark. */
 export const isMarked = (args: readonly Arg[], mark: Mark): boolean => (tests[mark] ??= membersOf(MARKS[mark]))(args);
 
-/** Whether a command may hold a secret, so that it must not be kept: wherever a word stands that comes before one. */
+/** Whether a command may contain a secret, and so must not be saved. A keyword such as AUTH counts at any position. */
 export function hasSecret(args: readonly Arg[]): boolean {
   const name = word(args[0]);
   const [rule, first] = Object.hasOwn(SECRETS, name)

@@ -1,4 +1,4 @@
-// Opening a database on a compiled engine: what every platform's entry adds its own way of finding the engine to.
+// Opens a database on a compiled engine. Each platform's entry point adds its own way to load the engine.
 import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
@@ -8,15 +8,18 @@ import type { Storage } from "../storage/adapter.js";
 import type { ConnectionOptions } from "./core/tcp.js";
 import { Cachelet } from "./client.js";
 
-/** What a database is opened with. */
+/** Options of `open()` and `openSync()`. */
 export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOptions {
-  /** Where the database is kept: `files("data")`, `indexedDB("app")`, ... from `cachelet/storage/*`. Without it, nowhere. */
+  /**
+   * Where the data is persisted, such as `files("data")` or `indexedDB("app")` from `cachelet/storage/*`. Default:
+   * memory only.
+   */
   storage?: Storage;
-  /** The compiled engine, for platforms and bundlers that have a way of their own to get it. */
+  /** The compiled engine, for platforms and bundlers that load it themselves. */
   module?: WebAssembly.Module;
   /**
-   * Settings under their CONFIG names, those too that CONFIG SET cannot change: `{ "notify-keyspace-events": "KEA" }`.
-   * One that does not exist or does not fit is a RangeError.
+   * Parameters by their CONFIG names, including those that CONFIG SET cannot change: `{ "notify-keyspace-events": "KEA"
+   * }`. An unknown name or an invalid value is a RangeError.
    */
   config?: Readonly<Record<string, string | number>>;
   /**
@@ -25,9 +28,9 @@ export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOp
    * client refuses them. `openSync` does not support it.
    */
   replicaOf?: string;
-  /** How to connect to other servers, where it is not by the platform's sockets. */
+  /** Opens connections to other servers. Default: the platform's sockets. */
   dial?: Dial;
-  /** @internal Sees to an instance before anything happens in it. */
+  /** @internal Called with each new instance, before it is configured and loads its data. */
   prepared?: (instance: Instance) => void;
 }
 
@@ -73,7 +76,7 @@ function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
   return instance;
 }
 
-/** Opens a database on a compiled engine, without waiting: kept nowhere, or in a store that is synchronous. */
+/** Opens a database synchronously. Its store, if it has one, must be synchronous. */
 export function openWith(module: WebAssembly.Module, options: OpenOptions = {}): Cachelet {
   checkOptions("openSync", options, OPEN_OPTIONS);
   let instance = prepare(module, options);
@@ -87,7 +90,7 @@ export function openWith(module: WebAssembly.Module, options: OpenOptions = {}):
   return new Cachelet(instance);
 }
 
-/** Opens a database on a compiled engine, and reads back what its storage has. */
+/** Opens a database, and loads the data in its store. */
 export async function openStored(module: WebAssembly.Module, options: OpenOptions): Promise<Cachelet> {
   checkOptions("open", options, OPEN_OPTIONS);
   const open = () => openUnchecked(module, options);

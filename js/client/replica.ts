@@ -1,5 +1,5 @@
-// A database that follows a master: commands that read run here; those that write run there, and their promises are kept when what they
-// did has arrived here.
+// An in-process replica of a remote master. Reads run locally. Writes run on the master, and resolve once their effects
+// have been replicated.
 import type { Instance } from "../database/instance.js";
 import { type Dial, platformDial } from "../database/links.js";
 import { DEFAULT_PORT, invalidUrl, parseRedisUrl, type RedisUrl } from "../resp/url.js";
@@ -18,10 +18,10 @@ import { isRepeatable } from "./core/traits.js";
 import { word } from "./marks.js";
 import { rethrow } from "./caller-stack.js";
 
-/** How long opening waits for a master, in milliseconds. */
+/** How long opening waits for the master's data. */
 const PATIENCE = 10_000;
 
-/** How long a link that is not to stay is kept after somebody needed it, and while somebody waits for what is to come, in milliseconds. */
+/** How long an intermittent replication link stays open after its last use, and while a caller waits for an offset. */
 const STAY = 1_000;
 const WAIT = 60_000;
 
@@ -44,7 +44,10 @@ export const settingsFor = (master: RedisUrl): Record<string, string> => ({
 export const dialFor = ({ tls }: RedisUrl, dial: Dial = platformDial): Dial =>
   tls ? (host, port, options) => dial(host, port, { ...options, tls }) : dial;
 
-/** Opens a database that follows the master at `address`: `open` is given the settings for that. Resolves when it has the master's data. */
+/**
+ * Opens a replica of the master at `address`, by calling `open` with the necessary settings. Resolves when it has the
+ * master's data.
+ */
 export async function openReplica(
   address: string,
   options: ConnectionOptions & { dial?: Dial },
@@ -64,13 +67,13 @@ export async function openReplica(
   return db;
 }
 
-/** Waits for places in the master's stream. */
+/** Waits for the replica to reach offsets in the replication stream. */
 export class Arrivals {
   readonly #instance: Instance;
   readonly #session: number;
   readonly #waiting = new Set<() => void>();
 
-  /** `inTurns` says that the link to the master is there now and then, and while somebody needs it. */
+  /** `inTurns` means that the replication link is intermittent: it is open only periodically and on demand. */
   constructor(
     instance: Instance,
     readonly inTurns = false,
@@ -84,7 +87,7 @@ export class Arrivals {
     return this.#instance.door.call(this.#session, ["ROLE"], false) as Reply[];
   }
 
-  /** How far this database is; -1 while it is not connected. */
+  /** The replication offset, or -1 while the replica is disconnected. */
   #offset(): number {
     const role = this.#role();
     return role[0] === "slave" ? Number(role[4]) : Infinity;
@@ -97,25 +100,25 @@ export class Arrivals {
     return /^master_sync_last_error:(.*)/m.exec(info)?.[1];
   }
 
-  /** Has a link that is not to stay there for a while. */
+  /** Keeps an intermittent link open for `ms`. */
   keep(ms = STAY): void {
     const { door } = this.#instance;
     if (this.inTurns) this.#instance.work(() => door.rarely((engine) => engine.keep_link(ms, door.now())));
   }
 
-  /** Resolves when all up to `offset` is here; rejects when that takes longer than `patience`, or the database is closed. */
+  /** Resolves when the replica has reached `offset`. Rejects on timeout, or if the database is closed. */
   async reached(offset: number, patience?: number): Promise<void> {
     this.keep(WAIT);
     await this.#until(() => this.#offset() >= offset, patience);
     if (this.#waiting.size === 0) this.keep();
   }
 
-  /** Resolves when there is no link any more. */
+  /** Resolves when the replication link has closed. */
   rested(patience: number): Promise<void> {
     return this.#until(() => this.#role()[3] === "connect", patience);
   }
 
-  /** Resolves when there is data. What a store had is served also where there is no master now. */
+  /** Waits for the first synchronization. If that fails, data that was loaded from the store is served anyway. */
   async first({ host, port = DEFAULT_PORT }: RedisUrl, db: Cachelet): Promise<void> {
     const hasData = db.recovered?.found ?? false;
     await this.reached(0, PATIENCE).catch((error: unknown) => {
@@ -157,10 +160,10 @@ export const isRefused = (error: unknown) =>
   error instanceof ReplyError &&
   (error.code === "READONLY" || (error.cause as ReplyError | undefined)?.code === "READONLY");
 
-/** What concerns more than this database. */
+/** Commands that a replica accepts, but that must run on the master. */
 const PASSED = /^(publish|spublish|watch|unwatch)$/i;
 
-/** Whether some of these commands are the master's, whatever they would be answered here. */
+/** Whether any of the commands must run on the master, although the replica would accept it. */
 export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
   commands.some(([name]) => PASSED.test(String(name)));
 

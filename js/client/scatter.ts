@@ -1,11 +1,12 @@
-// Commands over the nodes of a cluster: each goes to who serves the slot of its keys. What concerns several nodes is split, and the
-// replies are joined, as Redis' tips for commands say. Keys of several slots are a CROSSSLOT for all others, also where one node has both:
+// Routes commands to the nodes of a cluster by the hash slot of their keys. A command that spans nodes is split, and
+// its replies are merged as Redis' command tips specify. Any other command with keys in several slots fails with
+// CROSSSLOT, even if one node owns them all.
 //
 //   const scatter = new Scatter({ owner: (slot) => shards[(slot * 4) >> 14], all: () => shards, send: (shard, ...batch) => shard.batch(...batch) });
 //   await scatter.run([["MSET", "a", 1, "b", 2], ["DBSIZE"]], false); // ["OK", 2]
 //   await scatter.transaction([["INCR", "{a}1"], ["INCR", "{a}2"]], false); // [1, 1]
 //
-// A batch costs one sending for each node that it touches. A Scatter is one session: it knows what WATCH was said of.
+// A batch takes one request for each node that it touches. A Scatter is one session, and tracks its watched slot.
 import { GATHERED, PLACES } from "../generated/routes.js";
 import { encode } from "../resp/text.js";
 import { isBytes } from "../resp/bytes.js";
@@ -16,13 +17,13 @@ import { isMarked, word } from "./marks.js";
 
 type Args = readonly Arg[];
 
-/** The nodes of a cluster, as far as clients are concerned. */
+/** A client's view of the nodes of a cluster. */
 export interface Nodes<N> {
-  /** Who serves a slot. */
+  /** The node that owns a slot. */
   owner(slot: number): N;
-  /** All that serve slots. SCAN visits them in this order; new ones belong at the end. */
+  /** All nodes that own slots. SCAN visits them in this order, so new ones must be appended. */
   all(): readonly N[];
-  /** Runs commands at a node, in one sending: their replies in order, errors among them. As a transaction as `Executor.batch` does. */
+  /** Runs commands on a node in one request. The arguments and the result are those of `Executor.batch`. */
   send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
   /** Decides whether a MOVED error for a command on `slot` is a redirect. If so, {@link owner} is up to date and the command is resent. */
   moved?(error: ReplyError, node: N, slot: number): boolean | Promise<boolean>;
@@ -33,22 +34,22 @@ export interface Nodes<N> {
 /** A command for one node. */
 interface Part<N> {
   readonly args: Args;
-  /** Of its keys; the node is who serves it. */
+  /** The slot of its keys, which determines the node unless `node` is set. */
   readonly slot?: number | undefined;
   readonly node?: N;
   readonly isWatch?: boolean;
-  /** Where its keys stood among all. */
+  /** The positions of its keys among the keys of the original command. */
   readonly places?: readonly number[];
   reply?: Reply;
 }
 
-/** A command, split. */
+/** The parts of a command, and how to merge their replies. */
 interface Plan<N> {
   readonly parts: readonly Part<N>[];
   join(replies: Reply[]): Reply;
 }
 
-/** Most times that a command is sent after a slot, as in other clients. */
+/** The most attempts for a command that is redirected, as in other cluster clients. */
 export const MAX_REDIRECTS = 16;
 
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -57,7 +58,7 @@ const NOT_ASCII = /[\u0080-\uffff]/;
 
 let crcs: Uint16Array | undefined;
 
-/** The slot of a key: CRC16 of it, or of what stands in its first braces, if anything does. */
+/** The hash slot of a key: the CRC16 of its hash tag if it has one, and otherwise of the whole key. */
 export function keySlot(key: Arg): number {
   crcs ??= Uint16Array.from({ length: 256 }, (_, byte) => {
     let crc = byte << 8;
@@ -76,10 +77,10 @@ export function keySlot(key: Arg): number {
   return crc & 16383;
 }
 
-/** Stands for a command whose subcommands are in the table. */
+/** Marks a container command, whose subcommands have their own entries. */
 const CONTAINER = "|";
 
-/** The names of a table by group, as groups by name. */
+/** Inverts a generated table, from the commands of each group to the group of each command. */
 function byName(table: Readonly<Record<string, string>>): Map<string, string> {
   const groups = new Map<string, string>();
   for (const [group, names] of Object.entries(table)) {
@@ -92,14 +93,14 @@ function byName(table: Readonly<Record<string, string>>): Map<string, string> {
 let places: Map<string, string> | undefined;
 let gathered: Map<string, string> | undefined;
 
-/** What a table says of a command. */
+/** Looks up a command or its subcommand in a table from {@link byName}. */
 function told(table: Map<string, string>, args: Args): string | undefined {
   const name = word(args[0]);
   const group = table.get(name);
   return group === CONTAINER ? table.get(`${name}|${word(args[1])}`) : group;
 }
 
-/** Where a run of keys stands among a command's arguments. */
+/** A key specification: where a range of keys is among a command's arguments. */
 interface KeyRange {
   /** A keyword that precedes the keys. The search for it starts at `from`. */
   readonly after: string | undefined;
@@ -137,7 +138,7 @@ function migratedKeys(args: Args): number[] {
   return [3];
 }
 
-/** Which arguments are keys, or shard channels. */
+/** The indexes of the arguments that are keys or shard channels. */
 export function keysOf(args: Args): number[] {
   const keys: number[] = [];
   if (args.length > 7 && word(args[0]) === "migrate" && String(args[3]) === "") return migratedKeys(args);
@@ -152,7 +153,7 @@ export function keysOf(args: Args): number[] {
       first = at + 1;
     }
     if (isCount) {
-      // A number that is none is the node's to complain of.
+      // An invalid count is left for the node to report.
       const count = Number(word(args[first]));
       for (let key = first + 1, i = 0; i < count && key < args.length; i++, key += step) keys.push(key);
     } else {
@@ -168,7 +169,7 @@ export function keysOf(args: Args): number[] {
   return keys;
 }
 
-/** The one slot of a command's keys: undefined without any. Throws Redis' error when there are several. */
+/** The slot of a command's keys, or undefined if it has none. Throws CROSSSLOT if they are in several slots. */
 export function slotOf(args: Args, keys = keysOf(args)): number | undefined {
   let slot: number | undefined;
   for (const at of keys) {
@@ -178,7 +179,7 @@ export function slotOf(args: Args, keys = keysOf(args)): number | undefined {
   return slot;
 }
 
-/** What becomes of the replies of several nodes to a command; undefined for one that is for one node. */
+/** The policy for merging the replies of several nodes, or undefined if the command runs on one node. */
 const policyOf = (args: Args) => told((gathered ??= byName(GATHERED)), args);
 
 /** Whether a command without keys is for all nodes. */
@@ -195,7 +196,7 @@ export function needsAllNodes(args: Args): boolean {
   return policy === "agg_sum" || policy === "joined" || !(isRepeatable(args) || mayBlock(args));
 }
 
-/** How many bits of a cursor a node's own takes. */
+/** The low bits of a SCAN cursor, which hold the node's own cursor. */
 const CURSOR_BITS = 52n;
 
 /** The node's index takes the rest of 64 bits. The layout is above them. */
@@ -206,13 +207,13 @@ const sum = (replies: Reply[]) => {
   return Number.isSafeInteger(Number(total)) ? Number(total) : total;
 };
 
-/** The least reply; of lists the least of each place. */
+/** The minimum of the replies. Arrays are compared element by element. */
 const least = (replies: Reply[]): Reply =>
   replies.reduce((one, other) =>
     Array.isArray(one) ? one.map((item, at) => least([item, (other as Reply[])[at]!])) : other! < one! ? other : one,
   );
 
-/** What becomes of the replies of several nodes, none of which is an error. */
+/** Merges the successful replies of several nodes, by policy. */
 const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
   agg_sum: sum,
   agg_min: least,
@@ -226,7 +227,7 @@ const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
 
 const firstReply = (replies: Reply[]) => replies[0]!;
 
-/** One session at a cluster. */
+/** One session on a cluster. */
 export class Scatter<N> {
   readonly #nodes: Nodes<N>;
   /** The slot of the keys that are watched. */
@@ -238,7 +239,7 @@ export class Scatter<N> {
     this.#nodes = nodes;
   }
 
-  /** Runs commands, which are on their way when this returns; their replies in order, errors among them. */
+  /** Sends commands before it returns. Resolves with their replies in order, errors included. */
   async run(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
     // The commands between a refused MULTI and its end must not run outside the transaction.
     let refusal: ReplyError | undefined;
@@ -257,7 +258,7 @@ export class Scatter<N> {
     return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
-  /** Runs commands as one, or not at all: null when a watched key has changed. All keys have to be of one slot. */
+  /** Runs a transaction, whose keys must all be in one slot. Returns null if a watched key has changed. */
   async transaction(commands: readonly Args[], binary: boolean): Promise<Reply[] | null> {
     const watched = this.#watched;
     const watchers = this.#takeWatchers();
@@ -310,7 +311,7 @@ export class Scatter<N> {
     );
   }
 
-  /** Has each part answered by its node, or by the one that it says serves the slot now. */
+  /** Sends each part to its node, and follows redirects. */
   async #deliver(parts: readonly Part<N>[], binary: boolean): Promise<void> {
     for (let tries = 1, left = parts; left.length > 0; tries++) {
       const batches = new Map<N, Part<N>[]>();
@@ -371,7 +372,7 @@ export class Scatter<N> {
     const policy = policyOf(args);
     const keys = keysOf(args);
     if (keys.length === 0) {
-      // What tells of one node tells of the first.
+      // A command that describes a single node goes to the first one.
       if (policy === undefined || (policy === "special" && !isMarked(args, "allKeys")))
         return { parts: [{ args, node: this.#nodes.all()[0]! }], join: firstReply };
       return joined(
@@ -416,7 +417,7 @@ export class Scatter<N> {
   }
 }
 
-/** One command to several nodes. */
+/** The plan for a command that runs on several nodes. */
 function joined<N>(parts: readonly Part<N>[], policy: string): Plan<N> {
   return {
     parts,
@@ -428,7 +429,7 @@ function joined<N>(parts: readonly Part<N>[], policy: string): Plan<N> {
   };
 }
 
-/** A command for each slot. */
+/** Splits a multi-key command into one command for each slot. */
 function split<N>(args: Args, keys: readonly number[], policy: string): Plan<N> {
   // Each key of MSET is followed by a value. The path after the keys of JSON.MGET applies to all of them.
   const { step } = keyRangesOf(args)[0]!;

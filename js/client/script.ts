@@ -1,26 +1,27 @@
-// Scripts as functions: what is sent is the SHA-1 of their text, and the text where the server does not know it.
+// The types of `script()`, which turns a Lua script into a function. It sends the SHA-1 digest, and the source only if
+// the server lacks the script.
 import type { Arg } from "../engine/types.js";
 import type { Reply } from "../resp/codec.js";
 
-/** How a script is called. */
+/** Options of `script()`. */
 export interface ScriptOptions<K extends number = number> {
-  /** How many of the first arguments are keys, which it finds in `KEYS`; the others are in `ARGV`. 0 by default. */
+  /** How many leading arguments are keys, passed in `KEYS`. The rest are passed in `ARGV`. Default: 0. */
   keys?: K;
 }
 
-/** The arguments of a script: its keys, and any others. */
+/** The arguments of a script: `K` keys, followed by any others. */
 export type ScriptArgs<K extends number, T extends Arg[] = []> = number extends K
   ? Arg[]
   : T["length"] extends K
     ? [...T, ...Arg[]]
     : ScriptArgs<K, [...T, Arg]>;
 
-/** A script as a function. `R` is what it answers. */
+/** A script as a function. `R` is the type of its reply. */
 export type Script<K extends number = number> = <R = Reply>(...args: ScriptArgs<K>) => R;
 
-/** The same where replies are promised. */
+/** A script as a function of an async client. */
 export type PromisedScript<K extends number = number> = <R = Reply>(...args: ScriptArgs<K>) => Promise<R>;
 
-/** Whether an error says that the server does not know the script, and not one of the script's own. */
+/** Whether an error is the server's NOSCRIPT, rather than an error from the script. */
 export const isUnknown = (error: unknown): boolean =>
   (error as Error).message.startsWith("NOSCRIPT No matching script");

@@ -1,24 +1,26 @@
-// Servers inside the process, for the clients of other libraries: each is a database that all clients of one address share, as they
-// would share a redis-server there. Nothing listens: an address is only a name.
+// In-process servers for the clients of other libraries. All clients of one address share a database, as they would
+// share a Redis server. Nothing listens on the address: it is only a name.
 import type { Cachelet } from "../index.js";
 import { openSync } from "../platform/node.js";
 import { type Duration, toMilliseconds } from "../errors/duration.js";
 
-/** A server inside the process. */
+/** An in-process server. */
 export class LocalServer {
-  /** The same keys for the test itself, without waiting: `server.db.get("greeting")`. */
+  /** Synchronous access to the server's data: `server.db.get("greeting")`. */
   readonly db: Cachelet;
   #ahead = 0;
   /** The users that {@link admit} created. Others keep the passwords that a test gave them. */
   readonly #admitted = new Set<string>();
 
-  /** Servers are made by `serverAt`. */
+  /** Use {@link serverAt}. */
   constructor() {
-    // Not `Date.now`, of which Jest warns once a test file is over: its clients need not have quit by then.
+    // Jest warns about `Date.now` after a test file has finished, and its clients may still be connected then.
     this.db = openSync({ now: () => new Date().getTime() + this.#ahead });
   }
 
-  /** Moves its time ahead: keys expire, and commands that wait come to their end. The program's own clock stays. */
+  /**
+   * Advances the server's clock, so that keys expire and blocking commands time out. The process's clock is unaffected.
+   */
   advance(time: Duration): void {
     const ms = typeof time === "string" ? toMilliseconds(time, "time") : time;
     if (!(ms >= 0 && ms <= Number.MAX_SAFE_INTEGER))
@@ -28,20 +30,20 @@ export class LocalServer {
     this.db.instance.arrange(true);
   }
 
-  /** Removes all keys and functions, and sets its clock right. Clients stay connected. */
+  /** Removes all keys and functions, and resets the clock. Clients stay connected. */
   reset(): void {
     this.#ahead = 0;
     this.db.flushall();
     this.db.functionFlush();
   }
 
-  /** Hangs up on its clients and frees its memory. Whoever connects to the address next finds a new, empty server. */
+  /** Disconnects the clients and frees the memory. The next client of the address gets a new, empty server. */
   close(): Promise<void> {
     for (const [address, server] of servers) if (server === this) servers.delete(address);
     return this.db.close();
   }
 
-  /** Sees to it that a client that presents this user and password gets in: no program need be changed because it has one. */
+  /** Creates the user if necessary, so that an application's credentials work unchanged. */
   admit(user: string | null | undefined, password: string | null | undefined, mayRotate = false): void {
     if (!user || user === "default" || !password || this.db.closed) return;
     if (this.db.call("ACL", "GETUSER", user) === null) {
@@ -55,14 +57,14 @@ export class LocalServer {
 
 const KEY = Symbol.for("cachelet.servers");
 
-/** `import` and `require` load two copies of the package: they have the same servers. */
+/** Shared between the ES module and the CommonJS copy of the package. */
 const servers = ((globalThis as { [KEY]?: Map<string, LocalServer> })[KEY] ??= new Map<string, LocalServer>());
 
-/** The address of a host and a port. */
+/** Formats a host and a port as an address. */
 export const addressOf = (host = "", port: number | string = 6379): string =>
   `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
-/** An address as clients write it, as the name of a server: `127.0.0.1:6379` for `localhost`. */
+/** Normalizes an address to the name of a server, such as `127.0.0.1:6379` for `localhost`. */
 function named(given: string): string {
   const address = given.replace(/^unix:\/\/[^/]*/, "");
   if (address.startsWith("/")) return address;
@@ -73,8 +75,8 @@ function named(given: string): string {
 }
 
 /**
- * The server inside the process at an address, as clients are given it: `redis://cache/0`, `cache:6379`, `cache`; 127.0.0.1:6379 where
- * there is none. It is made when it is first asked for, and has its keys until it is closed or the process ends.
+ * Returns the in-process server for an address, such as `redis://cache/0`, `cache:6379` or `cache`. Default:
+ * 127.0.0.1:6379. The server is created on first use, and keeps its data until it is closed or the process exits.
  */
 export function serverAt(address = ""): LocalServer {
   const name = named(address);

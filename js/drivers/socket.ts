@@ -1,5 +1,5 @@
-// A Unix socket in front of a database, or a named pipe on Windows: for clients that make their connections themselves. It is in a folder
-// that only this user can enter, and keeps no process alive.
+// Serves a database on a Unix socket, or a named pipe on Windows, for clients that open their own connections. The
+// socket is in a directory that only this user can access, and does not keep the process alive.
 import { randomUUID } from "node:crypto";
 import { lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -18,22 +18,24 @@ const OUR_PATH = /(?:\/cachelet-\d+(?:-\w{6})?\/[\da-f]{8}-[\da-f]{4}|^\\\\\.\\p
 /** Whether a path belongs to an in-process database, even one that has been closed. */
 export const isOurs = (path: string | undefined): path is string => path !== undefined && OUR_PATH.test(path);
 
-/** Where a database can be reached; clients may connect at once. */
+/** Returns the path of a database's socket. Clients may connect at once. */
 export function socketOf(instance: Instance): string {
   let path = paths.get(instance);
   if (path === undefined) paths.set(instance, (path = listen(instance)));
   return path;
 }
 
-/** The sockets that this copy has made, which end with the process. */
+/** The sockets that this copy of the package has created. They are removed when the process exits. */
 const own = new Set<string>();
 const removeSocket = (path: string) => process.platform !== "win32" && rmSync(path, { force: true });
 const removeAll = () => own.forEach(removeSocket);
 
-/** Sockets of ended processes are removed after so long, in milliseconds. */
+/** The age from which a socket is removed if nothing listens on it. */
 const AGE = 60_000;
 
-/** The user's folder for sockets. Another's folder of that name is not entered, and one of its own is made. */
+/**
+ * Returns the user's private directory for sockets. If the usual one has another owner or mode, it creates a new one.
+ */
 function folder(): string {
   const user = process.getuid?.() ?? 0;
   const path = join(tmpdir(), `cachelet-${user}`);
@@ -42,11 +44,11 @@ function folder(): string {
   return uid === user && (mode & 0o170777) === 0o040700 ? path : mkdtempSync(`${path}-`);
 }
 
-/** Removes the sockets that ended processes left, as test runners end theirs: nobody listens on them. */
+/** Removes the sockets of processes that were killed, as test runners do with their workers. */
 function tidy(folder: string): void {
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
-    // One that is younger may be about to listen.
+    // A newer socket may be about to listen.
     if (Date.now() - (lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) < AGE) continue;
     const socket = connect(path, () => socket.destroy());
     socket.on(
@@ -68,15 +70,15 @@ function listen(instance: Instance): string {
   const path = place();
   const hub = new Hub(instance, throwLater, `${path}:0`);
   const server = createServer((socket) => {
-    // The client's end keeps the process, until it has quit.
+    // The client's socket keeps the process alive until it disconnects.
     socket.unref();
     hub.attach(new SocketTransport(hub, socket));
   });
   server.on("error", throwLater);
-  // Bound before this returns, also in a worker of node:cluster.
+  // `exclusive` binds synchronously, even in a worker of node:cluster.
   server.listen({ path, exclusive: true });
   server.unref();
-  // One listener for all: Node warns of more than ten.
+  // All sockets share one listener, because Node warns about more than ten.
   if (own.size === 0) process.on("exit", removeAll);
   own.add(path);
   instance.closing.add(() => {

@@ -1,19 +1,19 @@
-// What a client takes for its socket, when the server is an engine in the same process.
+// A stand-in for a client's TCP socket, connected to an engine in the same process.
 import { Duplex } from "node:stream";
 import { setImmediate as immediate, setInterval as interval } from "node:timers";
 import type { Connection, Instance } from "../database/instance.js";
 
-// Tests replace timers, in some runners also those of this module: what carries bytes goes on all the same.
+// Captured at load time, because some test runners also replace the exports of node:timers with fake timers.
 const [nextTurn, repeat] = [immediate, interval];
 
-/** The longest interval there is. */
+/** The longest delay that setInterval() accepts. */
 const FOREVER = 0x7fffffff;
 
 let connections = 0;
 
 /**
- * A connection of a client to an engine. Idle it keeps no process alive; a command that waits does, until it is answered or the client
- * has quit: its end is to be seen.
+ * A client's connection to an engine. It keeps the process alive only while a command is blocked, until the reply
+ * arrives or the client disconnects.
  */
 export class EngineSocket extends Duplex {
   connecting = true;
@@ -21,11 +21,11 @@ export class EngineSocket extends Duplex {
   readonly remotePort = 6379;
   #connection: Connection | undefined;
   #isFull = false;
-  /** Bytes were answered since the last command was handed in. */
+  /** Whether the engine has replied since the last write. */
   #isAnswered = false;
   #hold: ReturnType<typeof setInterval> | undefined;
 
-  /** @param event what the client waits for: `connect`, or `secureConnect` where it wants TLS */
+  /** @param event the event that the client waits for: `connect`, or `secureConnect` with TLS */
   constructor(instance: Instance, event: string) {
     super({ allowHalfOpen: false });
     nextTurn(() => {
@@ -52,12 +52,12 @@ export class EngineSocket extends Duplex {
       this.push(null);
       this.#letGo();
     };
-    // Ports tell clients apart, as in CLIENT LIST.
+    // Each client gets its own port, which distinguishes it in CLIENT LIST.
     const port = 1024 + (connections++ % 64_512);
     this.#connection = instance.connect({ write, close }, { address: `127.0.0.1:${port}`, local: "127.0.0.1:6379" });
   }
 
-  // Clients set these on every socket. There is no network here to which they could matter.
+  // Clients call these on every socket. Without a network, they have no effect.
   setNoDelay(): this {
     return this;
   }
@@ -78,7 +78,7 @@ export class EngineSocket extends Duplex {
     return this;
   }
 
-  // In a turn of its own: a client notes what it sent after it has written, and timers have their turn between commands.
+  // Deferred, because a client records a command only after writing it, and so that timers can run between commands.
   override _write(chunk: Buffer, _: string, done: (error?: Error | null) => void): void {
     nextTurn(() => this.#send([chunk], done));
   }

@@ -1,18 +1,18 @@
-// What the engine tells of a recovery.
+// The engine's report on loading a store.
 
 /** What a database found in its storage when it was opened. */
 export interface Recovered {
-  /** There was something. */
+  /** Whether the store held any data. */
   found: boolean;
-  /** Keys of the snapshot, and when it was made, in milliseconds since 1970. */
+  /** The number of keys in the snapshot. `snapshotAt` is its creation time, in milliseconds since the epoch. */
   keys: number;
   snapshotAt: number;
-  /** Changes of the log that were repeated. */
+  /** The number of changes that were replayed from the log. */
   effects: number;
-  /** Bytes read, and how long it took, in milliseconds. */
+  /** The number of bytes read. `ms` is how long loading took. */
   bytes: number;
   ms: number;
-  /** The torn end of the log that was cut off, as a crash leaves it. */
+  /** The incomplete end of the log, as a crash leaves it, which was truncated. */
   cut?: { object: string; offset: number; bytes: number };
   /** The data that `recover: "salvage"`, `"evict"` or `"empty"` dropped. */
   lost: string[];

@@ -1,22 +1,22 @@
-// Callbacks that come. Tests put fake timers in the place of the platform's, whose callbacks come late or never; and both know only
-// their own.
+// Scheduling that works when a test has installed fake timers. Their callbacks may run late or never, and a timer can
+// be cancelled only by the implementation that created it.
 
-/** Calls `work` when the running stretch of code ends, before anything else that waits. Promises are nobody's to replace, `queueMicrotask` is. */
+/** Calls `work` in a microtask. It uses a promise, because tests can replace `queueMicrotask`. */
 export function soon(work: () => void): void {
   void Promise.resolve().then(work);
 }
 
-/** The timers that were there when this module was loaded: for what must go on whatever time a test makes it. */
+/** Captured at load time, for work that must run even under fake timers. */
 const { setTimeout: platformTimeout } = globalThis;
 
-/** Calls `work` after so many milliseconds of the platform. */
+/** Calls `work` after `ms` of real time. */
 export function later(work: () => void, ms: number): void {
   platformTimeout(work, ms);
 }
 
 /**
- * Calls `work` after so many milliseconds, by the timers that are there now; returns what calls that off. One that only keeps house
- * (`idle`) keeps no program alive. Throws where there are no timers, as in Workers outside of a request.
+ * Calls `work` after `ms`, using the current timers, which may be fake. Returns a function that cancels it. An `idle`
+ * timer does not keep the process alive. Throws if timers are unavailable, as in a Worker's global scope.
  */
 export function timer(work: () => void, ms: number, idle = false): () => void {
   const { clearTimeout } = globalThis;

@@ -1,39 +1,42 @@
-// What the methods of commands take and answer: the types that the generated map of commands is written with.
+// The argument and result types that the generated command methods use.
 import type { Arg } from "../resp/codec.js";
 
 export type { Arg } from "../resp/codec.js";
 
-/** A value or several: what repeats may be given one by one or as an array. */
+/** One value, or an array of values. */
 export type Many = Arg | readonly Arg[];
 
 /** An integer argument. */
 export type Integer = number | bigint;
 
-/** A floating point argument; text for what numbers cannot say, such as `(5` or `-inf`. */
+/** A floating-point argument. Use a string for forms such as `(5` or `-inf`. */
 export type Double = number | bigint | string;
 
 /**
- * A counter's reply, to calculate with. Beyond 2^53 it comes as a bigint, so that no digit is lost: `BigInt(reply)` is exact for every
- * counter, and arithmetic with numbers throws there instead of being wrong.
+ * The reply of a counter. Beyond 2^53 it is a bigint at run time, so that no digit is lost. `BigInt(reply)` is always
+ * exact, and arithmetic that mixes such a reply with numbers throws instead of giving a wrong result.
  */
 export type Int = number;
 
-/** One of several words, in either case. */
+/** A keyword, in upper or lower case. */
 export type Word<W extends string> = W | Lowercase<W>;
 
-/** Where a stream is cut: exactly there, or with `~` where it costs least. */
+/** The threshold for trimming a stream: exact, or approximate and cheaper with `~`. */
 export type Trim<T> = T | readonly [operator: "=" | "~", threshold: T];
 
 /** At most one of these options. */
 export type OneOf<T> = { [K in keyof T]: { [P in K]?: T[P] } & { [P in Exclude<keyof T, K>]?: undefined } }[keyof T];
 
-/** One of these options. */
+/** Exactly one of these options. */
 export type ExactlyOne<T> = {
   [K in keyof T]: { [P in K]: T[P] } & { [P in Exclude<keyof T, K>]?: undefined };
 }[keyof T];
 
-/** What every command that may wait takes. */
+/** The options of every blocking command. */
 export interface WaitOptions {
-  /** Ends the wait: it leaves the queue in the engine, and the promise is rejected with the signal's reason. */
+  /**
+   * Cancels the command, which then rejects with the signal's reason. It still resolves if it had already popped an
+   * element, and rejects with an `InterruptedError` if that cannot be determined.
+   */
   signal?: AbortSignal;
 }

@@ -1,11 +1,11 @@
-// What can go wrong, as the kinds a caller has to tell apart. Programs get these classes from index.ts.
+// The error classes. Import them from index.ts, which shares them between copies of the package.
 
-/** An error that a command answered. `code` is its first word: `ERR`, `WRONGTYPE`, `NOAUTH`, ... */
+/** An error reply to a command. `code` is its first word, such as `ERR`, `WRONGTYPE` or `NOAUTH`. */
 export class ReplyError extends Error {
   override readonly name = "ReplyError";
   readonly code: string;
 
-  /** @param text the whole error text, code included, as Redis writes it */
+  /** @param text the whole error message, including the code */
   constructor(text: string) {
     super(text);
     this.code = text.split(" ", 1)[0] ?? "ERR";
@@ -25,8 +25,8 @@ export class ClosedError extends Error {
 }
 
 /**
- * The connection was lost after a command was sent and before its reply arrived. The command may have changed data, so
- * it was not sent again.
+ * The connection was lost or closed after a command was sent and before its reply arrived. The command may have changed
+ * data, so it was not sent again.
  */
 export class InterruptedError extends Error {
   override readonly name = "InterruptedError";
@@ -43,8 +43,8 @@ export class InterruptedError extends Error {
 }
 
 /**
- * The engine broke one of its own invariants and was thrown away. What was not in storage is gone with it; open the
- * database again. `cause` has the engine's message: please report it.
+ * The engine violated one of its invariants and was discarded. Data that was not persisted is lost. Open the database
+ * again, and please report the engine's message, which is in `cause`.
  */
 export class EngineLostError extends Error {
   override readonly name = "EngineLostError";
@@ -54,7 +54,7 @@ export class EngineLostError extends Error {
   }
 }
 
-/** A store failed: it is full, gone, or answered an error. `cause` has the platform's. */
+/** A store is full or missing, or returned an error. `cause` holds the platform's error. */
 export class StorageError extends Error {
   override readonly name: string = "StorageError";
 
@@ -63,7 +63,7 @@ export class StorageError extends Error {
   }
 }
 
-/** Another program has the store, or took it over. */
+/** Another process or tab owns the store, or has taken it over. */
 export class StorageTakenError extends StorageError {
   override readonly name = "StorageTakenError";
 }

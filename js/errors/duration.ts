@@ -1,11 +1,11 @@
 // The type and the checks of options that are a length of time.
 
-/** A length of time: milliseconds, or a text such as `"30s"`, `"5m"`, `"2h"`, `"7d"`. `Infinity` never ends. */
+/** A length of time: milliseconds, or a string such as `"30s"`, `"5m"`, `"2h"` or `"7d"`. `Infinity` means no limit. */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** A length of time in whole milliseconds; a RangeError for what is none. */
+/** Converts a duration to whole milliseconds. Throws a RangeError if it is invalid. */
 export function milliseconds(given: Duration, name: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(given)) ?? [];
   const ms = typeof given === "number" ? given : Number(count) * UNITS[unit as keyof typeof UNITS];

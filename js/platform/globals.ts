@@ -1,4 +1,5 @@
-// Test runners with a DOM of their own (Jest's jsdom) leave out what every Node has, and the engine's glue wants.
+// Restores TextDecoder and TextEncoder, which the engine's bindings need, and DOM test environments such as Jest's
+// jsdom omit.
 import { TextDecoder, TextEncoder } from "node:util";
 
 const here = globalThis as { TextDecoder?: unknown; TextEncoder?: unknown };

@@ -1,15 +1,15 @@
-// The end of a page: it may not come back once it is hidden or left, so what a database has not written is written then.
+// Flushes a database's pending writes when its page is hidden or left, because the page may never run again.
 import type { Cachelet } from "../client/client.js";
 
-/** Calls `flush` when this page is hidden, or about to be left, while there still is time to write. */
+/** Calls `flush` when the page is hidden or about to be left, while it can still write. */
 export function whenLeft(flush: () => void, signal: AbortSignal): void {
   addEventListener("pagehide", flush, { signal });
   document.addEventListener("visibilitychange", flush, { signal });
-  // WebKit drops what a page begins to write from `pagehide` on. Others do not.
+  // Only WebKit drops the writes that a page starts from `pagehide` on.
   if (navigator.vendor.startsWith("Apple")) addEventListener("beforeunload", flush, { signal });
 }
 
-/** Has a database flushed whenever its page is hidden or left. */
+/** Flushes `db` whenever the page is hidden or left, and returns it. */
 export function flushedWhenHidden(db: Cachelet): Cachelet {
   const over = new AbortController();
   whenLeft(() => (db.closed ? over.abort() : db.instance.persistence?.flushEagerly()), over.signal);

@@ -1,4 +1,4 @@
-// Replies as a server sends them, from what a client was given in binary: there a text is a status.
+// Encodes replies that were decoded in binary mode, in which bulk strings are bytes and strings are status replies.
 import { isBytes } from "./bytes.js";
 import type { Reply } from "./codec.js";
 import { encode } from "./text.js";
@@ -6,7 +6,7 @@ import { ReplyError } from "../errors/index.js";
 
 const LINE = encode("\r\n");
 
-/** A reply in RESP3, from which the same is read; in RESP2 if it is one of a session that speaks that. */
+/** Encodes a reply in RESP3, so that decoding restores it. Set `resp2` for a reply from a RESP2 session. */
 export function encodeReply(reply: Reply, resp2 = false): Uint8Array[] {
   if (isBytes(reply)) return [encode(`$${reply.length}\r\n`), reply, LINE];
   if (reply instanceof ReplyError) return [encode(`-${reply.message}\r\n`)];
@@ -32,7 +32,7 @@ export function encodeReply(reply: Reply, resp2 = false): Uint8Array[] {
   ];
 }
 
-/** What a server says unasked: a push in RESP3, an array in RESP2. */
+/** Encodes a push message, which is an array in RESP2. */
 export function encodePush(items: Reply[], resp2 = false): Uint8Array[] {
   return [encode(`${resp2 ? "*" : ">"}${items.length}\r\n`), ...items.flatMap((item) => encodeReply(item, resp2))];
 }

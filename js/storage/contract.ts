@@ -1,13 +1,13 @@
-// What earlier releases gave away of the stores' inside.
+// Internals of the built-in stores that earlier releases exported.
 export {
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   after,
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   check,
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   closed,
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   isName,
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   Owners,
 } from "./internal/contract.js";

@@ -1,5 +1,5 @@
-// What earlier releases gave away of the stores' inside.
+// An internal class of the built-in stores that earlier releases exported.
 export {
-  /** @deprecated A part of Cachelet's own stores: one of yours follows `Store` of `cachelet/storage/adapter` alone. */
+  /** @deprecated Internal. A custom store only needs to implement `Store` from `cachelet/storage/adapter`. */
   Lock,
 } from "./internal/lock.js";

@@ -1,4 +1,4 @@
-// What a tab brings to leading: its engine, its attempts to open the store, and what it has learned from them.
+// A tab as a candidate for leader: its engine, its attempts to open the store, and their outcome.
 import type { Instance } from "../database/instance.js";
 import { StorageTakenError } from "../errors/index.js";
 import { isSlim } from "./build.js";

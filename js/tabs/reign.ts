@@ -1,4 +1,4 @@
-// One tab's time as the leader, from taking the lock to releasing it.
+// One tab's term as the leader, called a reign, from taking the lock to releasing it.
 import type { Instance } from "../database/instance.js";
 import { messageOf } from "../database/store/errors.js";
 import { ClosedError } from "../errors/index.js";

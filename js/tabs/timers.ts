@@ -1,36 +1,37 @@
-// Timers that keep time in hidden tabs, too: browsers run those of hidden pages once a second, which is too late to tell a leader that is
-// silent from this tab being slow. Those of workers run on time, so a hidden page has a small worker wake it.
+// Timers that stay accurate in hidden tabs. Browsers run a hidden page's timers only once a second, which is too coarse
+// to distinguish a silent leader from a slow tab. Workers are not throttled, so a hidden page uses a small worker's
+// timers.
 import { nextTask } from "../engine/timers.js";
 
 const SOURCE = "onmessage = ({ data: [id, ms] }) => setTimeout(() => postMessage(id), ms);";
 
 let source: string | undefined;
 let worker: Worker | undefined;
-/** The page's policy may refuse such a worker. */
+/** Set if the worker could not start, for example because of a Content Security Policy. */
 let isRefused = false;
 let last = 0;
 const waiting = new Map<number, () => void>();
 
 const isHidden = () => typeof document !== "undefined" && document.hidden;
 
-/** Whether timers may come a second late. */
+/** Whether timers may fire up to a second late. */
 export const areSlow = () => isRefused && isHidden();
 
-/** Runs work after so many milliseconds. */
+/** Calls `work` after `ms`. */
 export function after(ms: number, work: () => void): void {
   const id = ++last;
   waiting.set(id, work);
-  // Whichever is first: a worker that was frozen with its page need not go on when that does.
+  // The first of the two timers wins, because a worker that was frozen with its page may not resume with it.
   setTimeout(() => run(id), ms);
   if (isHidden() && !isRefused) start()?.postMessage([id, ms]);
 }
 
-/** Resolves after so many milliseconds. */
+/** Resolves after `ms`. */
 export const delay = (ms: number) => new Promise<void>((done) => after(ms, done));
 
 /**
- * Runs work at once, if this page still does anything but hear others: Chromium may freeze its timers and its storage, and go on
- * delivering what comes on a BroadcastChannel. A message to itself is held back then.
+ * Runs `work` in the next task, unless the page is frozen. Chromium may freeze a page's timers and storage while it
+ * still delivers BroadcastChannel messages, but it holds back the page's messages to itself.
  */
 export function ifAwake(work: () => void): void {
   nextTask(work);
@@ -40,7 +41,7 @@ function run(id: number): void {
   const work = waiting.get(id);
   waiting.delete(id);
   work?.();
-  // While the page is hidden it stays: starting takes longer than an answer may.
+  // A hidden page keeps its worker, because starting one takes longer than the timeout for a reply.
   if (waiting.size > 0 || !worker || isHidden()) return;
   worker.terminate();
   worker = undefined;

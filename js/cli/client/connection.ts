@@ -1,4 +1,4 @@
-// A connection to a server: what a command line says of it, and commands run on it with their replies printed.
+// The CLI's connection options, and the functions that connect to a server, run a command and print its reply.
 import { readFileSync } from "node:fs";
 import { ReplyError } from "../../errors/index.js";
 import { textOf } from "../input.js";
@@ -8,7 +8,7 @@ import { answersText, print, printRaw } from "../../resp/print.js";
 import { invalidUrl, parseRedisUrl } from "../../resp/url.js";
 import { overSocket, type Place, Wire } from "./wire.js";
 
-/** What the client was asked for. */
+/** The parsed options of `cachelet cli`. */
 export interface ClientOptions extends Place {
   user: string;
   password: string;
@@ -23,7 +23,7 @@ export interface ClientOptions extends Place {
   command: string[];
 }
 
-/** What holds where nothing is said. */
+/** The default options. */
 export function standard(): ClientOptions {
   return {
     host: "127.0.0.1",
@@ -42,14 +42,14 @@ export function standard(): ClientOptions {
   };
 }
 
-/** A number on a command line. */
+/** Parses an option's value as a number from 0 to `most`. */
 export function numeric(option: string, text: string, most: number): number {
   return /^\d+(\.\d+)?$/.test(text) && Number(text) <= most
     ? Number(text)
     : usage(`${option} must be a number from 0 to ${most}`);
 }
 
-/** Takes an option that says where a server is and who asks; false if it is another. */
+/** Applies an option for the server's address, TLS or the login. Returns false for any other option. */
 export function connecting(option: string, value: () => string, options: ClientOptions): boolean {
   switch (option) {
     case "-h":
@@ -96,7 +96,7 @@ export function connecting(option: string, value: () => string, options: ClientO
   }
 }
 
-/** Says what is wrong with a command line. */
+/** Throws a usage error. */
 export function usage(text: string): never {
   throw new UsageError(text);
 }
@@ -121,7 +121,7 @@ function address(text: string, options: ClientOptions): void {
   if (url.database !== undefined) options.db = url.database;
 }
 
-/** Connects, authenticates and selects as the options say. */
+/** Connects, and sends the AUTH, HELLO and SELECT commands that the options require. */
 export async function open(options: ClientOptions): Promise<Wire> {
   const wire = await Wire.connect(overSocket(options));
   const login: string[][] = [];
@@ -136,13 +136,16 @@ export async function open(options: ClientOptions): Promise<Wire> {
   return wire;
 }
 
-/** Commands after which a connection only listens. */
+/** Commands after which a connection only receives messages. */
 export const LISTENING = /^[ps]?subscribe$|^monitor$/i;
 
 /** Prints a line. */
 export type Show = (line: string | Uint8Array) => void;
 
-/** Runs one command and prints its reply; false when that is an error. After SUBSCRIBE it prints what comes, until `ended`. */
+/**
+ * Runs one command and prints its reply. Returns false if the reply is an error. After SUBSCRIBE or MONITOR, it prints
+ * messages until `ended` settles or the connection closes.
+ */
 export async function perform(
   wire: Wire,
   args: readonly (string | Uint8Array)[],
@@ -175,7 +178,7 @@ export const show: Show = (line) => {
 
 const decoder = new TextDecoder();
 
-/** The arguments of a line, with the command's name as text. */
+/** Decodes the first argument, the command's name, as a string. */
 export function named(args: readonly Uint8Array[]): (string | Uint8Array)[] {
   return [decoder.decode(args[0]), ...args.slice(1)];
 }

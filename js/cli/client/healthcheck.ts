@@ -1,4 +1,4 @@
-// `cachelet healthcheck`: whether a server serves, for containers and supervisors, which look at the exit code.
+// `cachelet healthcheck`: reports through its exit code whether a server is healthy, for containers and supervisors.
 import { connecting, standard, usage } from "./connection.js";
 import { ReplyError } from "../../errors/index.js";
 import { overSocket, Wire } from "./wire.js";
@@ -9,7 +9,7 @@ Exits with status 0 if the server responds, and 1 if it is unreachable, loading 
 No password is required. In a Dockerfile: HEALTHCHECK CMD cachelet healthcheck
 `;
 
-/** Asks once; resolves with the exit code. */
+/** Sends one PING. Resolves with the exit code. */
 export async function healthcheckCommand(args: readonly string[]): Promise<number> {
   const options = standard();
   try {

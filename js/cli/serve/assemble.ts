@@ -1,30 +1,31 @@
-// Nodes that become one cluster, as `redis-cli --cluster create` has it, and that find each other again at other ports.
+// Joins the workers into one cluster, like `redis-cli --cluster create`, and reconnects them if their ports have
+// changed.
 import { slotRanges } from "../../client/core/fixed-shards.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { isMyself, type NodeInfo, parseNodes, SLOTS } from "../transfer/nodes.js";
 
-/** A node that can be asked. */
+/** A cluster node that can run commands. */
 export interface ClusterNode {
   readonly name: string;
   readonly id: string;
   readonly port: number;
   readonly bus: number;
-  /** It has had all data of its master since it started, or has none. */
+  /** Whether the node is a master, or has synchronized with its master since it started. */
   isCurrent: boolean;
   ask(...args: Arg[]): Promise<Reply>;
 }
 
-/** How long a cluster may take to find itself before the server is ready all the same, in milliseconds; and between two looks. */
+/** How long to wait for the cluster to converge before startup continues anyway, and how often to check. */
 const PATIENCE = 15_000;
 const LOOK = 50;
 
-/** What a node knows of its cluster; itself first. */
+/** The node's view of the cluster, with the node itself first. */
 async function viewOf(node: ClusterNode): Promise<NodeInfo[]> {
   const known = parseNodes(String(await node.ask("CLUSTER", "NODES")));
   return known.sort((a, b) => Number(isMyself(b)) - Number(isMyself(a)));
 }
 
-/** Waits for a state; false when it does not come. */
+/** Polls until a condition holds. Returns false on timeout. */
 async function comes(is: () => Promise<boolean>): Promise<boolean> {
   for (const end = Date.now() + PATIENCE; Date.now() < end; await new Promise((wake) => setTimeout(wake, LOOK)))
     if (await is()) return true;
@@ -34,7 +35,10 @@ async function comes(is: () => Promise<boolean>): Promise<boolean> {
 const all = async (nodes: readonly ClusterNode[], is: (node: ClusterNode) => Promise<boolean>) =>
   (await Promise.all(nodes.map(is))).every(Boolean);
 
-/** Joins nodes to one cluster: slots that nobody has go to the first ones, the others follow them. What is done already stays. Answers what is to be said of it. */
+/**
+ * Joins nodes into one cluster. The first nodes get the unassigned slots, and the others become their replicas.
+ * Existing assignments are preserved. Returns notes for the startup summary.
+ */
 export async function assemble(nodes: readonly ClusterNode[], replicas: number, host: string): Promise<string[]> {
   const notes: string[] = [];
   const views = await Promise.all(nodes.map(viewOf));
@@ -43,7 +47,8 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   const ranges = slotRanges(Math.floor(nodes.length / (replicas + 1)));
   for (const [at, node] of nodes.entries()) {
     const [me, ...others] = views[at]!;
-    // Possible only while it knows nobody. Those with the same would find that out by themselves, one after another.
+    // This works only before the node knows any other. Nodes with equal epochs would otherwise resolve the collisions
+    // one by one.
     if (others.length === 0 && me!.slots.length === 0)
       await node.ask("CLUSTER", "SET-CONFIG-EPOCH", at + 1).catch(() => {});
     if (at >= ranges.length || !me!.flags.includes("master") || me!.slots.length > 0) continue;
@@ -59,7 +64,7 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
     return known.length === nodes.length;
   };
   if (!(await all(nodes, knowAll))) {
-    // All that know each other at old ports do so at once.
+    // Every pair meets directly, so that all outdated ports are corrected at once.
     for (const [at, node] of nodes.entries())
       for (const { port, bus } of nodes.slice(at + 1)) await node.ask("CLUSTER", "MEET", host, port, bus);
     if (!(await comes(() => all(nodes, knowAll))))
@@ -85,7 +90,10 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   return notes;
 }
 
-/** Has masters without slots follow those that have some, each the one with the fewest replicas. Returns the number of replicas of each master. */
+/**
+ * Makes each master without slots a replica of the master that has the fewest. Returns the number of replicas of each
+ * master.
+ */
 async function follow(nodes: readonly ClusterNode[]): Promise<number[]> {
   const mine = (await Promise.all(nodes.map(viewOf))).map(([me]) => me!);
   const counts = new Map(
@@ -103,7 +111,10 @@ async function follow(nodes: readonly ClusterNode[]): Promise<number[]> {
   return [...counts.values()];
 }
 
-/** Waits until a node serves, or has the data of the master that it follows; a replica where it is to be one. */
+/**
+ * Waits until the cluster is up and the node is a master or a synchronized replica. `isReplica` requires the latter.
+ * Returns false on timeout.
+ */
 export async function settled(node: ClusterNode, isReplica = false): Promise<boolean> {
   return (node.isCurrent = await comes(async () => {
     const [info, state] = (await Promise.all([node.ask("INFO", "replication"), node.ask("CLUSTER", "INFO")])).map(
@@ -116,12 +127,14 @@ export async function settled(node: ClusterNode, isReplica = false): Promise<boo
   }));
 }
 
-/** Of those who are there, the replica with the newest data of a master that is gone. */
+/**
+ * Chooses the replica to promote: of the running nodes `there`, the one with the highest offset that replicates `gone`.
+ */
 export async function heirOf<N extends ClusterNode>(gone: ClusterNode, there: readonly N[]): Promise<N | undefined> {
   let heir: N | undefined;
   let most = -1;
   for (const node of there.filter(({ isCurrent }) => isCurrent)) {
-    // Each knows best whom it follows.
+    // Only the node itself is certain to know its current master.
     const [me] = await viewOf(node).catch(() => []);
     if (me?.master !== gone.id) continue;
     const info = String(await node.ask("INFO", "replication").catch(() => ""));

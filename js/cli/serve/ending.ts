@@ -1,44 +1,49 @@
-// How a server that was started from the command line ends: by a signal, by SHUTDOWN, or because its engine is gone.
+// Shuts down a server that was started from the command line: on a signal, on SHUTDOWN, or when its engine crashes.
 import type { Cachelet } from "../../client/client.js";
 import type { Instance } from "../../database/instance.js";
 import { type Say, WARNING } from "./log.js";
 
-/** Ends the process with an exit code; why is said first. */
+/** Logs the reason, shuts down, and exits the process with `code`. */
 export type End = (why: string, code: number) => Promise<void>;
 
-/** Is told that the process is asked to end, and a line for the log. */
+/** Receives a request to shut down, with a line for the log. */
 export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string) => void;
 
-/** Listens to the process' signals. Only one thread may: whoever hears of a signal twice ends at once, unsaved. */
+/**
+ * Listens for the process's signals. Only one thread may do so, because a second signal exits at once, without saving.
+ */
 export function onSignals(signalled: Signalled): void {
   process.on("SIGINT", () => signalled("SIGINT", "stopping: interrupted"));
   process.on("SIGTERM", () => signalled("SIGTERM", "stopping: termination requested"));
   withNpx(() => signalled("SIGTERM", "stopping: npx was terminated"));
 }
 
-/** What an end needs. */
+/** The parts of a server that a shutdown uses. */
 export interface Ending {
   db: Cachelet;
   say: Say;
   explain(error: unknown): string;
-  /** Closes what listens. */
+  /** Closes the listeners. */
   close(): Promise<void>;
-  /** Takes away what tells of the process. */
+  /** Removes the PID file. */
   forget(): void;
-  /** Told when the end was called off. */
+  /** Called when a shutdown is aborted, and the server keeps running. */
   stays?(): void;
-  /** How it hears of signals. */
+  /** Registers the signal handler. */
   signals: typeof onSignals;
 }
 
-/** Between two looks at replicas that lag behind, in milliseconds. */
+/** How often a shutdown checks whether the replicas have caught up. */
 const LOOK = 20;
 
-/** Has signals and SHUTDOWN end the process; answers what else may end it. */
+/** Installs the handlers for signals and SHUTDOWN. Returns a function that shuts down for any other reason. */
 export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: Ending): End {
   const { instance } = db;
   let isEnding = false;
-  /** What cannot be written ends no server, as in Redis: clients are served until then. */
+  /**
+   * Waits for replicas and the store, while clients are still served. As in Redis, a failure to save aborts the
+   * shutdown.
+   */
   const isReady = async (): Promise<boolean> => {
     if (!(await mayEnd(instance))) {
       say("shutdown aborted");
@@ -60,7 +65,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     return true;
   };
   const end: End = async (why, code) => {
-    if (isEnding) process.exit(code || 1); // Asked twice: at once.
+    if (isEnding) process.exit(code || 1); // A second request exits at once.
     isEnding = true;
     say(why);
     if (!instance.closed && !(await isReady())) {
@@ -78,7 +83,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     say("Cachelet is now ready to exit, bye bye...");
     process.exit(code);
   };
-  // Before anybody can connect. Said again and again until it is done or called off.
+  // This is set before any client can connect. It is called repeatedly until the shutdown completes or is aborted.
   instance.onShutdown = () => {
     if (!isEnding) void end("stopping: a client sent SHUTDOWN", 0);
   };
@@ -90,7 +95,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
   return end;
 }
 
-/** Waits for replicas that lag behind, as long as `shutdown-timeout` says; false when the end is called off meanwhile. */
+/** Waits up to `shutdown-timeout` for lagging replicas. Returns false if the shutdown is aborted meanwhile. */
 async function mayEnd(instance: Instance): Promise<boolean> {
   for (;;) {
     let may: boolean | undefined;
@@ -101,7 +106,10 @@ async function mayEnd(instance: Instance): Promise<boolean> {
   }
 }
 
-/** Who signals a server that npx started reaches npx, which ends without a word to it: that shows by the parent that is gone. */
+/**
+ * npx exits on a signal without forwarding it. So a server that npx started calls `end` when its parent process
+ * changes.
+ */
 function withNpx(end: () => void): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = process.env;
   if (event !== "npx" || !script?.includes("cachelet")) return;

@@ -12,7 +12,7 @@ export interface Loading {
   store: ServerStore;
   settings: HostSettings;
   say: Say;
-  /** Whoever had the store is known to be gone. */
+  /** Whether the store's previous owner is known to have exited, so that its lock may be taken over. */
   takeOver: boolean;
   /** Starts to listen. Clients get LOADING until the data is there. */
   listen?: () => Promise<void>;

@@ -1,4 +1,5 @@
-// What a sentinel asks of its host: its lines in the configuration file, and the scripts that are told what happens.
+// The I/O of a sentinel: saving its state in the configuration file, and running notification and reconfiguration
+// scripts.
 import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants as access, readFileSync } from "node:fs";
 import { constants } from "node:os";
@@ -8,19 +9,19 @@ import { UsageError } from "../options.js";
 import { quote } from "../../resp/print.js";
 import { replaceFile } from "./server-files.js";
 
-/** Most scripts that run at once, and that wait; and how often one is tried again. */
+/** Limits on running scripts, on queued scripts, and on the retries of one script. */
 const RUNNING = 16;
 const QUEUED = 256;
 const TRIES = 10;
 
 type Files = (what: string, text: Uint8Array) => Uint8Array | string | undefined;
 
-/** Tells the sentinel's log, and its clients unless the level is 0, what happened. */
+/** Logs a Sentinel event, and publishes it to clients unless the level is 0. */
 type TellEvent = (level: number, name: string, text: string) => void;
 
 const decoder = new TextDecoder();
 
-/** What does the work of a sentinel's `Files`; the rest is for `others`. */
+/** Returns a handler for the engine's Sentinel requests. It passes all other requests to `others`. */
 export function sentinelFiles(config: string, say: (text: string) => void, tell: TellEvent, others: Files): Files {
   const scripts = new Scripts(tell);
   return (what, text) => {
@@ -38,7 +39,7 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
         }
       case "sentinel script":
         const [patience, retry, ...words] = decoder.decode(text).split("\0");
-        // The engine waits for this answer: what becomes of the script is told it afterwards.
+        // The engine is waiting for this call to return, so the script's events must be reported to it later.
         queueMicrotask(() =>
           scripts.add({ words, patience: Number(patience), retry: Number(retry), retries: 0, at: Date.now() }),
         );
@@ -53,7 +54,7 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
   };
 }
 
-/** Fails where a sentinel could not keep what it knows. */
+/** Throws unless the configuration file is writable and the scripts that it names are executable. */
 export function checkConfig(path: string): void {
   if (path === "")
     throw new UsageError("Sentinel requires a configuration file: cachelet serve sentinel.conf --sentinel");
@@ -75,7 +76,7 @@ export function checkConfig(path: string): void {
   }
 }
 
-/** What a line is about: an option, and the master where it names one. */
+/** Identifies the setting on a line: the option, and the master's name if it has one. */
 function subject([option = "", name, ...values]: readonly string[]): string {
   const word = option.toLowerCase().replace("known-slave", "known-replica");
   return values.length > 0 ? `${word} ${name}` : word;
@@ -83,13 +84,16 @@ function subject([option = "", name, ...values]: readonly string[]): string {
 
 const quoted = (word: string) => (/^[^\s"'\\\p{C}]+$/u.test(word) ? word : quote(encode(word)));
 
-/** The words of a line behind `sentinel`; none of another line. */
+/** The words after `sentinel`, or undefined for any other kind of line. */
 function wordsOf(line: string): string[] | undefined {
   const words = line.match(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s"']+/g) ?? [];
   return words[0]?.toLowerCase() === "sentinel" ? words.slice(1) : undefined;
 }
 
-/** A configuration with these lines of the sentinel's in place of those it has: each where one on the same stood, new ones behind. */
+/**
+ * Replaces the `sentinel` lines of a configuration with `lines`. Existing settings keep their position, and new ones
+ * are appended.
+ */
 export function merged(text: string, lines: readonly string[][]): string {
   const own = new Map<string, string[]>();
   for (const words of lines) {
@@ -111,19 +115,19 @@ export function merged(text: string, lines: readonly string[][]): string {
   return `${[...kept, ...[...own.values()].flat()].join("\n")}\n`;
 }
 
-/** A program that is to be told something. */
+/** A queued or running script. `words` are its path and arguments. */
 interface Script {
   words: string[];
-  /** Milliseconds that it may take, and until it is tried again at first. */
+  /** The time limit of a run. `retry` is the delay before the first retry. Both are in milliseconds. */
   patience: number;
   retry: number;
   retries: number;
-  /** When it began, or is to begin. */
+  /** When it started, or is scheduled to start. */
   at: number;
   child?: ChildProcess;
 }
 
-/** Scripts that run, or are to run: one that fails by exit code 1 or a signal is run again, later each time. */
+/** The script queue. A script that exits with code 1 or is killed by a signal is retried with exponential backoff. */
 class Scripts {
   #all: Script[] = [];
 
@@ -138,7 +142,10 @@ class Scripts {
     this.#run();
   }
 
-  /** A line for each: its state, process, milliseconds and tries, and its words, parted by tabs. */
+  /**
+   * Returns one line per script, separated by tabs: state, PID, milliseconds since or until its start, retries, and
+   * words.
+   */
   list(): string {
     const plain = (word: string) => word.replace(/[\t\n]/g, " ");
     const line = ({ words, retries, at, child }: Script) =>
@@ -164,7 +171,7 @@ class Scripts {
     const child = spawn(path, args, { stdio: "ignore" });
     script.child = child;
     script.at = Date.now();
-    // One that could not be started has no number, and ends as Redis' does.
+    // A script that could not be started has no PID. It is reported with exit code 2, as in Redis.
     const pid = child.pid ?? 0;
     this.tell(0, "+script-child", `${pid}`);
     const late = setTimeout(() => {
@@ -182,7 +189,7 @@ class Scripts {
         const delay = script.retry * 2 ** script.retries++;
         script.at = Date.now() + delay;
         setTimeout(() => {
-          // A timer can ring before the clock shows its time, and no other would follow.
+          // A timer can fire before the clock reaches its time, and no other timer would start the script.
           script.at = Math.min(script.at, Date.now());
           this.#run();
         }, delay).unref();

@@ -1,5 +1,5 @@
-// What the engine asks of its server: the files beside its data, users (`aclfile`) and configuration, for ACL SAVE, ACL LOAD and CONFIG
-// REWRITE; a node's view of its cluster; and what INFO says of the process.
+// Handles the engine's requests to its host: the ACL file (ACL LOAD and ACL SAVE), the configuration file (CONFIG
+// REWRITE), nodes.conf, the store, TLS changes, and the process fields of INFO.
 import {
   closeSync,
   existsSync,
@@ -23,7 +23,7 @@ import { quote } from "../../resp/print.js";
 import type { Role } from "./log.js";
 import type { Secured } from "./tls.js";
 
-/** One parameter as the engine has it. */
+/** A parameter with its current value in the engine. */
 interface Parameter {
   name: string;
   value: Uint8Array;
@@ -45,29 +45,32 @@ const WORDS = new Set([
 
 const decoder = new TextDecoder();
 
-/** What the engine may ask for. */
+/** The parts of the server that the engine's requests use. */
 export interface Surroundings {
-  /** Paths of the files; an empty one is none. */
+  /** The paths of the configuration file, the ACL file and nodes.conf. Each is empty if there is no such file. */
   config: string;
   users: string;
   cluster: string;
-  /** Who supervises the server, and where it listens. */
+  /** The value of `process_supervised` in INFO. */
   supervisor: string;
   settings: HostSettings;
   /** Resolves the alias of a parameter. Other names are returned unchanged. */
   canonicalName(name: string): string;
-  /** Where the database is kept. */
+  /** The database's store, if it has one. */
   store(): Store | undefined;
   /** Locks the data directory for writing. Returns the reason if that fails. */
   claimStore(): string | undefined;
   onRole(role: Role): void;
   /** The values of `save` and `appendonly` at startup, unless the options chose them. */
   impliedPersistence(): Readonly<Record<string, string>> | undefined;
-  /** What is done by TLS, if anything is. */
+  /** The TLS configuration, if TLS is used. */
   tls?: Secured;
 }
 
-/** What answers the engine. */
+/**
+ * Returns the request handler. Its result is the requested bytes, an error message, or undefined if the request does
+ * not apply.
+ */
 export function serverFiles(around: Surroundings): (what: string, text: Uint8Array) => Uint8Array | string | undefined {
   const { config, users, cluster } = around;
   const turns = eventLoop();
@@ -113,7 +116,7 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
   };
 }
 
-/** What a section of INFO says of this process. */
+/** The lines that describe this process in a section of INFO. */
 function processInfo(section: string, { config, supervisor, settings }: Surroundings): string[] {
   if (section === "server")
     return [
@@ -131,7 +134,7 @@ function processInfo(section: string, { config, supervisor, settings }: Surround
   );
 }
 
-/** A line for each kind of port: its number is the kind's, as in Redis. */
+/** The `listenerN` lines of INFO. As in Redis, N identifies the kind of listener. */
 function listeners({ port, tlsPort, unixSocket, bind }: HostSettings): string[] {
   const hosts = bind.map((host) => `bind=${host}`).join();
   const kinds = [
@@ -142,7 +145,10 @@ function listeners({ port, tlsPort, unixSocket, bind }: HostSettings): string[] 
   return kinds.flatMap((line, at) => (line ? [`listener${at}:${line}`] : []));
 }
 
-/** How often the program's loop turned and how long it worked, in all and since somebody looked a second ago or longer; only where that is known. */
+/**
+ * Returns a function that produces the `eventloop_*` lines of INFO, if the runtime has the metrics. The instantaneous
+ * values cover the time since an earlier call, at least a second ago.
+ */
 function eventLoop(): () => string[] {
   type Look = [at: number, cycles: number, micros: number];
   const look = (): Look => {
@@ -169,7 +175,9 @@ function eventLoop(): () => string[] {
   };
 }
 
-/** Has what is done by TLS go by other parameters, names and values in turn; says what is wrong with them. */
+/**
+ * Applies new `tls-*` parameters, given as alternating names and values. Returns an error message if they are invalid.
+ */
 function renewed(tls: Secured | undefined, words: readonly string[]): Uint8Array | string | undefined {
   try {
     tls?.renew(Object.fromEntries(words.flatMap((name, at) => (at % 2 === 0 && name ? [[name, words[at + 1]!]] : []))));
@@ -179,14 +187,14 @@ function renewed(tls: Secured | undefined, words: readonly string[]): Uint8Array
   }
 }
 
-/** Reads what the database's own store has, where that answers at once: names, or an object. */
+/** Lists the objects of a synchronous store, or reads one. */
 function fromStore(store: Store | undefined, what: string, name: string): Uint8Array | string | undefined {
   if (!store?.synchronous) return undefined;
   if (what === "store list") return encode((store.list("") as string[]).join("\n"));
   return store.get(name) as Uint8Array | undefined;
 }
 
-/** Writes a file whole or not at all; a link to it stays one, and who may read it stays as it is. */
+/** Replaces a file atomically. Symbolic links and permissions are preserved. */
 export function replaceFile(link: string, bytes: Uint8Array): void {
   const path = existsSync(link) ? realpathSync(link) : link;
   const part = `${path}.${process.pid}.part`;
@@ -213,7 +221,7 @@ export function flushDirectory(path: string): void {
     fsyncSync(directory);
     closeSync(directory);
   } catch {
-    // Not every system lets a directory be flushed.
+    // Some systems cannot fsync a directory.
   }
 }
 
@@ -243,8 +251,8 @@ function withPersistence(parameters: Parameter[], implied: Readonly<Record<strin
 }
 
 /**
- * A configuration with these values: each in the place of its first line, behind the others where it has none and is not the default.
- * Comments, and lines that are not the engine's, stay as they are. Where users have a file of their own none stand here.
+ * Rewrites a configuration. Each parameter replaces its first line, or is appended if it has none and differs from the
+ * default. Comments and unknown lines are preserved. With `usersApart`, users are in an ACL file and are left out.
  */
 function rewritten(
   text: string,
@@ -280,7 +288,7 @@ function rewritten(
 
 const GENERATED = "# Generated by CONFIG REWRITE";
 
-/** A word as it stands in a configuration: in quotes where it would be read as something else. */
+/** Formats a word for a configuration file, with quotes if it would otherwise be misread. */
 const quoted = (word: Uint8Array) =>
   word.length > 0 && word.every((byte) => byte > 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x27 && byte !== 0x5c)
     ? decoder.decode(word)

@@ -1,4 +1,4 @@
-// A server in front of an engine that has its options: what it reads back, where it listens, how it ends.
+// Runs a server on a configured engine: loads its data, starts its listeners, and sets up its shutdown.
 import { rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
@@ -15,10 +15,10 @@ import type { supervisor } from "./supervisor.js";
 import { type HostSettings, UsageError } from "../options.js";
 import type { Secured } from "./tls.js";
 
-/** Bytes that WebAssembly's memory can come to. */
+/** The maximum size of WebAssembly memory. */
 const MOST = 2 ** 32;
 
-/** What a server's start is given beside its settings. */
+/** The callbacks and flags that a server is started with, besides its settings. */
 export interface Surroundings {
   say: Say;
   /** Called when the server becomes a replica or a master. */
@@ -26,17 +26,17 @@ export interface Surroundings {
   /** Called when the server has locked its data directory. */
   onLocked?: () => void;
   watcher: ReturnType<typeof supervisor>;
-  /** What a sentinel adds to the files that the engine asks for. */
+  /** Set for a sentinel. Wraps the handler of the engine's requests. */
   files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
-  /** Told when an end was called off. */
+  /** Called when a shutdown is aborted. */
   stays?: () => void;
-  /** How it hears of signals, where another thread listens to them. */
+  /** Registers the signal handler, if another thread listens for signals. */
   signals?: typeof onSignals;
-  /** Whoever had the storage is known to be gone. */
+  /** Whether the store's previous owner is known to have exited, so that its lock may be taken over. */
   takeOver?: boolean;
 }
 
-/** Starts the server of an engine that has its options. */
+/** Starts a server. The engine must already be configured. */
 export async function startServer(db: Cachelet, settings: HostSettings, surroundings: Surroundings): Promise<void> {
   const { instance } = db;
   const { say, onRole, onLocked = () => {}, watcher, files: more } = surroundings;
@@ -74,7 +74,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   instance.door.setFiles(more?.(files) ?? files);
   instance.door.rarely((engine) => engine.set_log((level: number, text: string) => say(text, level)));
   if (users) loadUsers(db);
-  // Who it is must outlive it.
+  // A sentinel's ID must survive a restart.
   if (more) db.call("SENTINEL", "FLUSHCONFIG");
   const limit = Number(parameter("maxmemory"));
   if (limit > MOST)
@@ -84,7 +84,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
     implied = { save: parameter("save"), appendonly: parameter("appendonly") };
 }
 
-/** Writes what nobody may be there to read. */
+/** Runs a write whose failure does not matter. */
 export function attempt(write: () => void): void {
   try {
     write();
@@ -127,7 +127,7 @@ async function run(
     say,
     explain,
     signals,
-    // Its listeners may still be on their way.
+    // The listeners may still be starting.
     close: async () => (await starting?.catch(() => undefined))?.close(),
     forget: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),
     ...(stays ? { stays } : {}),
@@ -156,7 +156,7 @@ async function run(
   let noHttp = "";
   const listen = () =>
     (starting = serve(db, options).catch((error: unknown) => {
-      // Whoever wants RESP need not know that there is another port, until it is taken.
+      // The HTTP port is optional unless the user asked for it.
       if (settings.wantsHttp || !(error as { isHttp?: boolean }).isHttp) throw error;
       noHttp = explain(error);
       return serve(db, { ...options, httpPort: false });
@@ -164,12 +164,12 @@ async function run(
   if (store) await load(db, { store, settings, say, takeOver }, listen);
   const server = await (starting ?? listen());
   if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
-  // Where any was asked for, replicas and sentinels tell others the one it got.
+  // With `--port any`, replicas and sentinels must announce the port that was assigned.
   const got = server.resp.find(({ port }) => port > 0);
   if (settings.port === "any" && got) settings.port = got.port;
   // Other nodes can reach it now.
   db.instance.door.rarely((engine) => engine.join_cluster(Date.now()));
-  // A master that was named is called.
+  // This connects to the master, if one is configured.
   db.instance.arrange();
   if (settings.pidfile) writeFileSync(settings.pidfile, `${process.pid}\n`);
 
@@ -184,7 +184,10 @@ async function run(
   if (settings.ignored.length > 0) say(`  ignored parameters: ${settings.ignored.join(", ")}`);
 }
 
-/** Reads the database back. Clients are served from the beginning, and answered LOADING; a cluster's node is silent until it has its data. */
+/**
+ * Loads the data. Clients can connect meanwhile and get LOADING, except on a cluster node, which listens only
+ * afterwards.
+ */
 async function load(db: Cachelet, loading: Loading, listen: () => Promise<Server>): Promise<void> {
   let server: Server | undefined;
   let refused: unknown;
@@ -200,14 +203,14 @@ async function load(db: Cachelet, loading: Loading, listen: () => Promise<Server
     await loadData(db, loading.settings.clusterPort ? loading : { ...loading, listen: onLoading });
   } catch (error) {
     await server?.close();
-    // Whoever closed the database meanwhile ends the process.
+    // A shutdown is in progress, and will exit the process.
     if (db.instance.closed) return new Promise(() => {});
     if (!db.instance.persistence) attempt(() => loading.store.close());
     throw refused ?? error;
   }
 }
 
-/** What went wrong, for whoever started the server. */
+/** Turns an error into a message for the person who started the server. */
 export function explain(error: unknown): string {
   if (error instanceof UsageError || error instanceof UnsafeAddressError) return error.message;
   const { code, message, address, port } = error as Error & { code?: string; address?: string; port?: number };

@@ -1,7 +1,7 @@
-// What a supervisor is told of a server (`supervised`), and how a server goes into the background (`daemonize`).
+// Implements `supervised` and `daemonize`.
 import { spawn } from "node:child_process";
 
-/** Who looks after the server; found out where `supervised` is `auto`. */
+/** Resolves the `supervised` parameter. `auto` detects the supervisor from the environment. */
 export function supervisor(parameter: string): "systemd" | "upstart" | "no" {
   const { NOTIFY_SOCKET, UPSTART_JOB } = process.env;
   if (parameter !== "auto") return parameter as "systemd" | "upstart" | "no";
@@ -9,8 +9,8 @@ export function supervisor(parameter: string): "systemd" | "upstart" | "no" {
 }
 
 /**
- * Tells the supervisor that the server serves. systemd listens on a socket of a kind that neither Node nor Deno has, so that its own
- * program `systemd-notify` tells it.
+ * Notifies the supervisor that the server is ready. systemd listens on a Unix datagram socket, which neither Node nor
+ * Deno supports, so this runs `systemd-notify`.
  */
 export function tellReady(who: "systemd" | "upstart" | "no", say: (text: string) => void): void {
   if (who === "upstart") process.kill(process.pid, "SIGSTOP");
@@ -25,10 +25,10 @@ export function tellReady(who: "systemd" | "upstart" | "no", say: (text: string)
   program.on("exit", (code) => code && failed(`exited with ${code}`));
 }
 
-/** Says to the program that it is the one in the background. */
+/** The environment variable that marks the background process. */
 const MARK = "CACHELET_IN_BACKGROUND";
 
-/** Starts this program once more, without a terminal; false where this one is it already. */
+/** Starts a detached copy of this process. Returns false if this process is that copy. */
 export function goIntoBackground(): boolean {
   if (process.env[MARK]) return false;
   const runtime = "Deno" in globalThis ? ["run", "-A"] : process.execArgv;

@@ -1,12 +1,12 @@
-// The system's log, for `syslog-enabled`. It listens on a socket of a kind that neither Node nor Deno has, so that the system's own program
-// `logger` passes the lines on: one for each importance, since not every logger reads that from a line.
+// Implements `syslog-enabled`. syslog listens on a Unix datagram socket, which neither Node nor Deno supports, so lines
+// are piped to `logger`. Each severity has its own process, because not every `logger` can read it from a line.
 import { spawn } from "node:child_process";
 import type { Writable } from "node:stream";
 
-/** By how important the engine takes a line. */
+/** Indexed by the engine's log level. */
 const SEVERITIES = ["debug", "info", "notice", "warning"];
 
-/** What writes lines into the system's log. `failed` is told once why it does not. */
+/** Returns a function that writes a line to syslog. `failed` is called once if that stops working. */
 export function systemLog(
   ident: string,
   facility: string,
@@ -19,14 +19,14 @@ export function systemLog(
     isLost = true;
   };
   const start = (severity: string): Writable => {
-    // Not every logger can be told the process, and all take it in this form.
+    // Not every `logger` has an option for the PID, but all accept it in the tag.
     const child = spawn("logger", ["-t", `${ident}[${process.pid}]`, "-p", `${facility}.${severity}`], {
       stdio: ["pipe", "ignore", "ignore"],
     });
     child.on("error", (error: NodeJS.ErrnoException) => lose(error.code === "ENOENT" ? "is missing" : error.message));
     child.on("exit", (code, signal) => lose(`exited with ${signal ?? code}`));
     child.stdin.on("error", () => {});
-    // Deno has nothing to let go of where there is no such program.
+    // In Deno, unref() works only on a process that has started.
     child.on("spawn", () => child.unref());
     return child.stdin;
   };

@@ -1,4 +1,4 @@
-// Redis' parameters for TLS, as what the server and Node's sockets take.
+// Converts Redis' `tls-*` parameters to options for the server and for Node's sockets.
 import { readdirSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
@@ -12,20 +12,20 @@ import { UsageError } from "../options.js";
 
 const CLIENTS = { yes: "required", optional: "optional", no: "none" } as const;
 
-/** What a server does by TLS: its port, and its calls to other servers. Clients may change the `tls-` parameters that both go by. */
+/** A server's TLS configuration, for its TLS port and its outgoing connections. CONFIG SET can change it. */
 export class Secured {
   #given: Readonly<Record<string, string>>;
   #dial: Dial | undefined;
-  /** Where clients connect by TLS. */
+  /** The TLS listeners. */
   listeners: readonly Listener[] = [];
 
-  /** `given` has all `tls-` parameters by name; fails where they do not suffice. */
+  /** `given` holds the `tls-*` parameters by name. Throws if they are insufficient for `tls-replication`. */
   constructor(given: Readonly<Record<string, string>>) {
     this.#given = given;
     if (given["tls-replication"] === "yes") this.#dial = securedDial(given);
   }
 
-  /** Goes by other parameters from now on; where they do not suffice nothing changes. */
+  /** Applies new parameters. If they are invalid, it throws and changes nothing. */
   renew(given: Readonly<Record<string, string>>): void {
     const { "tls-replication": replicates } = given;
     const options = this.listeners.length > 0 ? tlsOptions(given) : undefined;
@@ -34,7 +34,7 @@ export class Secured {
     ((this.#given = given), (this.#dial = dial));
   }
 
-  /** What the port takes. */
+  /** The options of the TLS port. */
   get options(): TlsOptions {
     return tlsOptions(this.#given);
   }
@@ -43,8 +43,8 @@ export class Secured {
 }
 
 /**
- * Connects to other servers as `tls-replication` has it: both sides show a certificate of an authority that they share, whatever the name in
- * it. The own one is that of the port, unless there is one for this.
+ * Connects to other servers for `tls-replication`. Both sides present a certificate from a shared CA, and host names
+ * are not checked. The client certificate is `tls-client-cert-file`, or else the server's own.
  */
 function securedDial(given: Readonly<Record<string, string>>): Dial {
   const own: Record<string, string> = given["tls-client-cert-file"]
@@ -72,7 +72,7 @@ function securedDial(given: Readonly<Record<string, string>>): Dial {
   };
 }
 
-/** The options of a port with TLS, from `tls-*` parameters by name; files are read. */
+/** Builds the options of a TLS port from the `tls-*` parameters, and reads the files that they name. */
 export function tlsOptions(given: Readonly<Record<string, string>>): TlsOptions {
   const fail = (name: string, why: string): never => {
     throw new UsageError(`${name}: ${why}`);
@@ -101,7 +101,7 @@ export function tlsOptions(given: Readonly<Record<string, string>>): TlsOptions 
   if (versions.some((version) => version !== "tlsv1.2" && version !== "tlsv1.3"))
     fail("tls-protocols", "only TLSv1.2 and TLSv1.3 are supported");
   const named = (version: string) => version.replace("tls", "TLS") as "TLSv1.2" | "TLSv1.3";
-  // Redis has a list for each of the two versions, OpenSSL's names tell them apart.
+  // Redis has separate cipher lists for TLS 1.2 and 1.3. In OpenSSL, the names for 1.3 start with `TLS_`.
   const usual = (isNew: boolean) =>
     DEFAULT_CIPHERS.split(":")
       .filter((name) => name.startsWith("TLS_") === isNew)

@@ -1,15 +1,16 @@
-// Links between the threads of `cachelet serve --workers`: the bus, replication and moves of slots go by MessagePort. The caller makes a
-// channel, and the first thread hands its other end to who is called. All other addresses are dialled as ever.
+// Connections between the threads of `cachelet serve --workers`. The cluster bus, replication and slot migration use a
+// MessagePort. The connecting worker creates the channel, and the main thread passes its other end to the target.
+// Connections to all other addresses use sockets.
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { Connection, Instance, Transport } from "../../database/instance.js";
 
-/** Where the workers listen, by their numbers. */
+/** The addresses of the workers, by index. */
 export interface Siblings {
   readonly host: string;
   readonly nodes: readonly { readonly port: number; readonly bus: number }[];
 }
 
-/** One worker calls another. */
+/** A request from one worker to connect to another. */
 export interface Call {
   readonly from: number;
   readonly to: number;
@@ -17,20 +18,23 @@ export interface Call {
   readonly channel: MessagePort;
 }
 
-/** Bytes; the question whether all of them were taken, and its answer; the end. */
+/** Data, a request to acknowledge all data so far, that acknowledgement, or the end of the connection. */
 type Message = Uint8Array | "taken?" | "taken" | "end";
 
-/** Bytes that are sent before the other side has to answer. What waits beyond them waits in the engine, under its limits of output. */
+/**
+ * The bytes that are sent before waiting for an acknowledgement. Further output stays in the engine, under its output
+ * buffer limits.
+ */
 const WINDOW = 1 << 20;
 
-/** A worker's ends of its links. */
+/** One worker's connections to the other workers. */
 export class WorkerLinks {
   readonly #instance: Instance;
   readonly #siblings: Siblings;
-  /** What ends each link, and which worker is at its other side. */
+  /** Maps the function that closes each connection to the index of the worker at its other end. */
   readonly #open = new Map<() => void, number>();
 
-  /** Takes over the links of worker `from` to its siblings; `send` hands a call to the first thread. */
+  /** Intercepts the connections of worker `from` to the other workers. `send` passes a request to the main thread. */
   constructor(instance: Instance, siblings: Siblings, from: number, send: (call: Call) => void) {
     this.#instance = instance;
     this.#siblings = siblings;
@@ -46,7 +50,7 @@ export class WorkerLinks {
     };
   }
 
-  /** Answers a call. The caller needs a password like any other. */
+  /** Accepts a connection. The other worker must authenticate like any client. */
   accept({ from, to, port, channel }: Call): void {
     if (this.#instance.closed) return hangUp(channel);
     const { host, nodes } = this.#siblings;
@@ -57,7 +61,7 @@ export class WorkerLinks {
     );
   }
 
-  /** Ends the links to a worker whose thread is gone. */
+  /** Closes the connections to a worker whose thread has exited. */
   lose(worker: number): void {
     for (const [end, other] of this.#open) if (other === worker) end();
   }
@@ -81,7 +85,7 @@ export class WorkerLinks {
     let sent = 0;
     return {
       write(bytes) {
-        // A view would take its whole buffer along.
+        // Posting a view would copy its whole buffer.
         const own = bytes.slice();
         channel.postMessage(own, [own.buffer]);
         sent += bytes.length;
@@ -95,7 +99,7 @@ export class WorkerLinks {
   }
 }
 
-/** Ends a link, or refuses a call. */
+/** Closes or refuses a connection. */
 export function hangUp(channel: MessagePort): void {
   channel.postMessage("end" satisfies Message);
   channel.close();

@@ -1,4 +1,5 @@
-// One thread of `cachelet serve --workers`: a server like any other, that gets its options, its log and its end from the thread that started it.
+// One thread of `cachelet serve --workers`. It is an ordinary server, except that the main thread supplies its options,
+// writes its log and forwards signals.
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { Cachelet } from "../../client/client.js";
@@ -13,12 +14,12 @@ import type { Notice, Order, Start } from "./workers.js";
 const port = parentPort!;
 const tell = (notice: Notice) => port.postMessage(notice);
 const { module, options, takeOver, index, siblings } = workerData as Start;
-/** Before its server listens there is nothing to end. */
+/** Until the server has started, a signal just exits the thread. */
 let signalled: Signalled = () => process.exit(0);
 const signals = (listener: Signalled) => void (signalled = listener);
 
 try {
-  // How this platform connects to others.
+  // Loads the platform's support for outgoing connections.
   await ("Deno" in globalThis ? import("../../platform/deno.js") : import("../../platform/node.js"));
   const db = new Cachelet(new Instance(module));
   const links = new WorkerLinks(db.instance, siblings, index, (call) =>

@@ -1,5 +1,6 @@
-// `cachelet serve --workers 4`: a thread for each node of a cluster. This one starts them, joins them, replaces those that die, and ends
-// them. They reach each other by MessagePort (worker-links.ts), and listen on the ports of their bus for nodes elsewhere.
+// The main thread of `cachelet serve --workers`, which runs each node of a cluster in a worker thread. It starts the
+// workers, joins them, restarts those that die, and shuts them down. They reach each other by MessagePort
+// (worker-links.ts), and listen on their bus ports for external nodes.
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { resolve } from "node:path";
@@ -12,21 +13,21 @@ import { NOTICE, type Role, type Say, WARNING } from "./log.js";
 import { type Call, hangUp, type Siblings } from "./worker-links.js";
 import { claimWorkersDirectory } from "./workers-directory.js";
 
-/** What a thread is started with. */
+/** The `workerData` of a worker thread. */
 export interface Start {
   module: WebAssembly.Module;
   options: Options;
-  /** Its storage was another thread's, which is gone. */
+  /** Whether a previous thread, which has exited, held the lock of its store. */
   takeOver: boolean;
-  /** Its number among them. */
+  /** The worker's index, from 0. */
   index: number;
   siblings: Siblings;
 }
 
-/** What a thread is told: to run a command; of a signal, of a call, of a worker that is gone. */
+/** A message to a worker: a command, a signal, a connection request, or the exit of another worker. */
 export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM" } | { call: Call } | { gone: number };
 
-/** What a thread tells. */
+/** A message from a worker. `stays` means that its shutdown was aborted. */
 export type Notice =
   | { say: string; level: number | undefined; role: Role }
   | { locked: true }
@@ -37,14 +38,16 @@ export type Notice =
   | { id: number; reply: Reply }
   | { id: number; error: string };
 
-/** Before the second start of a thread that dies again and again, in milliseconds: twice as long each time, up to the most. */
+/**
+ * The backoff for a worker that keeps dying. The first restart is immediate, and later delays double up to the maximum.
+ */
 const PAUSE = 500;
 const MOST = 30_000;
 
-/** How long a thread has to live for its next death to be a new one, in milliseconds. */
+/** A thread that has run for this long resets the backoff. */
 const LIVED = 60_000;
 
-/** What a node has of the whole. */
+/** The interface from a node to the cluster that owns it. */
 interface Whole {
   say: Say;
   siblings(): Siblings;
@@ -53,15 +56,15 @@ interface Whole {
   ended(node: WorkerNode, code: number): void;
 }
 
-/** A node, in whichever thread it is now. */
+/** A cluster node. It outlives its threads. */
 class WorkerNode implements ClusterNode {
   id = "";
   isCurrent = false;
-  /** It was told to end. */
+  /** Whether it was sent a signal to shut down. */
   isTold = false;
   #thread: Worker | undefined;
   #isReady = false;
-  /** Its last thread had locked the data directory. A lock of anybody else must not be taken over. */
+  /** Whether its last thread had locked the data directory. The lock of another process must not be taken over. */
   #hasLock = false;
   #started = 0;
   #deaths = 0;
@@ -90,7 +93,7 @@ class WorkerNode implements ClusterNode {
     return this.#thread !== undefined;
   }
 
-  /** Starts its thread; resolves when it serves, and rejects with what was wrong when it ends before that. */
+  /** Starts a thread. Resolves when it is ready, and rejects with the reason if it exits before that. */
   async start(module: WebAssembly.Module): Promise<void> {
     const workerData: Start = {
       module,
@@ -134,7 +137,7 @@ class WorkerNode implements ClusterNode {
     this.id = String(await this.ask("CLUSTER", "MYID"));
   }
 
-  /** Runs a command there. */
+  /** Runs a command on the node. */
   ask(...args: Arg[]): Promise<Reply> {
     return new Promise((done, fail) => {
       if (!this.#thread) return fail(new Error(`${this.name} is not running`));
@@ -149,13 +152,13 @@ class WorkerNode implements ClusterNode {
     this.#order({ signal });
   }
 
-  /** Hands it another worker's call, which is refused until it serves. */
+  /** Passes on another worker's connection request. It is refused until this node is ready. */
   answer(call: Call): void {
     if (this.#isReady) this.#thread?.postMessage({ call } satisfies Order, [call.channel]);
     else hangUp(call.channel);
   }
 
-  /** Tells it that another worker's thread is gone. */
+  /** Reports that another worker's thread has exited. */
   lose({ index }: WorkerNode): void {
     this.#order({ gone: index });
   }
@@ -164,7 +167,7 @@ class WorkerNode implements ClusterNode {
     this.#thread?.postMessage(order);
   }
 
-  /** Waits before another start, longer the sooner it died. */
+  /** Waits for the backoff before a restart. */
   async rest(): Promise<void> {
     if (Date.now() - this.#started > LIVED) this.#deaths = 0;
     const pause = this.#deaths === 0 ? 0 : Math.min(PAUSE * 2 ** (this.#deaths - 1), MOST);
@@ -173,11 +176,11 @@ class WorkerNode implements ClusterNode {
   }
 }
 
-/** Starts the workers; resolves when they are a cluster that serves. */
+/** Starts the workers. Resolves when they have formed a cluster. */
 export async function serveWorkers(module: WebAssembly.Module, options: Options, say: Say): Promise<void> {
   const { workers, replicas, pidfile, bind } = options.settings;
   const root = claimWorkersDirectory(options.settings);
-  // Where they meet is how clients are told of them: no address that stands for all.
+  // Clients are redirected to the address at which the nodes meet, so it must not be a wildcard.
   const host =
     bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";
   const folderOf = (worker: number) => resolve(root, `worker-${worker + 1}`);
@@ -190,7 +193,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   let worst = 0;
 
   const end = (why: string, signal: "SIGINT" | "SIGTERM" = "SIGTERM") => {
-    if (isEnding) process.exit(1); // Asked twice: at once.
+    if (isEnding) process.exit(1); // A second request exits at once.
     isEnding = true;
     say(why);
     for (const node of nodes) node.signal(signal);
@@ -202,7 +205,8 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     process.exit(worst);
   };
   const replace = async (node: WorkerNode) => {
-    // Without storage it would come back empty, and its replicas would follow it there: one of them takes its place first.
+    // Without storage, the node would restart empty, and its replicas would copy that. So one of them is promoted
+    // first.
     const heir = await heirOf(
       node,
       nodes.filter(({ isThere }) => isThere),
@@ -218,7 +222,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
       await node.start(module);
       if (await settled(node, heir !== undefined)) say(`${node.name} restarted`);
     } catch (error) {
-      // Its end is heard of by itself.
+      // The thread's exit event starts the next attempt.
       if (!isEnding) say(`${node.name} failed to restart: ${(error as Error).message}`, WARNING);
     }
   };
@@ -226,7 +230,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     say,
     siblings: () => ({ host, nodes: nodes.map(({ port, bus }) => ({ port, bus })) }),
     called: (call) => nodes[call.to]!.answer(call),
-    // One cannot write what it has to: the server goes on, the others with it.
+    // A worker could not save and aborted its shutdown, so those that have already exited are restarted.
     stays() {
       if (!isEnding) return;
       isEnding = false;
@@ -252,11 +256,11 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   onSignals((signal, why) => end(why, signal));
   try {
     await Promise.all(nodes.map((node) => node.start(module)));
-    // One that dies from here on is replaced.
+    // From here on, a worker that dies is restarted.
     isServing = true;
     for (const line of await assemble(nodes, replicas, host)) say(`  ${line}`);
   } catch (error) {
-    // Whoever ended it meanwhile ends the process.
+    // A shutdown is in progress, and will exit the process.
     if (isEnding) return new Promise(() => {});
     isServing = false;
     for (const node of nodes) node.signal("SIGTERM");

@@ -1,6 +1,8 @@
-// `cachelet feed`: a replica of a Redis server that is the master of a database which nobody can call, or which is to sleep in between: a
-// Durable Object. Each message wakes that, and is a row in its storage: so what comes within a fraction of a second is one message, and
-// signs of life, which a master sends every ten seconds, wait for data, a minute at most.
+// `cachelet feed`: replicates a Redis server, and acts as the master of a database that cannot connect to that server
+// itself or should hibernate, such as a Durable Object.
+//
+// Each message wakes the object and writes a row. So the data of a fraction of a second is combined into one message,
+// and heartbeats, which a master sends every ten seconds, are held back until there is data, for up to a minute.
 import type { Connection, Transport } from "../../database/instance.js";
 import type { Cachelet } from "../../client/client.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
@@ -19,20 +21,20 @@ Set CACHELET_TOKEN if the target requires a token.
 
 const PING = Buffer.from(encodeCommand(["PING"]));
 
-/** Milliseconds between two messages, and between two that hold nothing but signs of life. */
+/** The minimum interval between messages, and between messages that contain only heartbeats. */
 const GATHER = 200;
 const HOLD = 60_000;
 
-/** Bytes that are sent at once. */
+/** This much pending data is sent without waiting. */
 const LONG = 64 << 10;
 
-/** Milliseconds between two confirmations on behalf of a replica that sleeps. */
+/** How often REPLCONF ACK is sent on behalf of a hibernating replica. */
 const CONFIRM = 20_000;
 
-/** Milliseconds until a connection that broke is made again: twice as many each time, up to the second number. */
+/** The first and the longest delay before reconnecting. The delay doubles each time. */
 const RETRY = [500, 30_000] as const;
 
-/** Runs until it is stopped, or refused; resolves with the exit code. */
+/** Runs until the process is stopped or the target refuses the connection. Resolves with the exit code. */
 export async function feedCommand(args: readonly string[]): Promise<number> {
   if (args.includes("--help")) {
     process.stdout.write(HELP);
@@ -67,14 +69,14 @@ export async function feedCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Whether there are only signs of life in these bytes. */
+/** Whether the bytes contain only PING commands. */
 function isSignOfLife(bytes: Uint8Array): boolean {
   if (bytes.length % PING.length !== 0) return false;
   for (let at = 0; at < bytes.length; at++) if (bytes[at] !== PING[at % PING.length]) return false;
   return true;
 }
 
-/** Gathers what goes to the other side. */
+/** Batches the replication stream into WebSocket messages. */
 class Messages implements Transport {
   readonly #socket: WebSocketClient;
   #parts: Uint8Array[] = [];
@@ -89,7 +91,7 @@ class Messages implements Transport {
   }
 
   write(bytes: Uint8Array): boolean {
-    // They are the engine's own.
+    // The engine reuses its buffer.
     this.#parts.push(bytes.slice());
     this.#length += bytes.length;
     this.#hasData ||= !isSignOfLife(bytes);
@@ -105,12 +107,12 @@ class Messages implements Transport {
     [this.#parts, this.#length, this.#hasData, this.#last] = [[], 0, false, performance.now()];
   }
 
-  /** The socket takes bytes again. */
+  /** The socket can accept data again. */
   drained(): void {
     this.#isFull = false;
   }
 
-  /** Nothing more is to be sent. */
+  /** Cancels the pending message. */
   stop(): void {
     clearTimeout(this.#timer);
   }
@@ -121,7 +123,7 @@ class Messages implements Transport {
   }
 }
 
-/** Connects, and feeds as long as the connection lasts; rejects when it ends. */
+/** Connects, and replicates for as long as the connection lasts. Rejects when it closes. */
 async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
   let fail!: (error: Error) => void;
   const ended = new Promise<never>((_, reject) => (fail = reject));
@@ -130,7 +132,9 @@ async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
   let messages: Messages | undefined;
   let toLogin = url.password ? 1 : 0;
   let greeting = "";
-  /** Takes what is answered before the other side speaks as a replica: OK for a password, then an array. */
+  /**
+   * Handles the target's output until it starts its handshake as a replica: OK for AUTH, and then its first command.
+   */
   const greet = (bytes: Uint8Array) => {
     greeting += Buffer.from(bytes).toString("latin1");
     const end = greeting.indexOf("\r\n");

@@ -1,4 +1,4 @@
-// How far something is that takes a while: a bar with its rate and the time left, where a person looks at it.
+// A progress bar for long operations, with the rate and the remaining time.
 
 /** The part of a terminal that is used here. */
 interface Terminal {
@@ -6,11 +6,11 @@ interface Terminal {
   write(text: string): unknown;
 }
 
-/** What comes by, and how it is counted. */
+/** How to measure the progress of a sequence of items. */
 interface Count<T> {
-  /** What is being done. */
+  /** Names the operation. */
   label: string;
-  /** What all of it comes to; 0 where nobody knows. */
+  /** The total in `unit`, or 0 if it is unknown. */
   total: number;
   unit: "keys" | "MB";
   of(item: T): number;
@@ -18,7 +18,7 @@ interface Count<T> {
   logs?: boolean;
 }
 
-/** Before the first line, and between two, in milliseconds. */
+/** The delay before the first update, and the interval between updates on a terminal. */
 const FIRST = 500,
   NEXT = 100;
 
@@ -26,7 +26,7 @@ const LOG_INTERVAL_MS = 5_000;
 
 const WIDTH = 20;
 
-/** Passes items on as they come. On a terminal, a line says how far they have come; it is gone at the end. */
+/** Yields the items unchanged. On a terminal, it shows a progress line, and erases it at the end. */
 export async function* watched<T>(
   items: AsyncIterable<T> | Iterable<T>,
   { label, total, unit, of, logs }: Count<NoInfer<T>>,

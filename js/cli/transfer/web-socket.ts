@@ -1,4 +1,4 @@
-// A client's end of a WebSocket, which Node 20 lacks: RFC 6455 over its HTTP client, without extensions.
+// A WebSocket client, which Node 20 lacks: RFC 6455 over Node's HTTP client, without extensions.
 import { createHash, randomBytes } from "node:crypto";
 import { type IncomingMessage, request as plain } from "node:http";
 import { request as secure } from "node:https";
@@ -14,17 +14,17 @@ const CONTINUATION = 0,
 /** The longest frame that is buffered. Binary frames are passed on in pieces, and have no limit. */
 const LONGEST = 1 << 20;
 
-/** Milliseconds between two looks whether the other side is there. */
+/** The interval between pings, which is also the timeout for a response and for connecting. */
 const LOOK = 20_000;
 
-/** The other side refused the connection, and will again. */
+/** The server refused the connection, and retrying will not help. */
 export class RefusedError extends Error {}
 
-/** What becomes of a connection. */
+/** Receives the events of a connection. */
 export interface Listener {
   /** Takes the next bytes of the stream. Message boundaries are not preserved. */
   message(bytes: Uint8Array): void;
-  /** It takes bytes again. */
+  /** The socket can accept data again. */
   drained(): void;
   closed(why: string): void;
 }
@@ -118,7 +118,7 @@ export class WebSocketClient {
     return this.#socket.write(frame);
   }
 
-  /** Sends a message; false when no more is to be sent until the listener hears that it was taken. */
+  /** Sends a message. Returns false if the caller should wait for `drained` before it sends more. */
   send(bytes: Uint8Array): boolean {
     return this.#write(BINARY, bytes);
   }
@@ -129,7 +129,7 @@ export class WebSocketClient {
   }
 }
 
-/** Connects to a `ws://` or `wss://` address. Rejects with a {@link RefusedError} where trying again is no use. */
+/** Connects to a `ws://` or `wss://` address. Rejects with a {@link RefusedError} if retrying will not help. */
 export function connectWebSocket(
   url: URL,
   headers: Record<string, string>,

@@ -1,3 +1,4 @@
+// The limits of the file store, apart from its implementation.
 import type { Limits } from "../adapter.js";
 
 /** The limits of a directory of files. The server needs them before it opens its directory. */

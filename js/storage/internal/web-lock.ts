@@ -1,17 +1,17 @@
-// The Web Lock that says whether an IndexedDB store has an owner. It ends with the tab or worker that holds it.
+// The Web Lock that marks the owner of an IndexedDB store. It is released when its tab or worker closes.
 import { takenError } from "./browser.js";
 import { failure } from "./indexeddb-connection.js";
 import { withTimeout } from "./stalls.js";
 
 /** A Web Lock that is held. */
 export interface Held {
-  /** Gives it back; others can have it when that is done. */
+  /** Releases the lock. Resolves when others can acquire it. */
   release(): Promise<void>;
-  /** Another stole it. */
+  /** Resolves if another tab or worker steals the lock. */
   readonly stolen: Promise<void>;
 }
 
-/** The lock of a database; undefined where there are none. */
+/** Acquires the lock of a database. Returns undefined if Web Locks are unavailable. */
 export async function claim(name: string, description: string, takeOver: boolean): Promise<Held | undefined> {
   const locks = (globalThis.navigator as Navigator | undefined)?.locks;
   if (!locks) return undefined;
@@ -25,7 +25,7 @@ export async function claim(name: string, description: string, takeOver: boolean
         return new Promise<void>((free) => {
           const release = async () => {
             free();
-            // Browsers keep locks in a process of their own: when it has answered this, it has heard that.
+            // Browsers manage locks in another process. Its answer to a query shows that it has handled the release.
             const confirmed = over.then(() => locks.query());
             // If the lock is still held after all, the next open reports that.
             await withTimeout("release the lock", confirmed).catch(() => {});
