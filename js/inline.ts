@@ -40,17 +40,17 @@ async function compileInBackground(): Promise<WebAssembly.Module> {
   }
 }
 
-const kept = (db: Cachelet, options: OpenOptions): Cachelet => {
+const withFlushOnExit = (db: Cachelet, options: OpenOptions): Cachelet => {
   if (options.storage && typeof document !== "undefined") return flushedWhenHidden(db);
   return settledAtExit(db, endingOf((globalThis as { process?: Program }).process));
 };
 
 /** Opens a database synchronously. */
 export function openSync(options: OpenOptions = {}): Cachelet {
-  return kept(openWith(options.module ?? engineModule(), options), options);
+  return withFlushOnExit(openWith(options.module ?? engineModule(), options), options);
 }
 
 /** Opens a database. */
 export async function open(options: OpenOptions = {}): Promise<Cachelet> {
-  return kept(await openStored(options.module ?? (await compileInBackground()), options), options);
+  return withFlushOnExit(await openStored(options.module ?? (await compileInBackground()), options), options);
 }

@@ -3,7 +3,7 @@
 // After three timeouts in a row the circuit opens, and requests fail at once. After a pause of twice the timeout, one
 // request is let through, and the circuit closes when a request settles in time.
 //
-// The state belongs to the database rather than to a cache, because a Worker creates its cache and its client anew for
+// The state belongs to the database rather than to a cache, because a Worker creates a new cache and client for
 // each request. It holds no promises or timers, which requests of a Worker cannot share.
 import { traitsOf } from "../client/backend.js";
 import { type Duration, milliseconds } from "../errors/duration.js";

@@ -19,11 +19,11 @@ import { word } from "./marks.js";
 import { rethrow } from "./caller-stack.js";
 
 /** How long opening waits for the master's data. */
-const PATIENCE = 10_000;
+const FIRST_SYNC_TIMEOUT_MS = 10_000;
 
 /** How long an intermittent replication link stays open after its last use, and while a caller waits for an offset. */
-const STAY = 1_000;
-const WAIT = 60_000;
+const LINK_IDLE_MS = 1_000;
+const LINK_WAIT_MS = 60_000;
 
 /** Parses the `replicaOf` option. */
 export function masterAt(address: string): RedisUrl {
@@ -80,7 +80,7 @@ export class Arrivals {
   ) {
     this.#instance = instance;
     this.#session = instance.door.open(true);
-    instance.heard = () => this.#waiting.forEach((look) => look());
+    instance.heard = () => this.#waiting.forEach((check) => check());
   }
 
   #role(): Reply[] {
@@ -101,56 +101,56 @@ export class Arrivals {
   }
 
   /** Keeps an intermittent link open for `ms`. */
-  keep(ms = STAY): void {
+  keep(ms = LINK_IDLE_MS): void {
     const { door } = this.#instance;
     if (this.inTurns) this.#instance.work(() => door.rarely((engine) => engine.keep_link(ms, door.now())));
   }
 
   /** Resolves when the replica has reached `offset`. Rejects on timeout, or if the database is closed. */
-  async reached(offset: number, patience?: number): Promise<void> {
-    this.keep(WAIT);
-    await this.#until(() => this.#offset() >= offset, patience);
+  async reached(offset: number, timeoutMs?: number): Promise<void> {
+    this.keep(LINK_WAIT_MS);
+    await this.#until(() => this.#offset() >= offset, timeoutMs);
     if (this.#waiting.size === 0) this.keep();
   }
 
   /** Resolves when the replication link has closed. */
-  rested(patience: number): Promise<void> {
-    return this.#until(() => this.#role()[3] === "connect", patience);
+  rested(timeoutMs: number): Promise<void> {
+    return this.#until(() => this.#role()[3] === "connect", timeoutMs);
   }
 
   /** Waits for the first synchronization. If that fails, data that was loaded from the store is served anyway. */
   async first({ host, port = DEFAULT_PORT }: RedisUrl, db: Cachelet): Promise<void> {
     const hasData = db.recovered?.found ?? false;
-    await this.reached(0, PATIENCE).catch((error: unknown) => {
+    await this.reached(0, FIRST_SYNC_TIMEOUT_MS).catch((error: unknown) => {
       if (hasData) return;
       const { lastError } = this;
       throw new Error(
-        `the master at ${host}:${port} sent no data within ${PATIENCE / 1000} seconds. Check the replicaOf address and credentials` +
+        `the master at ${host}:${port} sent no data within ${FIRST_SYNC_TIMEOUT_MS / 1000} seconds. Check the replicaOf address and credentials` +
           (lastError ? `. Last error: ${lastError}` : ""),
         { cause: error },
       );
     });
   }
 
-  #until(holds: () => boolean, patience?: number): Promise<void> {
+  #until(holds: () => boolean, timeoutMs?: number): Promise<void> {
     return new Promise((done, fail) => {
-      let callOff = () => {};
+      let cancelTimer = () => {};
       const end = (settle: () => void) => {
-        this.#waiting.delete(look);
-        callOff();
+        this.#waiting.delete(check);
+        cancelTimer();
         settle();
       };
-      const look = () => {
+      const check = () => {
         if (this.#instance.closed) end(() => fail(new ClosedError()));
         else if (holds()) end(done);
       };
-      this.#waiting.add(look);
-      if (patience !== undefined)
-        callOff = timer(
-          () => end(() => fail(new Error(`timed out after ${patience} ms waiting for replication`))),
-          patience,
+      this.#waiting.add(check);
+      if (timeoutMs !== undefined)
+        cancelTimer = timer(
+          () => end(() => fail(new Error(`timed out after ${timeoutMs} ms waiting for replication`))),
+          timeoutMs,
         );
-      look();
+      check();
     });
   }
 }
@@ -161,11 +161,11 @@ export const isRefused = (error: unknown) =>
   (error.code === "READONLY" || (error.cause as ReplyError | undefined)?.code === "READONLY");
 
 /** Commands that a replica accepts, but that must run on the master. */
-const PASSED = /^(publish|spublish|watch|unwatch)$/i;
+const MASTER_ONLY = /^(publish|spublish|watch|unwatch)$/i;
 
 /** Whether any of the commands must run on the master, although the replica would accept it. */
 export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
-  commands.some(([name]) => PASSED.test(String(name)));
+  commands.some(([name]) => MASTER_ONLY.test(String(name)));
 
 /** Runs reads on the local replica, and everything else on the master. */
 export class ReplicaExecutor extends LocalExecutor {
@@ -263,7 +263,7 @@ export class ReplicaExecutor extends LocalExecutor {
       this.#cancelDisconnect();
       // An open connection would keep a Durable Object awake.
       if (this.#arrivals.inTurns && !this.#isClosed)
-        this.#cancelDisconnect = timer(() => this.#master.session.disconnectIfIdle(), STAY);
+        this.#cancelDisconnect = timer(() => this.#master.session.disconnectIfIdle(), LINK_IDLE_MS);
     }
   }
 

@@ -94,7 +94,7 @@ let places: Map<string, string> | undefined;
 let gathered: Map<string, string> | undefined;
 
 /** Looks up a command or its subcommand in a table from {@link byName}. */
-function told(table: Map<string, string>, args: Args): string | undefined {
+function lookUp(table: Map<string, string>, args: Args): string | undefined {
   const name = word(args[0]);
   const group = table.get(name);
   return group === CONTAINER ? table.get(`${name}|${word(args[1])}`) : group;
@@ -115,7 +115,7 @@ interface KeyRange {
 const parsedPlaces = new Map<string, KeyRange[]>();
 
 function keyRangesOf(args: Args): readonly KeyRange[] {
-  const text = told((places ??= byName(PLACES)), args);
+  const text = lookUp((places ??= byName(PLACES)), args);
   if (text === undefined) return [];
   let ranges = parsedPlaces.get(text);
   if (ranges) return ranges;
@@ -180,7 +180,7 @@ export function slotOf(args: Args, keys = keysOf(args)): number | undefined {
 }
 
 /** The policy for merging the replies of several nodes, or undefined if the command runs on one node. */
-const policyOf = (args: Args) => told((gathered ??= byName(GATHERED)), args);
+const policyOf = (args: Args) => lookUp((gathered ??= byName(GATHERED)), args);
 
 /** Whether a command without keys is for all nodes. */
 export const isForAll = (args: Args): boolean => policyOf(args) !== undefined && keysOf(args).length === 0;

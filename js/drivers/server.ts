@@ -65,7 +65,7 @@ export const addressOf = (host = "", port: number | string = 6379): string =>
   `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
 /** Normalizes an address to the name of a server, such as `127.0.0.1:6379` for `localhost`. */
-function named(given: string): string {
+function normalized(given: string): string {
   const address = given.replace(/^unix:\/\/[^/]*/, "");
   if (address.startsWith("/")) return address;
   const [, , host = "", port = "6379"] =
@@ -79,7 +79,7 @@ function named(given: string): string {
  * 127.0.0.1:6379. The server is created on first use, and keeps its data until it is closed or the process exits.
  */
 export function serverAt(address = ""): LocalServer {
-  const name = named(address);
+  const name = normalized(address);
   let server = servers.get(name);
   if (!server || server.db.closed) servers.set(name, (server = new LocalServer()));
   return server;

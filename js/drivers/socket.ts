@@ -31,7 +31,7 @@ const removeSocket = (path: string) => process.platform !== "win32" && rmSync(pa
 const removeAll = () => own.forEach(removeSocket);
 
 /** The age from which a socket is removed if nothing listens on it. */
-const AGE = 60_000;
+const STALE_SOCKET_AGE_MS = 60_000;
 
 /**
  * Returns the user's private directory for sockets. If the usual one has another owner or mode, it creates a new one.
@@ -45,11 +45,11 @@ function folder(): string {
 }
 
 /** Removes the sockets of processes that were killed, as test runners do with their workers. */
-function tidy(folder: string): void {
+function removeStaleSockets(folder: string): void {
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
     // A newer socket may be about to listen.
-    if (Date.now() - (lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) < AGE) continue;
+    if (Date.now() - (lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) < STALE_SOCKET_AGE_MS) continue;
     const socket = connect(path, () => socket.destroy());
     socket.on(
       "error",
@@ -62,7 +62,7 @@ function tidy(folder: string): void {
 function place(): string {
   if (process.platform === "win32") return `\\\\.\\pipe\\cachelet-${randomUUID()}`;
   const here = folder();
-  if (own.size === 0) tidy(here);
+  if (own.size === 0) removeStaleSockets(here);
   return join(here, randomUUID().slice(0, 13));
 }
 

@@ -16,8 +16,8 @@ export interface ClusterNode {
 }
 
 /** How long to wait for the cluster to converge before startup continues anyway, and how often to check. */
-const PATIENCE = 15_000;
-const LOOK = 50;
+const CONVERGENCE_TIMEOUT_MS = 15_000;
+const POLL_INTERVAL_MS = 50;
 
 /** The node's view of the cluster, with the node itself first. */
 async function viewOf(node: ClusterNode): Promise<NodeInfo[]> {
@@ -26,8 +26,12 @@ async function viewOf(node: ClusterNode): Promise<NodeInfo[]> {
 }
 
 /** Polls until a condition holds. Returns false on timeout. */
-async function comes(is: () => Promise<boolean>): Promise<boolean> {
-  for (const end = Date.now() + PATIENCE; Date.now() < end; await new Promise((wake) => setTimeout(wake, LOOK)))
+async function waitUntil(is: () => Promise<boolean>): Promise<boolean> {
+  for (
+    const end = Date.now() + CONVERGENCE_TIMEOUT_MS;
+    Date.now() < end;
+    await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS))
+  )
     if (await is()) return true;
   return false;
 }
@@ -67,12 +71,12 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
     // Every pair meets directly, so that all outdated ports are corrected at once.
     for (const [at, node] of nodes.entries())
       for (const { port, bus } of nodes.slice(at + 1)) await node.ask("CLUSTER", "MEET", host, port, bus);
-    if (!(await comes(() => all(nodes, knowAll))))
+    if (!(await waitUntil(() => all(nodes, knowAll))))
       notes.push("some workers are not connected to each other yet. Check CLUSTER NODES");
   }
 
   if (replicas > 0) {
-    const counts = await follow(nodes);
+    const counts = await assignReplicas(nodes);
     if (counts.reduce((sum, count) => sum + count, 0) < counts.length * replicas)
       notes.push(
         `WARNING: ${counts.length} workers already own slots, so too few are left for --cluster-replicas ${replicas}. Start with --workers ${counts.length * (replicas + 1)}`,
@@ -94,7 +98,7 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
  * Makes each master without slots a replica of the master that has the fewest. Returns the number of replicas of each
  * master.
  */
-async function follow(nodes: readonly ClusterNode[]): Promise<number[]> {
+async function assignReplicas(nodes: readonly ClusterNode[]): Promise<number[]> {
   const mine = (await Promise.all(nodes.map(viewOf))).map(([me]) => me!);
   const counts = new Map(
     mine
@@ -116,7 +120,7 @@ async function follow(nodes: readonly ClusterNode[]): Promise<number[]> {
  * Returns false on timeout.
  */
 export async function settled(node: ClusterNode, isReplica = false): Promise<boolean> {
-  return (node.isCurrent = await comes(async () => {
+  return (node.isCurrent = await waitUntil(async () => {
     const [info, state] = (await Promise.all([node.ask("INFO", "replication"), node.ask("CLUSTER", "INFO")])).map(
       String,
     );
@@ -130,16 +134,19 @@ export async function settled(node: ClusterNode, isReplica = false): Promise<boo
 /**
  * Chooses the replica to promote: of the running nodes `there`, the one with the highest offset that replicates `gone`.
  */
-export async function heirOf<N extends ClusterNode>(gone: ClusterNode, there: readonly N[]): Promise<N | undefined> {
-  let heir: N | undefined;
-  let most = -1;
+export async function replicaToPromote<N extends ClusterNode>(
+  gone: ClusterNode,
+  there: readonly N[],
+): Promise<N | undefined> {
+  let best: N | undefined;
+  let highestOffset = -1;
   for (const node of there.filter(({ isCurrent }) => isCurrent)) {
     // Only the node itself is certain to know its current master.
     const [me] = await viewOf(node).catch(() => []);
     if (me?.master !== gone.id) continue;
     const info = String(await node.ask("INFO", "replication").catch(() => ""));
     const offset = Number(/^slave_repl_offset:(\d+)/m.exec(info)?.[1] ?? -1);
-    if (offset > most) [heir, most] = [node, offset];
+    if (offset > highestOffset) [best, highestOffset] = [node, offset];
   }
-  return heir;
+  return best;
 }

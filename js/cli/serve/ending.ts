@@ -15,7 +15,7 @@ export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string) => void;
 export function onSignals(signalled: Signalled): void {
   process.on("SIGINT", () => signalled("SIGINT", "stopping: interrupted"));
   process.on("SIGTERM", () => signalled("SIGTERM", "stopping: termination requested"));
-  withNpx(() => signalled("SIGTERM", "stopping: npx was terminated"));
+  onNpxExit(() => signalled("SIGTERM", "stopping: npx was terminated"));
 }
 
 /** The parts of a server that a shutdown uses. */
@@ -26,18 +26,18 @@ export interface Ending {
   /** Closes the listeners. */
   close(): Promise<void>;
   /** Removes the PID file. */
-  forget(): void;
+  removePidFile(): void;
   /** Called when a shutdown is aborted, and the server keeps running. */
-  stays?(): void;
+  onAborted?(): void;
   /** Registers the signal handler. */
   signals: typeof onSignals;
 }
 
 /** How often a shutdown checks whether the replicas have caught up. */
-const LOOK = 20;
+const POLL_INTERVAL_MS = 20;
 
 /** Installs the handlers for signals and SHUTDOWN. Returns a function that shuts down for any other reason. */
-export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: Ending): End {
+export function setUpShutdown({ db, say, explain, close, removePidFile, onAborted, signals }: Ending): End {
   const { instance } = db;
   let isEnding = false;
   /**
@@ -71,7 +71,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     if (!instance.closed && !(await isReady())) {
       isEnding = false;
       instance.arrange();
-      stays?.();
+      onAborted?.();
       return;
     }
     await close();
@@ -79,7 +79,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
       say(`could not persist all writes: ${explain(error)}`, WARNING);
       code ||= 1;
     });
-    forget();
+    removePidFile();
     say("Cachelet is now ready to exit, bye bye...");
     process.exit(code);
   };
@@ -101,7 +101,7 @@ async function mayEnd(instance: Instance): Promise<boolean> {
     let may: boolean | undefined;
     instance.work(() => (may = instance.door.rarely((engine) => engine.may_end(instance.door.now()))));
     if (may !== false || instance.closed) return may ?? instance.closed;
-    await new Promise((go) => setTimeout(go, LOOK));
+    await new Promise((go) => setTimeout(go, POLL_INTERVAL_MS));
     if (!instance.closed) instance.tick();
   }
 }
@@ -110,14 +110,14 @@ async function mayEnd(instance: Instance): Promise<boolean> {
  * npx exits on a signal without forwarding it. So a server that npx started calls `end` when its parent process
  * changes.
  */
-function withNpx(end: () => void): void {
+function onNpxExit(end: () => void): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = process.env;
   if (event !== "npx" || !script?.includes("cachelet")) return;
   const parent = process.ppid;
-  const looking = setInterval(() => {
+  const polling = setInterval(() => {
     if (process.ppid === parent) return;
-    clearInterval(looking);
+    clearInterval(polling);
     end();
   }, 500);
-  looking.unref();
+  polling.unref();
 }

@@ -10,9 +10,9 @@ import { quote } from "../../resp/print.js";
 import { replaceFile } from "./server-files.js";
 
 /** Limits on running scripts, on queued scripts, and on the retries of one script. */
-const RUNNING = 16;
-const QUEUED = 256;
-const TRIES = 10;
+const MAX_RUNNING = 16;
+const MAX_QUEUED = 256;
+const MAX_RETRIES = 10;
 
 type Files = (what: string, text: Uint8Array) => Uint8Array | string | undefined;
 
@@ -38,10 +38,10 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
           return (error as Error).message;
         }
       case "sentinel script":
-        const [patience, retry, ...words] = decoder.decode(text).split("\0");
+        const [timeout, retry, ...words] = decoder.decode(text).split("\0");
         // The engine is waiting for this call to return, so the script's events must be reported to it later.
         queueMicrotask(() =>
-          scripts.add({ words, patience: Number(patience), retry: Number(retry), retries: 0, at: Date.now() }),
+          scripts.add({ words, timeout: Number(timeout), retry: Number(retry), retries: 0, at: Date.now() }),
         );
         return new Uint8Array();
       case "sentinel scripts":
@@ -119,7 +119,7 @@ export function merged(text: string, lines: readonly string[][]): string {
 interface Script {
   words: string[];
   /** The time limit of a run. `retry` is the delay before the first retry. Both are in milliseconds. */
-  patience: number;
+  timeout: number;
   retry: number;
   retries: number;
   /** When it started, or is scheduled to start. */
@@ -134,7 +134,7 @@ class Scripts {
   constructor(readonly tell: TellEvent) {}
 
   add(script: Script): void {
-    if (this.#all.length >= QUEUED) {
+    if (this.#all.length >= MAX_QUEUED) {
       const oldest = this.#all.findIndex(({ child }) => !child);
       this.#all.splice(Math.max(oldest, 0), 1);
     }
@@ -161,7 +161,7 @@ class Scripts {
 
   #run(): void {
     for (const script of this.#all) {
-      if (this.#all.filter(({ child }) => child).length >= RUNNING) return;
+      if (this.#all.filter(({ child }) => child).length >= MAX_RUNNING) return;
       if (!script.child && script.at <= Date.now()) this.#start(script);
     }
   }
@@ -177,7 +177,7 @@ class Scripts {
     const late = setTimeout(() => {
       this.tell(3, "-script-timeout", `${path} ${pid}`);
       child.kill("SIGKILL");
-    }, script.patience);
+    }, script.timeout);
     let isOver = false;
     const end = (code: number, signal: number) => {
       if (isOver) return;
@@ -185,7 +185,7 @@ class Scripts {
       clearTimeout(late);
       delete script.child;
       this.tell(0, "-script-child", `${pid} ${code} ${signal}`);
-      if ((code === 1 || signal > 0) && script.retries < TRIES) {
+      if ((code === 1 || signal > 0) && script.retries < MAX_RETRIES) {
         const delay = script.retry * 2 ** script.retries++;
         script.at = Date.now() + delay;
         setTimeout(() => {

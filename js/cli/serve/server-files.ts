@@ -21,7 +21,7 @@ import { textOf } from "../input.js";
 import type { HostSettings } from "../options.js";
 import { quote } from "../../resp/print.js";
 import type { Role } from "./log.js";
-import type { Secured } from "./tls.js";
+import type { TlsConfig } from "./tls.js";
 
 /** A parameter with its current value in the engine. */
 interface Parameter {
@@ -46,7 +46,7 @@ const WORDS = new Set([
 const decoder = new TextDecoder();
 
 /** The parts of the server that the engine's requests use. */
-export interface Surroundings {
+export interface HostContext {
   /** The paths of the configuration file, the ACL file and nodes.conf. Each is empty if there is no such file. */
   config: string;
   users: string;
@@ -64,15 +64,15 @@ export interface Surroundings {
   /** The values of `save` and `appendonly` at startup, unless the options chose them. */
   impliedPersistence(): Readonly<Record<string, string>> | undefined;
   /** The TLS configuration, if TLS is used. */
-  tls?: Secured;
+  tls?: TlsConfig;
 }
 
 /**
  * Returns the request handler. Its result is the requested bytes, an error message, or undefined if the request does
  * not apply.
  */
-export function serverFiles(around: Surroundings): (what: string, text: Uint8Array) => Uint8Array | string | undefined {
-  const { config, users, cluster } = around;
+export function serverFiles(host: HostContext): (what: string, text: Uint8Array) => Uint8Array | string | undefined {
+  const { config, users, cluster } = host;
   const turns = eventLoop();
   return (what, text) => {
     if (what === "sleep") {
@@ -81,12 +81,12 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
     }
     if (what === "info")
       return encode(
-        [...processInfo(decoder.decode(text), around), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
+        [...processInfo(decoder.decode(text), host), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
       );
-    if (what === "tls") return renewed(around.tls, decoder.decode(text).split("\0"));
-    if (what === "role") return void around.onRole(decoder.decode(text) as Role);
-    if (what === "store claim") return around.claimStore() ?? new Uint8Array();
-    if (what.startsWith("store")) return fromStore(around.store(), what, decoder.decode(text));
+    if (what === "tls") return reconfigureTls(host.tls, decoder.decode(text).split("\0"));
+    if (what === "role") return void host.onRole(decoder.decode(text) as Role);
+    if (what === "store claim") return host.claimStore() ?? new Uint8Array();
+    if (what.startsWith("store")) return fromStore(host.store(), what, decoder.decode(text));
     const path = what === "config rewrite" ? config : what.startsWith("cluster") ? cluster : users;
     if (path === "") return undefined;
     try {
@@ -100,9 +100,9 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
             Buffer.from(
               rewritten(
                 Buffer.from(textOf(readFileSync(path))).toString("latin1"),
-                withPersistence(parametersOf(text), around.impliedPersistence()),
+                withPersistence(parametersOf(text), host.impliedPersistence()),
                 users !== "",
-                around.canonicalName,
+                host.canonicalName,
               ),
               "latin1",
             ),
@@ -117,7 +117,7 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
 }
 
 /** The lines that describe this process in a section of INFO. */
-function processInfo(section: string, { config, supervisor, settings }: Surroundings): string[] {
+function processInfo(section: string, { config, supervisor, settings }: HostContext): string[] {
   if (section === "server")
     return [
       `os:${type()} ${release()} ${machine()}`,
@@ -150,8 +150,8 @@ function listeners({ port, tlsPort, unixSocket, bind }: HostSettings): string[] 
  * values cover the time since an earlier call, at least a second ago.
  */
 function eventLoop(): () => string[] {
-  type Look = [at: number, cycles: number, micros: number];
-  const look = (): Look => {
+  type Sample = [at: number, cycles: number, micros: number];
+  const sample = (): Sample => {
     const { uvMetricsInfo } = performance.nodeTiming as { uvMetricsInfo?: { loopCount: number } };
     return [
       performance.now(),
@@ -159,12 +159,12 @@ function eventLoop(): () => string[] {
       Math.round(performance.eventLoopUtilization().active * 1000),
     ];
   };
-  let before: Look = [0, 0, 0];
+  let before: Sample = [0, 0, 0];
   let last = before;
   return () => {
-    const now = look();
+    const now = sample();
     if (now[0] - last[0] >= 1000) [before, last] = [last, now];
-    const [passed, cycles, micros] = now.map((value, at) => value - before[at]!) as Look;
+    const [passed, cycles, micros] = now.map((value, at) => value - before[at]!) as Sample;
     if (now[1] === 0) return [];
     return [
       `eventloop_cycles:${now[1]}`,
@@ -178,7 +178,7 @@ function eventLoop(): () => string[] {
 /**
  * Applies new `tls-*` parameters, given as alternating names and values. Returns an error message if they are invalid.
  */
-function renewed(tls: Secured | undefined, words: readonly string[]): Uint8Array | string | undefined {
+function reconfigureTls(tls: TlsConfig | undefined, words: readonly string[]): Uint8Array | string | undefined {
   try {
     tls?.renew(Object.fromEntries(words.flatMap((name, at) => (at % 2 === 0 && name ? [[name, words[at + 1]!]] : []))));
     return tls && new Uint8Array();

@@ -5,7 +5,7 @@ import type { Cachelet } from "../../client/client.js";
 import { StorageError } from "../../errors/index.js";
 import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../../server/index.js";
 import { reportingOnce, watchEngine } from "../../server/lost.js";
-import { arrangeEnd, onSignals } from "./ending.js";
+import { setUpShutdown, onSignals } from "./ending.js";
 import { describeData, loadData, type Loading } from "./load.js";
 import { type Role, type Say, WARNING } from "./log.js";
 import { serverFiles } from "./server-files.js";
@@ -13,13 +13,13 @@ import { ServerStore } from "./server-store.js";
 import { fromSourceAddress } from "./source-address.js";
 import type { supervisor } from "./supervisor.js";
 import { type HostSettings, UsageError } from "../options.js";
-import type { Secured } from "./tls.js";
+import type { TlsConfig } from "./tls.js";
 
 /** The maximum size of WebAssembly memory. */
-const MOST = 2 ** 32;
+const MAX_WASM_MEMORY = 2 ** 32;
 
 /** The callbacks and flags that a server is started with, besides its settings. */
-export interface Surroundings {
+export interface ServerContext {
   say: Say;
   /** Called when the server becomes a replica or a master. */
   onRole: (role: Role) => void;
@@ -29,7 +29,7 @@ export interface Surroundings {
   /** Set for a sentinel. Wraps the handler of the engine's requests. */
   files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
   /** Called when a shutdown is aborted. */
-  stays?: () => void;
+  onAborted?: () => void;
   /** Registers the signal handler, if another thread listens for signals. */
   signals?: typeof onSignals;
   /** Whether the store's previous owner is known to have exited, so that its lock may be taken over. */
@@ -37,9 +37,9 @@ export interface Surroundings {
 }
 
 /** Starts a server. The engine must already be configured. */
-export async function startServer(db: Cachelet, settings: HostSettings, surroundings: Surroundings): Promise<void> {
+export async function startServer(db: Cachelet, settings: HostSettings, context: ServerContext): Promise<void> {
   const { instance } = db;
-  const { say, onRole, onLocked = () => {}, watcher, files: more } = surroundings;
+  const { say, onRole, onLocked = () => {}, watcher, files: more } = context;
   const parameter = (name: string) => instance.door.rarely((engine) => engine.parameter(name)) ?? "";
   // A sentinel has no data.
   const store = more ? undefined : new ServerStore(resolve(settings.storage), say, onLocked);
@@ -49,7 +49,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   const replicates = parameter("tls-replication");
   const secured =
     settings.tlsPort || tls["tls-cert-file"] || replicates === "yes"
-      ? new (await import("./tls.js")).Secured({ ...tls, "tls-replication": replicates })
+      ? new (await import("./tls.js")).TlsConfig({ ...tls, "tls-replication": replicates })
       : undefined;
   const cluster = settings.clusterPort ? resolve(settings.clusterFile) : "";
   const files = serverFiles({
@@ -77,9 +77,12 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   // A sentinel's ID must survive a restart.
   if (more) db.call("SENTINEL", "FLUSHCONFIG");
   const limit = Number(parameter("maxmemory"));
-  if (limit > MOST)
-    say(`maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MOST} bytes instead`, WARNING);
-  await run(db, settings, secured, store, surroundings);
+  if (limit > MAX_WASM_MEMORY)
+    say(
+      `maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MAX_WASM_MEMORY} bytes instead`,
+      WARNING,
+    );
+  await run(db, settings, secured, store, context);
   if (!settings.needsStorage && settings.hasDefaultSave)
     implied = { save: parameter("save"), appendonly: parameter("appendonly") };
 }
@@ -104,9 +107,9 @@ function loadUsers(db: Cachelet): void {
 async function run(
   db: Cachelet,
   settings: HostSettings,
-  secured: Secured | undefined,
+  secured: TlsConfig | undefined,
   store: ServerStore | undefined,
-  { say, stays, signals = onSignals, takeOver = false }: Surroundings,
+  { say, onAborted, signals = onSignals, takeOver = false }: ServerContext,
 ): Promise<void> {
   const warn = (text: string) => say(text, WARNING);
   db.instance.dial = fromSourceAddress(db.instance, warn);
@@ -122,15 +125,15 @@ async function run(
     };
   }
   let starting: Promise<Server> | undefined;
-  const end = arrangeEnd({
+  const end = setUpShutdown({
     db,
     say,
     explain,
     signals,
     // The listeners may still be starting.
     close: async () => (await starting?.catch(() => undefined))?.close(),
-    forget: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),
-    ...(stays ? { stays } : {}),
+    removePidFile: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),
+    ...(onAborted ? { onAborted } : {}),
   });
   const onLost = reportingOnce((error) => {
     attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
@@ -164,7 +167,7 @@ async function run(
   if (store) await load(db, { store, settings, say, takeOver }, listen);
   const server = await (starting ?? listen());
   if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
-  // With `--port any`, replicas and sentinels must announce the port that was assigned.
+  // With the port `any`, replicas and sentinels must announce the port that was assigned.
   const got = server.resp.find(({ port }) => port > 0);
   if (settings.port === "any" && got) settings.port = got.port;
   // Other nodes can reach it now.

@@ -13,7 +13,7 @@ import { UsageError } from "../options.js";
 const CLIENTS = { yes: "required", optional: "optional", no: "none" } as const;
 
 /** A server's TLS configuration, for its TLS port and its outgoing connections. CONFIG SET can change it. */
-export class Secured {
+export class TlsConfig {
   #given: Readonly<Record<string, string>>;
   #dial: Dial | undefined;
   /** The TLS listeners. */
@@ -22,14 +22,14 @@ export class Secured {
   /** `given` holds the `tls-*` parameters by name. Throws if they are insufficient for `tls-replication`. */
   constructor(given: Readonly<Record<string, string>>) {
     this.#given = given;
-    if (given["tls-replication"] === "yes") this.#dial = securedDial(given);
+    if (given["tls-replication"] === "yes") this.#dial = tlsDial(given);
   }
 
   /** Applies new parameters. If they are invalid, it throws and changes nothing. */
   renew(given: Readonly<Record<string, string>>): void {
     const { "tls-replication": replicates } = given;
     const options = this.listeners.length > 0 ? tlsOptions(given) : undefined;
-    const dial = replicates === "yes" ? securedDial(given) : undefined;
+    const dial = replicates === "yes" ? tlsDial(given) : undefined;
     for (const { renew } of this.listeners) renew!(options!);
     ((this.#given = given), (this.#dial = dial));
   }
@@ -39,14 +39,14 @@ export class Secured {
     return tlsOptions(this.#given);
   }
 
-  readonly dial: Dial = (...address) => (this.#dial ??= securedDial(this.#given))(...address);
+  readonly dial: Dial = (...address) => (this.#dial ??= tlsDial(this.#given))(...address);
 }
 
 /**
  * Connects to other servers for `tls-replication`. Both sides present a certificate from a shared CA, and host names
  * are not checked. The client certificate is `tls-client-cert-file`, or else the server's own.
  */
-function securedDial(given: Readonly<Record<string, string>>): Dial {
+function tlsDial(given: Readonly<Record<string, string>>): Dial {
   const own: Record<string, string> = given["tls-client-cert-file"]
     ? {
         "tls-cert-file": given["tls-client-cert-file"],

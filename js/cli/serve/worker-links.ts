@@ -52,7 +52,7 @@ export class WorkerLinks {
 
   /** Accepts a connection. The other worker must authenticate like any client. */
   accept({ from, to, port, channel }: Call): void {
-    if (this.#instance.closed) return hangUp(channel);
+    if (this.#instance.closed) return closeChannel(channel);
     const { host, nodes } = this.#siblings;
     const peer = { address: `${host}:0`, local: `${host}:${port}`, node: port === nodes[to]!.bus };
     const connection: Connection = this.#instance.connect(
@@ -69,7 +69,7 @@ export class WorkerLinks {
   #transport(channel: MessagePort, other: number, connection: () => Connection): Transport {
     const say = (message: Message) => channel.postMessage(message);
     const close = () => {
-      if (this.#open.delete(end)) hangUp(channel);
+      if (this.#open.delete(end)) closeChannel(channel);
     };
     const end = () => {
       close();
@@ -100,7 +100,7 @@ export class WorkerLinks {
 }
 
 /** Closes or refuses a connection. */
-export function hangUp(channel: MessagePort): void {
+export function closeChannel(channel: MessagePort): void {
   channel.postMessage("end" satisfies Message);
   channel.close();
 }

@@ -45,7 +45,7 @@ try {
     watcher: "no",
     takeOver,
     signals,
-    stays: () => tell({ stays: true }),
+    onAborted: () => tell({ stays: true }),
   });
   tell({ ready: true });
 } catch (error) {

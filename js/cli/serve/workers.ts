@@ -6,11 +6,11 @@ import process from "node:process";
 import { resolve } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Arg, Reply } from "../../resp/codec.js";
-import { assemble, type ClusterNode, heirOf, settled } from "./assemble.js";
+import { assemble, type ClusterNode, replicaToPromote, settled } from "./assemble.js";
 import { onSignals } from "./ending.js";
 import { type Options, optionsOf, UsageError } from "../options.js";
 import { NOTICE, type Role, type Say, WARNING } from "./log.js";
-import { type Call, hangUp, type Siblings } from "./worker-links.js";
+import { type Call, closeChannel, type Siblings } from "./worker-links.js";
 import { claimWorkersDirectory } from "./workers-directory.js";
 
 /** The `workerData` of a worker thread. */
@@ -41,14 +41,14 @@ export type Notice =
 /**
  * The backoff for a worker that keeps dying. The first restart is immediate, and later delays double up to the maximum.
  */
-const PAUSE = 500;
-const MOST = 30_000;
+const FIRST_RESTART_DELAY_MS = 500;
+const MAX_RESTART_DELAY_MS = 30_000;
 
 /** A thread that has run for this long resets the backoff. */
-const LIVED = 60_000;
+const BACKOFF_RESET_MS = 60_000;
 
 /** The interface from a node to the cluster that owns it. */
-interface Whole {
+interface ClusterEvents {
   say: Say;
   siblings(): Siblings;
   called(call: Call): void;
@@ -61,7 +61,7 @@ class WorkerNode implements ClusterNode {
   id = "";
   isCurrent = false;
   /** Whether it was sent a signal to shut down. */
-  isTold = false;
+  wasSignalled = false;
   #thread: Worker | undefined;
   #isReady = false;
   /** Whether its last thread had locked the data directory. The lock of another process must not be taken over. */
@@ -74,7 +74,7 @@ class WorkerNode implements ClusterNode {
   constructor(
     readonly index: number,
     readonly options: Options,
-    readonly events: Whole,
+    readonly events: ClusterEvents,
   ) {}
 
   get name(): string {
@@ -89,7 +89,7 @@ class WorkerNode implements ClusterNode {
     return this.options.settings.clusterPort;
   }
 
-  get isThere(): boolean {
+  get isRunning(): boolean {
     return this.#thread !== undefined;
   }
 
@@ -105,7 +105,7 @@ class WorkerNode implements ClusterNode {
     const thread = new Worker(new URL("./worker.js", import.meta.url), { workerData });
     this.#thread = thread;
     this.#started = Date.now();
-    this.isTold = this.isCurrent = false;
+    this.wasSignalled = this.isCurrent = false;
     await new Promise<void>((done, fail) => {
       let why = "the worker exited";
       thread.on("message", (notice: Notice) => {
@@ -148,14 +148,14 @@ class WorkerNode implements ClusterNode {
   }
 
   signal(signal: "SIGINT" | "SIGTERM"): void {
-    this.isTold = true;
+    this.wasSignalled = true;
     this.#order({ signal });
   }
 
   /** Passes on another worker's connection request. It is refused until this node is ready. */
   answer(call: Call): void {
     if (this.#isReady) this.#thread?.postMessage({ call } satisfies Order, [call.channel]);
-    else hangUp(call.channel);
+    else closeChannel(call.channel);
   }
 
   /** Reports that another worker's thread has exited. */
@@ -168,9 +168,10 @@ class WorkerNode implements ClusterNode {
   }
 
   /** Waits for the backoff before a restart. */
-  async rest(): Promise<void> {
-    if (Date.now() - this.#started > LIVED) this.#deaths = 0;
-    const pause = this.#deaths === 0 ? 0 : Math.min(PAUSE * 2 ** (this.#deaths - 1), MOST);
+  async waitBeforeRestart(): Promise<void> {
+    if (Date.now() - this.#started > BACKOFF_RESET_MS) this.#deaths = 0;
+    const pause =
+      this.#deaths === 0 ? 0 : Math.min(FIRST_RESTART_DELAY_MS * 2 ** (this.#deaths - 1), MAX_RESTART_DELAY_MS);
     this.#deaths++;
     await new Promise((wake) => setTimeout(wake, pause));
   }
@@ -197,7 +198,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     isEnding = true;
     say(why);
     for (const node of nodes) node.signal(signal);
-    if (!nodes.some(({ isThere }) => isThere)) leave();
+    if (!nodes.some(({ isRunning }) => isRunning)) leave();
   };
   const leave = () => {
     if (pidfile) rmSync(pidfile, { force: true });
@@ -207,26 +208,26 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   const replace = async (node: WorkerNode) => {
     // Without storage, the node would restart empty, and its replicas would copy that. So one of them is promoted
     // first.
-    const heir = await heirOf(
+    const replica = await replicaToPromote(
       node,
-      nodes.filter(({ isThere }) => isThere),
+      nodes.filter(({ isRunning }) => isRunning),
     );
-    if (heir)
-      await heir.ask("CLUSTER", "FAILOVER", "TAKEOVER").then(
-        () => say(`${heir.name} was promoted to replace ${node.name}`),
+    if (replica)
+      await replica.ask("CLUSTER", "FAILOVER", "TAKEOVER").then(
+        () => say(`${replica.name} was promoted to replace ${node.name}`),
         () => {},
       );
-    await node.rest();
-    if (isEnding || node.isThere) return;
+    await node.waitBeforeRestart();
+    if (isEnding || node.isRunning) return;
     try {
       await node.start(module);
-      if (await settled(node, heir !== undefined)) say(`${node.name} restarted`);
+      if (await settled(node, replica !== undefined)) say(`${node.name} restarted`);
     } catch (error) {
       // The thread's exit event starts the next attempt.
       if (!isEnding) say(`${node.name} failed to restart: ${(error as Error).message}`, WARNING);
     }
   };
-  const events: Whole = {
+  const events: ClusterEvents = {
     say,
     siblings: () => ({ host, nodes: nodes.map(({ port, bus }) => ({ port, bus })) }),
     called: (call) => nodes[call.to]!.answer(call),
@@ -234,17 +235,17 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     stays() {
       if (!isEnding) return;
       isEnding = false;
-      for (const node of nodes) if (!node.isThere) void replace(node);
+      for (const node of nodes) if (!node.isRunning) void replace(node);
     },
     ended(node: WorkerNode, code: number) {
       for (const other of nodes) other.lose(node);
       if (!isServing && !isEnding) return;
       if (isEnding) {
         worst = Math.max(worst, code);
-        if (!nodes.some(({ isThere }) => isThere)) leave();
-      } else if (code === 0 && !node.isTold) end(`stopping: ${node.name} was shut down`);
+        if (!nodes.some(({ isRunning }) => isRunning)) leave();
+      } else if (code === 0 && !node.wasSignalled) end(`stopping: ${node.name} was shut down`);
       else {
-        if (!node.isTold) say(`${node.name} died`, WARNING);
+        if (!node.wasSignalled) say(`${node.name} died`, WARNING);
         void replace(node);
       }
     },

@@ -22,17 +22,17 @@ Set CACHELET_TOKEN if the target requires a token.
 const PING = Buffer.from(encodeCommand(["PING"]));
 
 /** The minimum interval between messages, and between messages that contain only heartbeats. */
-const GATHER = 200;
-const HOLD = 60_000;
+const DATA_INTERVAL_MS = 200;
+const HEARTBEAT_INTERVAL_MS = 60_000;
 
 /** This much pending data is sent without waiting. */
-const LONG = 64 << 10;
+const FLUSH_BYTES = 64 << 10;
 
 /** How often REPLCONF ACK is sent on behalf of a hibernating replica. */
-const CONFIRM = 20_000;
+const ACK_INTERVAL_MS = 20_000;
 
 /** The first and the longest delay before reconnecting. The delay doubles each time. */
-const RETRY = [500, 30_000] as const;
+const RETRY_DELAYS_MS = [500, 30_000] as const;
 
 /** Runs until the process is stopped or the target refuses the connection. Resolves with the exit code. */
 export async function feedCommand(args: readonly string[]): Promise<number> {
@@ -49,10 +49,10 @@ export async function feedCommand(args: readonly string[]): Promise<number> {
     if (!url || !/^wss?:$/.test(url.protocol)) usage("the target URL must start with wss:// or ws://");
     db = await open({ replicaOf: source! });
     say(`replicating from ${new URL(source!).host}`);
-    for (let wait: number = RETRY[0]; ; wait = Math.min(2 * wait, RETRY[1])) {
+    for (let wait: number = RETRY_DELAYS_MS[0]; ; wait = Math.min(2 * wait, RETRY_DELAYS_MS[1])) {
       try {
         await feed(db, url, () => {
-          wait = RETRY[0];
+          wait = RETRY_DELAYS_MS[0];
           say(`replicating to ${url.host}`);
         });
       } catch (error) {
@@ -70,7 +70,7 @@ export async function feedCommand(args: readonly string[]): Promise<number> {
 }
 
 /** Whether the bytes contain only PING commands. */
-function isSignOfLife(bytes: Uint8Array): boolean {
+function isHeartbeat(bytes: Uint8Array): boolean {
   if (bytes.length % PING.length !== 0) return false;
   for (let at = 0; at < bytes.length; at++) if (bytes[at] !== PING[at % PING.length]) return false;
   return true;
@@ -94,10 +94,10 @@ class Messages implements Transport {
     // The engine reuses its buffer.
     this.#parts.push(bytes.slice());
     this.#length += bytes.length;
-    this.#hasData ||= !isSignOfLife(bytes);
+    this.#hasData ||= !isHeartbeat(bytes);
     clearTimeout(this.#timer);
-    const wait = this.#last + (this.#hasData ? GATHER : HOLD) - performance.now();
-    if (wait <= 0 || this.#length >= LONG) this.#send();
+    const wait = this.#last + (this.#hasData ? DATA_INTERVAL_MS : HEARTBEAT_INTERVAL_MS) - performance.now();
+    if (wait <= 0 || this.#length >= FLUSH_BYTES) this.#send();
     else this.#timer = setTimeout(() => this.#send(), wait);
     return !this.#isFull;
   }
@@ -166,7 +166,7 @@ async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
       encodeCommand(["AUTH", decodeURIComponent(url.username) || "default", decodeURIComponent(url.password)]),
     );
   socket.send(encodeCommand(["REPLCONF", "FEED", 1]));
-  const confirming = setInterval(() => connection?.receive(encodeCommand(["REPLCONF", "ACK", 0])), CONFIRM);
+  const confirming = setInterval(() => connection?.receive(encodeCommand(["REPLCONF", "ACK", 0])), ACK_INTERVAL_MS);
   return ended.finally(() => {
     clearInterval(confirming);
     messages?.stop();

@@ -19,8 +19,8 @@ interface Count<T> {
 }
 
 /** The delay before the first update, and the interval between updates on a terminal. */
-const FIRST = 500,
-  NEXT = 100;
+const FIRST_UPDATE_MS = 500,
+  UPDATE_INTERVAL_MS = 100;
 
 const LOG_INTERVAL_MS = 5_000;
 
@@ -35,7 +35,7 @@ export async function* watched<T>(
 ): AsyncGenerator<T> {
   if (!out.isTTY && !logs) return yield* items;
   const begun = now();
-  let at = begun + FIRST;
+  let at = begun + FIRST_UPDATE_MS;
   let count = 0;
   const show = (time: number) => {
     const rate = (1000 * count) / Math.max(time - begun, 1);
@@ -52,7 +52,7 @@ export async function* watched<T>(
       count += of(item);
       const time = now();
       if (time < at) continue;
-      at = time + (out.isTTY ? NEXT : LOG_INTERVAL_MS);
+      at = time + (out.isTTY ? UPDATE_INTERVAL_MS : LOG_INTERVAL_MS);
       show(time);
     }
     if (!out.isTTY) show(now());

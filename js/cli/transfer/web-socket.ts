@@ -12,10 +12,10 @@ const CONTINUATION = 0,
   PONG = 10;
 
 /** The longest frame that is buffered. Binary frames are passed on in pieces, and have no limit. */
-const LONGEST = 1 << 20;
+const MAX_BUFFERED_FRAME = 1 << 20;
 
 /** The interval between pings, which is also the timeout for a response and for connecting. */
-const LOOK = 20_000;
+const PING_INTERVAL_MS = 20_000;
 
 /** The server refused the connection, and retrying will not help. */
 export class RefusedError extends Error {}
@@ -51,11 +51,11 @@ export class WebSocketClient {
       clearInterval(this.#timer);
       listener.closed(this.#why);
     });
-    this.#timer = setInterval(() => this.#look(), LOOK);
+    this.#timer = setInterval(() => this.#ping(), PING_INTERVAL_MS);
     if (head.length > 0) socket.unshift(head);
   }
 
-  #look(): void {
+  #ping(): void {
     if (!this.#isAnswered) return this.#end("the connection timed out");
     this.#isAnswered = false;
     this.#write(PING, new Uint8Array());
@@ -84,7 +84,8 @@ export class WebSocketClient {
       const length = short === 127 ? Number(held.readBigUInt64BE(2)) : short === 126 ? held.readUInt16BE(2) : short;
       const opcode = held[0]! & 0x0f;
       const isData = opcode === BINARY || opcode === CONTINUATION;
-      if ((length > LONGEST && !isData) || held[1]! & 0x80) return this.#end("received an invalid WebSocket frame");
+      if ((length > MAX_BUFFERED_FRAME && !isData) || held[1]! & 0x80)
+        return this.#end("received an invalid WebSocket frame");
       if (isData) {
         [this.#held, this.#payloadLeft] = [held.subarray(start), length];
         continue;
@@ -148,7 +149,7 @@ export function connectWebSocket(
         "sec-websocket-key": key,
         "sec-websocket-version": "13",
       },
-      timeout: LOOK,
+      timeout: PING_INTERVAL_MS,
     });
     request.on("timeout", () => request.destroy(new Error(`connection to ${url.host} timed out`)));
     request.on("error", fail);
