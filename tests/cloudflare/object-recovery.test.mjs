@@ -226,6 +226,8 @@ test("a shard asks the map once per wake, and runs nothing while the map is unav
     assert.equal(await runtime.takeMapCalls(), calls);
   }
   await assert.rejects(stranger().blpop("{key:1}queue", 0.1), /CLUSTERDOWN/);
+  assert.match(await runtime.getDirectly("down:0", "rest", "key:1"), /^{"error":"CLUSTERDOWN/);
+  assert.equal(await runtime.getDirectly("down:0", "socket", "key:1"), "closed with 1013");
   await runtime.failMap(undefined);
   assert.equal(await stranger().get("key:1"), "new");
 

@@ -73,7 +73,10 @@ const directReads = {
     const { webSocket } = await stub.fetch("http://object/", { headers: { upgrade: "websocket" } });
     webSocket.accept();
     webSocket.send("GET " + key + "\\r\\n");
-    const { data } = await new Promise((resolve) => webSocket.addEventListener("message", resolve));
+    const { data, code } = await new Promise((resolve) => {
+      for (const type of ["message", "close"]) webSocket.addEventListener(type, resolve);
+    });
+    if (code) return "closed with " + code;
     webSocket.close();
     return new Response(data).text();
   },
