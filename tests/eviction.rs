@@ -75,7 +75,7 @@ impl Bench {
     }
 
     fn read(&mut self, id: SessionId) -> String {
-        let text = String::from_utf8_lossy(self.engine.output(id)).into_owned();
+        let text = String::from_utf8_lossy(self.engine.sessions.output(id)).into_owned();
         self.engine.sent(id, text.len());
         text
     }
@@ -443,7 +443,7 @@ fn clients_that_hold_most_are_closed_while_all_hold_too_much() {
             .engine
             .receive(id, format!("*2\r\n$3\r\nGET\r\n$900000\r\n{}", "x".repeat(400_000 - i * 40_000)).as_bytes());
     }
-    let closed: Vec<usize> = (0..8).filter(|&i| bench.engine.is_to_close(ids[i])).collect();
+    let closed: Vec<usize> = (0..8).filter(|&i| bench.engine.sessions.is_to_close(ids[i])).collect();
     assert!(!closed.contains(&0) && closed.contains(&1) && !closed.contains(&7), "{closed:?}");
     assert_eq!(bench.figure("evicted_clients"), closed.len() as i64);
     let held = bench.figure("mem_clients_normal");
@@ -451,7 +451,7 @@ fn clients_that_hold_most_are_closed_while_all_hold_too_much() {
     // A share of no limit is none.
     bench.set("maxmemory-clients", "1%");
     bench.engine.receive(bench.id, &b"x".repeat(70_000));
-    assert!(!bench.engine.is_to_close(ids[7]));
+    assert!(!bench.engine.sessions.is_to_close(ids[7]));
 }
 
 #[test]

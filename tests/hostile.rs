@@ -19,7 +19,7 @@ fn engine(seed: u64) -> Engine {
 fn drain(engine: &mut Engine, id: SessionId) -> Vec<u8> {
     let mut all = Vec::new();
     loop {
-        let bytes = engine.output(id).to_vec();
+        let bytes = engine.sessions.output(id).to_vec();
         if bytes.is_empty() {
             return all;
         }

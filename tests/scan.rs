@@ -21,7 +21,7 @@ impl Client {
 
     fn ask(&mut self, line: &str) -> String {
         self.engine.receive(self.session, format!("{line}\r\n").as_bytes());
-        let reply = String::from_utf8(self.engine.output(self.session).to_vec()).expect("text");
+        let reply = String::from_utf8(self.engine.sessions.output(self.session).to_vec()).expect("text");
         self.engine.sent(self.session, reply.len());
         assert!(!reply.starts_with('-'), "{line}: {reply}");
         reply

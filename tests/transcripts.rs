@@ -54,7 +54,7 @@ impl Player {
 
     fn open(&mut self, who: &str, resp3: bool) -> SessionId {
         let session = self.engine.open(false);
-        if let Some(state) = self.engine.session_mut(session) {
+        if let Some(state) = self.engine.sessions.get_mut(session) {
             state.address = "127.0.0.1:50000".to_owned();
             state.local_address = "127.0.0.1:6379".to_owned();
         }
@@ -70,9 +70,9 @@ impl Player {
     /// Takes what the engine has for every connection, as a host does.
     fn drain(&mut self) {
         while let Some(session) = self.engine.next_listed() {
-            let bytes = self.engine.output(session).to_vec();
+            let bytes = self.engine.sessions.output(session).to_vec();
             self.engine.sent(session, bytes.len());
-            let closed = self.engine.is_to_close(session);
+            let closed = self.engine.sessions.is_to_close(session);
             if closed {
                 self.engine.close(session);
             }

@@ -103,7 +103,7 @@ fn top_level(table: &Table) -> impl Iterator<Item = Command> + '_ {
 }
 
 fn all(engine: &mut Engine, mut call: Call) -> Handled {
-    let table = engine.table();
+    let table = &engine.table;
     let mut reply = call.reply();
     reply.array(top_level(table).count());
     top_level(table).for_each(|command| write_info(&mut reply, table, command));
@@ -111,7 +111,7 @@ fn all(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn count(engine: &mut Engine, mut call: Call) -> Handled {
-    call.reply().count(top_level(engine.table()).count());
+    call.reply().count(top_level(&engine.table).count());
     Ok(Outcome::Done)
 }
 
@@ -119,7 +119,7 @@ fn info(engine: &mut Engine, call: Call) -> Handled {
     if call.args.len() == 2 {
         return all(engine, call);
     }
-    let (mut call, table) = (call, engine.table());
+    let (mut call, table) = (call, &engine.table);
     let names = call.args.iter_from(2);
     let mut reply = call.reply();
     reply.array(names.len());
@@ -133,7 +133,7 @@ fn info(engine: &mut Engine, call: Call) -> Handled {
 }
 
 fn docs(engine: &mut Engine, mut call: Call) -> Handled {
-    let table = engine.table();
+    let table = &engine.table;
     let commands: Vec<Command> = if call.args.len() == 2 {
         top_level(table).collect()
     } else {
@@ -164,7 +164,7 @@ fn list(engine: &mut Engine, mut call: Call) -> Handled {
         _ => return Err(Fault::Syntax),
     };
     let names: Vec<&str> = engine
-        .table()
+        .table
         .commands()
         .iter()
         .filter(|command| wanted(command.spec))
@@ -177,7 +177,7 @@ fn list(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn command_help(engine: &mut Engine, mut call: Call) -> Handled {
-    let specs = engine.table().commands().iter().map(|command| command.spec);
+    let specs = engine.table.commands().iter().map(|command| command.spec);
     help::write_specs(&mut call.reply(), specs, "command");
     Ok(Outcome::Done)
 }
@@ -238,7 +238,7 @@ fn only_reads(args: Args) -> bool {
 }
 
 fn getkeys(engine: &mut Engine, mut call: Call) -> Handled {
-    let keys = keys_of(engine.table(), call.args)?;
+    let keys = keys_of(&engine.table, call.args)?;
     let mut reply = call.reply();
     reply.array(keys.len());
     keys.iter().for_each(|(key, _)| reply.bulk(key));
@@ -246,7 +246,7 @@ fn getkeys(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn getkeysandflags(engine: &mut Engine, mut call: Call) -> Handled {
-    let keys = keys_of(engine.table(), call.args)?;
+    let keys = keys_of(&engine.table, call.args)?;
     let mut reply = call.reply();
     reply.array(keys.len());
     for (key, flags) in keys {

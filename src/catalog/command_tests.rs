@@ -8,7 +8,7 @@ fn engine() -> Engine {
 
 fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
     engine.receive(id, format!("{line}\r\n").as_bytes());
-    let text = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let text = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.sent(id, text.len());
     text
 }
@@ -27,7 +27,7 @@ fn info_matches_redis() {
     assert!(
         ask(&mut engine, id, "COMMAND INFO nothing get|x config|get").starts_with("*3\r\n$-1\r\n$-1\r\n*10\r\n$10\r\n")
     );
-    let count = engine.table().commands().iter().filter(|command| !command.spec.name.contains('|')).count();
+    let count = engine.table.commands().iter().filter(|command| !command.spec.name.contains('|')).count();
     assert_eq!(ask(&mut engine, id, "COMMAND COUNT"), format!(":{count}\r\n"));
     assert!(ask(&mut engine, id, "COMMAND").starts_with(&format!("*{count}\r\n*10\r\n")));
     assert!(ask(&mut engine, id, "COMMAND INFO").starts_with(&format!("*{count}\r\n*10\r\n")));
@@ -99,10 +99,10 @@ fn every_container_has_a_help_subcommand() {
     let mut engine = engine();
     let id = engine.open(false);
     let containers: Vec<&str> = engine
-        .table()
+        .table
         .commands()
         .iter()
-        .filter(|command| engine.table().subcommands(command.spec).next().is_some())
+        .filter(|command| engine.table.subcommands(command.spec).next().is_some())
         .map(|command| command.spec.name)
         // CLUSTER HELP replies that cluster support is disabled, as in redis-server.
         .filter(|&name| name != "cluster")

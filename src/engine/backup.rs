@@ -66,7 +66,7 @@ fn count(argument: &[u8]) -> Result<u64, Fault> {
 }
 
 fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
-    let (key, db) = (call.args.at(1), engine.caller(&call).db);
+    let (key, db) = (call.args.at(1), engine.sessions.caller(call.session).db);
     let limit = part_size(engine, count(call.args.at(2))?.min(MAX_PART as u64) as usize);
     let mut keys = engine.keyspace.keys(db);
     let mut reply = call.reply();
@@ -89,7 +89,7 @@ fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
 fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
     engine.make_room_for_part();
     let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine, MAX_PART));
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     let db = session.db;
     // A reading can hold memory and displace another one. Read-only sessions cannot list keys to export them anyway.
     if session.is_read_only {

@@ -264,7 +264,7 @@ impl Engine {
 
     /// Ends a session's wait without a reply; what it waited with.
     pub(super) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
-        let blocked = self.session_mut(id)?.blocked.take()?;
+        let blocked = self.sessions.get_mut(id)?.blocked.take()?;
         self.waits.remove(id, &blocked);
         self.forget_question(id, &blocked);
         self.leave_script(id, &blocked);
@@ -282,7 +282,7 @@ impl Engine {
     /// Ends a wait with what its time-out answers, and goes on with the session's input later.
     pub(super) fn time_out(&mut self, id: SessionId) {
         self.save_session(id);
-        let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
+        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
         let on_timeout = blocked.wait.on_timeout;
         let ack = self.waits.acks.iter().find(|ack| ack.session == id);
         let counts = ack.map(|ack| ack.count(&self.persist, &self.replication, &self.sessions));
@@ -300,7 +300,7 @@ impl Engine {
                     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)",
                 ));
             });
-            if let Some(session) = self.session_mut(id) {
+            if let Some(session) = self.sessions.get_mut(id) {
                 session.closing |= !session.internal;
             }
         }
@@ -354,7 +354,7 @@ impl Engine {
                     self.waits.has_yielded = true;
                     break;
                 }
-                if self.session(id).is_some_and(|session| !session.asks) {
+                if self.sessions.get(id).is_some_and(|session| !session.asks) {
                     self.retry_for(id, db, &key);
                 }
             }
@@ -363,7 +363,7 @@ impl Engine {
 
     /// Runs a session's waiting command again if `key` is what it waits for.
     fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
-        let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
+        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
         if self.scripts.is_running() {
             return;
         }
@@ -381,10 +381,10 @@ impl Engine {
 
     /// A session's host is there: it gets what it waits for, if that has come, or is told that its time is up.
     pub fn ask_again(&mut self, id: SessionId) {
-        let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
+        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
         let (db, deadline) = (blocked.db, blocked.wait.deadline);
         for at in 0..blocked.wait.keys.len() {
-            let blocked = self.session(id).and_then(|session| session.blocked.as_ref());
+            let blocked = self.sessions.get(id).and_then(|session| session.blocked.as_ref());
             let Some(key) = blocked.and_then(|blocked| blocked.wait.keys.get(at)).cloned() else { break };
             self.retry_for(id, db, &key);
         }
@@ -398,12 +398,12 @@ impl Engine {
 
     fn retry(&mut self, id: SessionId) {
         self.save_session(id);
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         let Some(blocked) = session.blocked.take() else { return };
         let mut out = session.take_output();
         let db = std::mem::replace(&mut session.db, blocked.db);
         // Permissions may have changed while it waited.
-        let permitted = match self.session(id).is_some_and(|session| !session.unrestricted) {
+        let permitted = match self.sessions.get(id).is_some_and(|session| !session.unrestricted) {
             true => self.acl.check_permission(
                 &mut self.sessions,
                 id,

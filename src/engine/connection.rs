@@ -154,7 +154,7 @@ fn hello(engine: &mut Engine, call: Call) -> Handled {
             engine.keyspace.now(),
         )?;
     }
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     if !session.authenticated {
         return Err(Fault::Text(
             "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> \
@@ -195,7 +195,7 @@ fn ping(engine: &mut Engine, mut call: Call) -> Handled {
     if args.len() > 2 {
         return Err(Fault::Arity("ping"));
     }
-    let listens = engine.caller(&call).only_listens();
+    let listens = engine.sessions.caller(call.session).only_listens();
     let mut reply = call.reply();
     if listens {
         reply.array(2);
@@ -210,7 +210,7 @@ fn ping(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn quit(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.caller(&call).closing = true;
+    engine.sessions.caller(call.session).closing = true;
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -242,7 +242,7 @@ fn select(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let databases = engine.keyspace.databases();
     let index = usize::try_from(index).ok().filter(|&index| index < databases).ok_or(Fault::DbIndex)?;
-    engine.caller(&call).db = index;
+    engine.sessions.caller(call.session).db = index;
     call.reply().ok();
     Ok(Outcome::Done)
 }

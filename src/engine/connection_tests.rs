@@ -44,7 +44,7 @@ fn reset_forgets_what_a_connection_gathered() {
     assert_eq!(ask(&mut engine, id, "PING hi"), "*2\r\n$4\r\npong\r\n$2\r\nhi\r\n");
     assert_eq!(ask(&mut engine, id, "RESET"), "+RESET\r\n");
     assert_eq!(ask(&mut engine, id, "PING"), "+PONG\r\n");
-    let session = engine.session(id).unwrap();
+    let session = engine.sessions.get(id).unwrap();
     assert!(session.name.is_empty() && session.db == 0 && session.watched.is_empty());
     assert!(engine.watches.is_empty() && engine.subscriptions.is_empty());
 }
@@ -54,9 +54,9 @@ fn quit_answers_and_closes() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.receive(id, b"QUIT\r\nPING\r\n");
-    assert!(!engine.is_to_close(id));
+    assert!(!engine.sessions.is_to_close(id));
     assert_eq!(text(&mut engine, id), "+OK\r\n");
-    assert!(engine.is_to_close(id));
+    assert!(engine.sessions.is_to_close(id));
 }
 
 #[test]

@@ -14,7 +14,7 @@ impl Engine {
     /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read
     /// does more than a second one in the same second would have to.
     pub fn copies_for(&self, id: SessionId) -> Option<usize> {
-        let session = self.session(id)?;
+        let session = self.sessions.get(id)?;
         let is_plain = self.admits_repeated_reads(session) && !session.holds_input() && !session.no_touch;
         let is_counted = self.metrics.times_everybody() || self.keyspace.counts_uses();
         (is_plain && !is_counted).then_some(session.db)
@@ -23,7 +23,7 @@ impl Engine {
     /// Counts `reads` GETs of a session that the host answered from copies.
     pub fn count_copied(&mut self, id: SessionId, reads: u32) {
         let Some(get) = self.table.find_name(b"get") else { return };
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         session.commands += reads as u64;
         session.last_command = get.spec.name;
         self.keyspace.stats.hits += reads as u64;

@@ -85,7 +85,7 @@ fn evictions(engine: &Engine, call: &mut Call) {
 }
 
 pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     let local = session.internal || ["127.", "[::1]", "::1"].iter().any(|local| session.address.starts_with(local));
     if !engine.config.allows_debug(local) {
         return Err(Fault::Text(
@@ -126,7 +126,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().simple(&digest.text());
         }
         (b"digest-value", _) => {
-            let db = engine.caller(&call).db;
+            let db = engine.sessions.caller(call.session).db;
             let mut reply = call.reply();
             reply.array(args.len() - 2);
             for key in args.iter_from(2) {
@@ -145,7 +145,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"link", 5..) => {
-            if engine.caller(&call).transaction.is_some() {
+            if engine.sessions.caller(call.session).transaction.is_some() {
                 return Err(Fault::Text("ERR DEBUG LINK isn't allowed for DENY BLOCKING client"));
             }
             let port = parse_i64(args.at(3)).and_then(|port| u16::try_from(port).ok()).filter(|&port| port > 0);
@@ -153,7 +153,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             return Ok(engine.ask_elsewhere(call.session, args.at(2), port, args.skip(4)));
         }
         (b"listpack", 3) => {
-            let db = engine.caller(&call).db;
+            let db = engine.sessions.caller(call.session).db;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
@@ -238,7 +238,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 }
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
-    let db = engine.caller(call).db;
+    let db = engine.sessions.caller(call.session).db;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;
@@ -266,7 +266,7 @@ fn populate(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     if !crate::memory::is_room_for((count as usize).saturating_mul(each)) {
         return Err(Fault::NO_MEMORY);
     }
-    let db = engine.caller(call).db;
+    let db = engine.sessions.caller(call.session).db;
     let mut keys = engine.keyspace.keys(db);
     for number in 0..count {
         let key = [prefix, b":", number.to_string().as_bytes()].concat();

@@ -21,7 +21,7 @@ impl Engine {
     #[inline]
     pub(super) fn run(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
         match self.table.look_up(args.at_once(0)) {
-            Some(command) if self.session(id).is_some_and(|session| self.is_exempt(session, command, args)) => {
+            Some(command) if self.sessions.get(id).is_some_and(|session| self.is_exempt(session, command, args)) => {
                 let command = *command;
                 self.run_plain(id, command, args, out);
                 true
@@ -34,7 +34,7 @@ impl Engine {
     #[inline(never)]
     pub(super) fn run_plain(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) {
         let now = self.keyspace.now();
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         session.active = now;
         session.commands += 1;
         session.last_command = command.spec.name;
@@ -71,7 +71,7 @@ impl Engine {
             admitted.map(|admission| (command, admission))
         });
         if let Ok((_, Admission::Postpone)) = admitted {
-            if let Some(session) = self.session_mut(id) {
+            if let Some(session) = self.sessions.get_mut(id) {
                 session.paused = true;
                 // Admission consumed ASKING, and the next attempt needs it again.
                 session.said.asking = session.said.asked;
@@ -102,7 +102,7 @@ impl Engine {
                     if self.tracking.is_active() {
                         self.limit_tracking();
                         // What that told this session comes before its reply.
-                        if let Some(session) = self.session_mut(id) {
+                        if let Some(session) = self.sessions.get_mut(id) {
                             join(out, &mut session.out);
                         }
                         start = out.len();
@@ -124,7 +124,7 @@ impl Engine {
                 }
                 if is_web_request(args.at(0)) {
                     // A web page makes a browser talk to this port: what follows in the request must not be run.
-                    if let Some(session) = self.session_mut(id).filter(|session| !session.internal) {
+                    if let Some(session) = self.sessions.get_mut(id).filter(|session| !session.internal) {
                         session.killed = true;
                         return true;
                     }
@@ -133,7 +133,7 @@ impl Engine {
             }
         }
         self.sessions.note_buffers(id);
-        let Some(session) = self.session_mut(id) else { return true };
+        let Some(session) = self.sessions.get_mut(id) else { return true };
         match session.reply_mode {
             ReplyMode::On => {}
             ReplyMode::Off => out.truncate(start),
@@ -161,7 +161,7 @@ impl Engine {
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_for_memory() { &paused } else { fault };
         self.metrics.count_error(fault.code());
-        let resp3 = self.session(id).is_some_and(|session| session.resp3);
+        let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);
     }
 
@@ -176,7 +176,7 @@ impl Engine {
     #[cold]
     fn find_renamed(&mut self, id: SessionId, args: Args) -> Result<Command, Fault> {
         let (internal, is_request) =
-            self.session(id).map_or((false, false), |session| (session.internal, session.is_request));
+            self.sessions.get(id).map_or((false, false), |session| (session.internal, session.is_request));
         let name = self.table.real_name(args.at(0)).into_owned();
         if is_request && name != args.at(0).to_ascii_lowercase() {
             return Err(unknown(args));
@@ -201,7 +201,7 @@ impl Engine {
     /// Runs a command that passed the gates. Its reply is in `out`, unless it waits.
     pub(crate) fn perform(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> Outcome {
         let start = out.len();
-        let Some(session) = self.session(id) else { return Outcome::Done };
+        let Some(session) = self.sessions.get(id) else { return Outcome::Done };
         let (db, resp3) = (session.db, self.scripts.replies_in_resp3(session));
         self.keyspace.touches = !session.no_touch || command.spec.name == "touch";
         let begun = self.metrics.start_timing(command);
@@ -300,7 +300,7 @@ impl Engine {
         out: &mut Vec<u8>,
         on_wait: OnWait,
     ) -> bool {
-        let client = self.session(id).map_or(0, |session| session.client_id);
+        let client = self.sessions.get(id).map_or(0, |session| session.client_id);
         let outer = self.sessions.set_current(Some(ClientRef { session: id, client }));
         // A write that is exempt from a pause must delete an expired value rather than build on it.
         // A read during a recovery must not delete one, because that would be neither logged nor counted as a change.
@@ -327,7 +327,7 @@ impl Engine {
         match on_wait {
             OnWait::Block => self.block(id, command, args, wait),
             OnWait::Refuse => {
-                let resp3 = self.session(id).is_some_and(|session| self.scripts.replies_in_resp3(session));
+                let resp3 = self.sessions.get(id).is_some_and(|session| self.scripts.replies_in_resp3(session));
                 wait.on_timeout.write_refusal(&mut Reply::new(out, resp3));
             }
             OnWait::Leave => self.waits.next_retry = wait.retry_at,

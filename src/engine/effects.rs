@@ -267,7 +267,7 @@ impl Engine {
         if logs || self.replication.writes() {
             let (last, sent) = (self.effects.last, self.replication.written());
             if let Some(client) = self.sessions.current().filter(|_| is_own) {
-                if let Some(session) = self.session_mut(client.session) {
+                if let Some(session) = self.sessions.get_mut(client.session) {
                     session.logged = (last, session.commands);
                     session.written = sent;
                 }

@@ -24,7 +24,7 @@ impl Engine {
     /// A session as bytes; `None` while it holds what these cannot say: a transaction, watched keys, a wait, a part of a command
     /// or of a reply, tracking, MONITOR, a part in replication.
     pub fn remember(&self, id: SessionId) -> Option<Vec<u8>> {
-        let session = self.session(id)?;
+        let session = self.sessions.get(id)?;
         let holds = session.transaction.is_some()
             || !session.watched.is_empty()
             || session.watch_broken
@@ -106,7 +106,7 @@ impl Engine {
         let user = if flags & TRUSTED != 0 { Some(NOBODY) } else { self.acl.id_of(user) };
         let Some(user) = user.filter(|_| db < self.keyspace.databases()) else { return false };
         let unrestricted = self.acl.is_unrestricted(user);
-        let Some(session) = self.session_mut(id) else { return false };
+        let Some(session) = self.sessions.get_mut(id) else { return false };
         session.is_read_only |= flags & READ_ONLY != 0;
         session.set_user(user, unrestricted);
         session.authenticated = flags & AUTHENTICATED != 0;
@@ -116,9 +116,9 @@ impl Engine {
         session.db = db;
         session.name = name.to_vec();
         self.receive(id, bytes);
-        let confirmed = self.output(id).len();
+        let confirmed = self.sessions.output(id).len();
         self.sent(id, confirmed);
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.active = session.active.min(active);
         }
         self.sessions.watch_idle(id);

@@ -62,5 +62,5 @@ fn the_idle_timeout_counts_across_hibernation() {
     assert_eq!(after.tick(), Some(11_001));
     after.set_clock(11_001_000);
     after.tick();
-    assert!(after.is_to_close(id));
+    assert!(after.sessions.is_to_close(id));
 }

@@ -29,7 +29,7 @@ impl Engine {
     pub fn receive(&mut self, id: SessionId, input: &[u8]) {
         let now = self.keyspace.now();
         self.metrics.stats.turns[0] += 1;
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         session.active = now;
         session.traffic.0 += input.len() as u64;
         if session.closing || session.killed {
@@ -43,7 +43,7 @@ impl Engine {
         let usage = if session.yields { self.memory.usage() } else { None };
         let hoarded = usage.map_or(usize::MAX, |usage| usage.free() / 4);
         let is_hoarding = |session: &&mut Session| session.yields && session.pending.capacity() > hoarded;
-        while let Some(session) = self.session_mut(id).filter(is_hoarding) {
+        while let Some(session) = self.sessions.get_mut(id).filter(is_hoarding) {
             session.yields = false;
             self.go_on(id);
         }
@@ -55,7 +55,7 @@ impl Engine {
 
     /// Runs or keeps a client's input.
     pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
-        let Some(session) = self.session(id) else { return };
+        let Some(session) = self.sessions.get(id) else { return };
         if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
             self.take_in(id, input);
         } else if self.keep(id, input) {
@@ -73,7 +73,7 @@ impl Engine {
     /// room for a request, which is passed over.
     pub(super) fn keep(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let limit = self.sessions.limits.input;
-        let Some(session) = self.session_mut(id) else { return false };
+        let Some(session) = self.sessions.get_mut(id) else { return false };
         if rest.is_empty() || session.closing || session.killed {
             return true;
         }
@@ -94,7 +94,7 @@ impl Engine {
             return false;
         }
         let grow = |engine: &mut Self| {
-            let pending = engine.session_mut(id).map(|session| &mut session.pending);
+            let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| {
                 pending.capacity() - held >= rest.len()
                     || leaving(held + more, || pending.try_reserve_exact(more).ok()).is_some()
@@ -104,7 +104,7 @@ impl Engine {
         let size = length.max(needed);
         // A short request may use the allocator's reserve, so that reads and deletions work when memory is full.
         let grow_urgently = |engine: &mut Self| {
-            let pending = engine.session_mut(id).map(|session| &mut session.pending);
+            let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
         };
         let make_room = |engine: &mut Self| {
@@ -114,14 +114,14 @@ impl Engine {
         if !(grow(self) || make_room(self) && grow(self) || grow_urgently(self)) {
             return self.pass_over(id, rest);
         }
-        let Some(session) = self.session_mut(id) else { return false };
+        let Some(session) = self.sessions.get_mut(id) else { return false };
         session.pending.extend_from_slice(rest);
         if session.unprocessed() > 64 << 10 {
             self.bound_sessions();
         }
         self.sessions.note_buffers(id);
         self.check_client_memory(id);
-        self.session(id).is_some_and(|session| !session.killed)
+        self.sessions.get(id).is_some_and(|session| !session.killed)
     }
 
     /// Closes a session whose input cannot be held.
@@ -134,7 +134,7 @@ impl Engine {
     /// Closes a session of which anything else should be kept.
     #[cold]
     pub(super) fn pass_over(&mut self, id: SessionId, rest: &[u8]) -> bool {
-        let Some(session) = self.session_mut(id) else { return false };
+        let Some(session) = self.sessions.get_mut(id) else { return false };
         // A link's other side is told nothing: it has to send all of it again.
         let waits = session.link.is_some() || session.holds_input() || session.stalled;
         let held = session.unprocessed();
@@ -161,14 +161,14 @@ impl Engine {
     /// Goes on with a session's kept input.
     pub(super) fn go_on(&mut self, id: SessionId) {
         self.process_pending(id);
-        if self.session(id).is_some_and(|session| !session.overflow.is_empty()) {
+        if self.sessions.get(id).is_some_and(|session| !session.overflow.is_empty()) {
             self.resume_spilled_input(id);
         }
         self.sessions.watch_idle(id);
     }
 
     fn process_pending(&mut self, id: SessionId) {
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         if session.pending.is_empty() || session.holds_input() || session.stalled {
             return;
         }
@@ -178,7 +178,7 @@ impl Engine {
         let done = start + self.process(id, &pending[start..], TURN_BYTES);
         self.memory.input_in_use -= pending.capacity();
         let max_idle = self.max_idle_buffer();
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             if done == pending.len() {
                 // Keep a modest buffer: the next request will want it.
                 if pending.capacity() <= max_idle {
@@ -203,7 +203,7 @@ impl Engine {
     /// Runs the whole requests at the start of `bytes`, up to the one with which they are `most` bytes; how many bytes they took.
     fn process(&mut self, id: SessionId, bytes: &[u8], most: usize) -> usize {
         let limits = self.keyspace.limits.bulk;
-        let Some(session) = self.session_mut(id) else { return bytes.len() };
+        let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
         let Some(mut parser) = session.parser.take() else { return bytes.len() };
         let mut out = session.take_output();
         let (mut at, mut made_room_for) = (0, 0);
@@ -260,7 +260,7 @@ impl Engine {
                     }
                     at += taken;
                     // Pushes that arrived while the command ran follow its reply.
-                    if let Some(session) = self.session_mut(id).filter(|session| !session.out.is_empty()) {
+                    if let Some(session) = self.sessions.get_mut(id).filter(|session| !session.out.is_empty()) {
                         join(&mut out, &mut session.out);
                     }
                 }
@@ -278,7 +278,7 @@ impl Engine {
         self.metrics.carry(false);
         self.memory.output_in_use = 0;
         let max_idle = self.max_idle_buffer();
-        let Some(session) = self.session_mut(id) else { return bytes.len() };
+        let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
         if session.killed {
             out.clear();
         }
@@ -297,7 +297,7 @@ impl Engine {
     /// Answers a request for which there was no memory to read it in.
     #[cold]
     pub fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
-        if let Some(transaction) = self.session_mut(id).and_then(|session| session.transaction.as_mut()) {
+        if let Some(transaction) = self.sessions.get_mut(id).and_then(|session| session.transaction.as_mut()) {
             transaction.spoiled = true;
         }
         self.refuse(id, &Fault::NO_MEMORY, out);
@@ -307,11 +307,11 @@ impl Engine {
     /// is parsed.
     #[inline]
     pub fn call(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
-        if args.len() > 0 && self.session(id).is_some_and(|session| !session.holds_input()) {
+        if args.len() > 0 && self.sessions.get(id).is_some_and(|session| !session.holds_input()) {
             if !self.run(id, args, out) && !self.refuse_early(id, args, out) && !self.refuse_paused(id, args, out) {
                 self.refuse_held(id, args, out);
             }
-            if let Some(session) = self.session_mut(id) {
+            if let Some(session) = self.sessions.get_mut(id) {
                 if session.unsent() > 0 || session.killed || session.closing {
                     self.sessions.list(id);
                 }

@@ -24,7 +24,7 @@ impl Engine {
             self.metrics.stats.rejected += 1;
             let error = if fits { "ERR max number of clients reached" } else { "OOM no memory for another client" };
             self.write_to(id, |reply| reply.error(&Fault::Text(error)));
-            if let Some(session) = self.session_mut(id) {
+            if let Some(session) = self.sessions.get_mut(id) {
                 session.closing = true;
             }
         }
@@ -34,7 +34,7 @@ impl Engine {
 
     /// Closes a session and drops its unsent output.
     pub fn close(&mut self, id: SessionId) {
-        if self.session(id).is_none() {
+        if self.sessions.get(id).is_none() {
             return;
         }
         self.end_link(id, None);
@@ -56,7 +56,7 @@ impl Engine {
         self.unblock(id);
         self.stop_listening(id);
         self.drop_snapshot(id);
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.killed = true;
             session.pending = Vec::new();
             session.processed = 0;

@@ -11,10 +11,10 @@ const LOST: Fault = Fault::Text("IOERR error or timeout talking to the other ser
 impl Engine {
     /// Asks another server a command, and has the caller wait for its reply.
     pub(super) fn ask_elsewhere(&mut self, asker: SessionId, host: &[u8], port: u16, command: Args) -> Outcome {
-        let client = self.session(asker).map_or(0, |session| session.client_id);
+        let client = self.sessions.get(asker).map_or(0, |session| session.client_id);
         let purpose = Purpose::Question(ClientRef { session: asker, client }, Ending::default());
         let id = self.open_link(String::from_utf8_lossy(host).into_owned(), port, purpose);
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             command.write_resp(&mut session.out);
         }
         Outcome::Wait(Wait::new(ASKED, Vec::new(), None, TimeoutReply::Null))
@@ -27,15 +27,9 @@ impl Engine {
         id
     }
 
-    /// Where the host is to connect a session that it found among the listed ones and does not know. It is told once; where
-    /// it cannot connect it closes the session.
-    pub fn next_dial(&mut self, id: SessionId) -> Option<(String, u16)> {
-        self.sessions.take_address(id)
-    }
-
     /// Takes what the other side of a link sent.
     pub(super) fn receive_from_link(&mut self, id: SessionId, input: &[u8]) {
-        let purpose = self.session(id).and_then(Session::purpose);
+        let purpose = self.sessions.get(id).and_then(Session::purpose);
         if matches!(purpose, Some(Purpose::Master)) {
             self.metrics.stats.replicated[0] += input.len() as u64;
             return self.receive_from_master(id, input);
@@ -46,7 +40,7 @@ impl Engine {
         if !self.keep(id, input) {
             return;
         }
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         let ending = match session.link.as_mut().map(|link| &mut link.purpose) {
             Some(Purpose::Question(_, ending)) => ending,
             Some(Purpose::Bus) => return self.receive_from_node(id),
@@ -80,7 +74,7 @@ impl Engine {
 
     /// Ends a link. Answers who asked, unless that is done: with the other side's reply, or that there is none.
     pub(super) fn end_link(&mut self, id: SessionId, reply: Option<&[u8]>) {
-        let Some(link) = self.session_mut(id).and_then(|session| session.link.take()) else { return };
+        let Some(link) = self.sessions.get_mut(id).and_then(|session| session.link.take()) else { return };
         let asker = match link.purpose {
             Purpose::Question(asker, _) => asker,
             Purpose::Master => return self.replication.lose_master(&self.config, id, self.keyspace.now()),

@@ -12,7 +12,7 @@ fn asking() -> (Engine, SessionId) {
 /// The session that is to be connected, and where to.
 fn dialed(engine: &mut Engine) -> (SessionId, (String, u16)) {
     while let Some(id) = engine.next_listed() {
-        if let Some(address) = engine.next_dial(id) {
+        if let Some(address) = engine.sessions.take_address(id) {
             return (id, address);
         }
     }
@@ -25,14 +25,14 @@ fn another_server_is_asked_and_the_client_goes_on_behind_its_reply() {
     assert_eq!(ask(&mut here, client, "DEBUG LINK other 6379 RPUSH list a b\r\nPING"), "");
     let (link, address) = dialed(&mut here);
     assert_eq!(address, ("other".into(), 6379));
-    assert_eq!(here.next_dial(link), None);
+    assert_eq!(here.sessions.take_address(link), None);
     let server = there.open(false);
-    there.receive(server, here.output(link));
+    there.receive(server, here.sessions.output(link));
     let reply = text(&mut there, server);
     // It comes in pieces.
     reply.bytes().for_each(|byte| here.receive(link, &[byte]));
     assert_eq!(text(&mut here, client), ":2\r\n+PONG\r\n");
-    assert!(here.is_to_close(link));
+    assert!(here.sessions.is_to_close(link));
     assert_eq!(ask(&mut there, server, "LLEN list"), ":2\r\n");
 }
 
@@ -46,7 +46,7 @@ fn a_link_that_ends_too_early_or_talks_nonsense_is_an_error_for_who_asked() {
             Some(bytes) => engine.receive(link, bytes),
             None => engine.receive(link, b"+PO"),
         }
-        assert_eq!(engine.is_to_close(link), nonsense.is_some());
+        assert_eq!(engine.sessions.is_to_close(link), nonsense.is_some());
         engine.close(link);
         assert!(text(&mut engine, client).starts_with("-IOERR "));
     }
@@ -59,7 +59,7 @@ fn a_link_is_given_up_when_nobody_waits_for_it() {
     let (link, _) = dialed(&mut engine);
     engine.close(client);
     let next = engine.open(false);
-    assert!(next == client && engine.is_to_close(link));
+    assert!(next == client && engine.sessions.is_to_close(link));
     engine.receive(link, b"+PONG\r\n");
     engine.close(link);
     assert_eq!(text(&mut engine, next), "");

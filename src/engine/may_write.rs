@@ -52,7 +52,7 @@ impl Engine {
     /// Returns the flags of a request, including those of its script or its queued commands.
     pub(super) fn request_flags(&self, id: SessionId, command: Command, args: Args) -> RequestFlags {
         let (mut any, mut all) = (0, u32::MAX);
-        visit_request(self.session(id), command, args, &mut |spec, args| {
+        visit_request(self.sessions.get(id), command, args, &mut |spec, args| {
             let flags = self.scripts.command_flags(spec, args);
             any |= flags;
             all &= flags;
@@ -63,7 +63,7 @@ impl Engine {
     /// Whether all writes of a request only delete whole keys.
     pub(super) fn only_deletes(&self, id: SessionId, command: Command, args: Args) -> bool {
         let mut all = true;
-        visit_request(self.session(id), command, args, &mut |spec, args| {
+        visit_request(self.sessions.get(id), command, args, &mut |spec, args| {
             all &=
                 spec.is_marked(marks::DELETES_KEYS) || !RequestFlags(self.scripts.command_flags(spec, args)).writes();
         });
@@ -83,7 +83,7 @@ impl Engine {
         matches: &dyn Fn(&[u8]) -> bool,
     ) -> bool {
         let mut found = false;
-        visit_request(self.session(id), command, args, &mut |spec, args| {
+        visit_request(self.sessions.get(id), command, args, &mut |spec, args| {
             let may_write =
                 RequestFlags(self.scripts.command_flags(spec, args)).may_write() && !spec.has(flags::PUBSUB);
             let mut has_keys = false;

@@ -2,7 +2,7 @@
 //!
 //! It is synchronous and does no I/O. A host opens sessions, hands in bytes ([`Engine::receive`]) or whole commands
 //! ([`Engine::call`]) after setting the clock, then drains: sessions with output ([`Engine::next_listed`],
-//! [`Engine::output`]), effects ([`EffectStream::take`]), and the moment of the next [`Engine::tick`].
+//! [`Sessions::output`]), effects ([`EffectStream::take`]), and the moment of the next [`Engine::tick`].
 //!
 //! [`Engine`] is made of parts that each own their state. A part takes other parts as arguments, and never the engine.
 //! The methods of [`Engine`] do the work that spans parts, such as running a command or closing a session.
@@ -159,7 +159,8 @@ pub struct Engine {
     pub shared: Shared,
     /// The pending shutdown request.
     pub shutdown: Shutdown,
-    table: Table,
+    /// The commands and their names.
+    pub table: Table,
     waits: Waits,
     watches: Watches,
     subscriptions: Subscriptions,
@@ -225,29 +226,6 @@ impl Engine {
     #[inline]
     pub fn set_clock(&mut self, now_us: i64) {
         self.keyspace.set_clock(now_us);
-    }
-
-    /// The command table.
-    pub fn table(&self) -> &Table {
-        &self.table
-    }
-
-    /// Shorthand for [`Sessions::get`].
-    #[inline]
-    pub fn session(&self, id: SessionId) -> Option<&Session> {
-        self.sessions.get(id)
-    }
-
-    /// Shorthand for [`Sessions::get_mut`].
-    #[inline]
-    pub fn session_mut(&mut self, id: SessionId) -> Option<&mut Session> {
-        self.sessions.get_mut(id)
-    }
-
-    /// The session whose command runs. Panics when it is gone: a session outlives its own command.
-    #[inline]
-    fn caller(&mut self, call: &Call) -> &mut Session {
-        self.session_mut(call.session).expect("a session outlives its own command")
     }
 
     /// Tells the keyspace which kinds of changes to record. It skips those that no part reads.

@@ -24,7 +24,7 @@ crate::commands! {
 }
 
 fn monitor(engine: &mut Engine, mut call: Call) -> Handled {
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     if session.transaction.is_some() {
         return Err(Fault::Text("ERR MONITOR isn't allowed for DENY BLOCKING client"));
     }
@@ -92,7 +92,7 @@ impl Engine {
         if !crate::memory::is_room_for(8 * args.size() + 8 * args.len()) {
             return self.monitors.sessions.clone().into_iter().for_each(|monitor| self.kill(monitor));
         }
-        let Some(session) = self.session(id) else { return };
+        let Some(session) = self.sessions.get(id) else { return };
         let now = self.keyspace.now_us();
         let address = if is_from_script { "lua" } else { address(&session.address) };
         let (seconds, micros) = (now.div_euclid(1_000_000), now.rem_euclid(1_000_000));

@@ -1,17 +1,29 @@
 //! Writes to sessions outside their own commands, and hands output to the host.
 
 use super::session::Blocked;
-use super::{Engine, SessionId};
+use super::{Engine, SessionId, Sessions};
 use crate::resp::{lost, Fault, Reply};
 
 /// A session with more unsent output than this runs no further command until the host has taken some. A client that
 /// never reads therefore costs at most this much plus one reply, unless a higher limit is configured for it.
 pub(super) const STALL_BYTES: usize = 1 << 20;
 
+impl Sessions {
+    /// A session's unsent output. It is empty if the session must be closed at once.
+    pub fn output(&self, id: SessionId) -> &[u8] {
+        self.get(id).filter(|session| !session.killed).map_or(&[], |session| &session.out[session.out_sent..])
+    }
+
+    /// Whether the host must close a session: at once if it was killed, otherwise when its output has been sent.
+    pub fn is_to_close(&self, id: SessionId) -> bool {
+        self.get(id).is_some_and(|session| session.killed || (session.closing && session.unsent() == 0))
+    }
+}
+
 impl Engine {
     /// Writes a reply or push to a session from outside its own commands.
     pub(super) fn write_to(&mut self, id: SessionId, write: impl FnOnce(&mut Reply)) {
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         if session.killed || session.closing {
             return;
         }
@@ -27,7 +39,7 @@ impl Engine {
     #[cold]
     pub(super) fn stall(&mut self, id: SessionId, output: usize) -> bool {
         let stalls = !self.sessions.runs_into_limit(id, output, self.memory.limit());
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.stalled = stalls;
         }
         stalls
@@ -36,7 +48,7 @@ impl Engine {
     /// Sends the reply to a command that has waited, and counts the call.
     pub(super) fn finish_blocked(&mut self, id: SessionId, blocked: Option<Blocked>, write: impl FnOnce(&mut Reply)) {
         let mut out = Vec::new();
-        write(&mut Reply::new(&mut out, self.session(id).is_some_and(|session| session.resp3)));
+        write(&mut Reply::new(&mut out, self.sessions.get(id).is_some_and(|session| session.resp3)));
         if let Some(Blocked { command, args, .. }) = blocked {
             if let Some(begun) = self.metrics.start_timing(command) {
                 self.metrics.end_timing(self.sessions.get(id), command, args.args(), begun, self.keyspace.now());
@@ -68,16 +80,11 @@ impl Engine {
         Some(id)
     }
 
-    /// A session's unsent output; nothing for one that is to be closed at once.
-    pub fn output(&self, id: SessionId) -> &[u8] {
-        self.session(id).filter(|session| !session.killed).map_or(&[], |session| &session.out[session.out_sent..])
-    }
-
     /// Records that the host took `count` bytes of a session's output. Returns true if that resumed a stalled session,
     /// whose commands may have written data.
     pub fn sent(&mut self, id: SessionId, count: usize) -> bool {
         let (now, max_idle) = (self.keyspace.now(), self.max_idle_buffer());
-        let Some(session) = self.session_mut(id) else { return false };
+        let Some(session) = self.sessions.get_mut(id) else { return false };
         let count = count.min(session.unsent());
         session.active = session.active.max(now);
         session.out_sent += count;
@@ -111,10 +118,5 @@ impl Engine {
             self.finish();
         }
         resume
-    }
-
-    /// Whether the host is to close a session: at once when killed, else when its output is sent.
-    pub fn is_to_close(&self, id: SessionId) -> bool {
-        self.session(id).is_some_and(|session| session.killed || (session.closing && session.unsent() == 0))
     }
 }

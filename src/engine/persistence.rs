@@ -70,7 +70,7 @@ fn simple(call: &mut Call, text: &str) -> Handled {
 }
 
 fn in_transaction(engine: &mut Engine, call: &Call) -> bool {
-    engine.caller(call).transaction.is_some()
+    engine.sessions.caller(call.session).transaction.is_some()
 }
 
 fn save(engine: &mut Engine, call: Call) -> Handled {
@@ -82,7 +82,7 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
     let number = if engine.persist.try_cancel_snapshot(&mut engine.keyspace) {
         engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
         // An in-process client needs its reply from this call. For a connection, other clients are served meanwhile.
-        let at_once = engine.caller(&call).internal;
+        let at_once = engine.sessions.caller(call.session).internal;
         engine.advance_snapshot(|persist, space| persist.expedite_snapshot(space, at_once));
         if let Some(why) = engine.persist.why_unsaved().filter(|_| engine.persist.snapshots.running().is_none()) {
             return Err(Fault::Text(why));
@@ -173,14 +173,14 @@ impl Engine {
             self.serve_acknowledged(asking);
         }
         for wait in self.waits.take_store_waits() {
-            if !self.session(wait.session).is_some_and(|session| session.is_blocked_on(SAVED)) {
+            if !self.sessions.get(wait.session).is_some_and(|session| session.is_blocked_on(SAVED)) {
                 continue;
             }
             let ended = match wait.snapshot {
                 Some(number) => !self.persist.is_writing(number),
                 None => self.persist.is_durable() || !self.persist.log.is_on() || self.persist.log_fails_now(),
             };
-            let asks = self.session(wait.session).is_some_and(|session| session.asks);
+            let asks = self.sessions.get(wait.session).is_some_and(|session| session.asks);
             if !ended || (asks && asking != Some(wait.session)) {
                 self.waits.add_store_wait(wait);
                 continue;
@@ -255,14 +255,14 @@ impl Engine {
 
     /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
     pub fn owes(&self, id: SessionId) -> bool {
-        let Some(session) = self.session(id) else { return false };
+        let Some(session) = self.sessions.get(id) else { return false };
         let (last, command) = session.logged;
         command == session.commands && self.persist.is_owed(last)
     }
 
     /// The number of the last logged effect of a session's commands, or 0.
     pub fn last_effect_of(&self, id: SessionId) -> u64 {
-        self.session(id).map_or(0, |session| session.logged.0)
+        self.sessions.get(id).map_or(0, |session| session.logged.0)
     }
 
     /// Takes the result of the last write. Under `appendfsync always`, a failure closes the connections whose replies

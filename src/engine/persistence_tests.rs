@@ -408,7 +408,7 @@ fn who_was_a_master_meanwhile_does_not_go_on_with_the_old_stream() {
     engine.tick();
     let mut link = None;
     while let Some(id) = engine.next_listed() {
-        link = engine.next_dial(id).map(|_| id).or(link);
+        link = engine.sessions.take_address(id).map(|_| id).or(link);
     }
     let history = "a".repeat(40);
     let file = crate::rdb::file::FileWriter::for_replicas(0)

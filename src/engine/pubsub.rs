@@ -298,7 +298,7 @@ impl Kind {
 
 /// Writes a confirmation. It is a push: CLIENT REPLY OFF does not hold it back.
 fn confirm(engine: &mut Engine, call: &mut Call, kind: Kind, word: &[u8], name: Option<&[u8]>) {
-    let session = engine.caller(call);
+    let session = engine.sessions.caller(call.session);
     let count = kind.count(session);
     let resp3 = session.resp3;
     let out = if session.reply_mode == ReplyMode::On { &mut *call.out } else { &mut session.out };
@@ -314,8 +314,8 @@ fn confirm(engine: &mut Engine, call: &mut Call, kind: Kind, word: &[u8], name: 
 
 fn listen(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     for name in call.args.iter_from(1) {
-        if kind.of(engine.caller(&call)).insert(name.into()) {
-            engine.caller(&call).subscribed_bytes += registration_bytes(name);
+        if kind.of(engine.sessions.caller(call.session)).insert(name.into()) {
+            engine.sessions.caller(call.session).subscribed_bytes += registration_bytes(name);
             engine.subscriptions.bytes += registration_bytes(name);
             engine.subscriptions.of_mut(kind).or_default(name.into()).insert(call.session);
         }
@@ -328,20 +328,20 @@ fn listen(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
 fn leave(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     let remove = |engine: &mut Engine, call: &mut Call, name: &[u8], was_subscribed: bool| {
         if was_subscribed {
-            engine.caller(call).subscribed_bytes -= registration_bytes(name);
+            engine.sessions.caller(call.session).subscribed_bytes -= registration_bytes(name);
             engine.subscriptions.remove(kind, name, call.session);
         }
         confirm(engine, call, kind, kind.words().1, Some(name));
     };
     for name in call.args.iter_from(1) {
-        let was_subscribed = kind.of(engine.caller(&call)).remove(name);
+        let was_subscribed = kind.of(engine.sessions.caller(call.session)).remove(name);
         remove(engine, &mut call, name, was_subscribed);
     }
     if call.args.len() == 1 {
-        if kind.of(engine.caller(&call)).is_empty() {
+        if kind.of(engine.sessions.caller(call.session)).is_empty() {
             confirm(engine, &mut call, kind, kind.words().1, None);
         }
-        while let Some(name) = kind.of(engine.caller(&call)).pop_first() {
+        while let Some(name) = kind.of(engine.sessions.caller(call.session)).pop_first() {
             remove(engine, &mut call, &name, true);
         }
     }
@@ -493,7 +493,7 @@ impl Engine {
         let listeners: Vec<SessionId> = listeners.map(|ids| ids.iter().copied().collect()).unwrap_or_default();
         for id in listeners {
             self.subscriptions.remove(Kind::Shard, name, id);
-            let Some(session) = self.session_mut(id) else { continue };
+            let Some(session) = self.sessions.get_mut(id) else { continue };
             if session.shard_channels.remove(name) {
                 session.subscribed_bytes -= registration_bytes(name);
             }
@@ -512,7 +512,8 @@ impl Engine {
     fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
         let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
         let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
-        let may_receive = |&id: &SessionId| self.session(id).is_some_and(|one| one.may_receive(channel, by_pattern));
+        let may_receive =
+            |&id: &SessionId| self.sessions.get(id).is_some_and(|one| one.may_receive(channel, by_pattern));
         let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
         let size = parts.iter().map(|part| part.len()).sum();
         for &id in &listeners {

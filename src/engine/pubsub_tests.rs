@@ -10,7 +10,7 @@ fn messages_reach_channels_patterns_and_shards_in_both_protocols() {
         "*3\r\n$9\r\nsubscribe\r\n$1\r\nx\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\ny\r\n:2\r\n\
          *3\r\n$9\r\nsubscribe\r\n$1\r\nx\r\n:2\r\n"
     );
-    engine.session_mut(b).unwrap().resp3 = true;
+    engine.sessions.get_mut(b).unwrap().resp3 = true;
     assert_eq!(ask(&mut engine, b, "PSUBSCRIBE x*"), ">3\r\n$10\r\npsubscribe\r\n$2\r\nx*\r\n:1\r\n");
     assert_eq!(ask(&mut engine, b, "SSUBSCRIBE s"), ">3\r\n$10\r\nssubscribe\r\n$1\r\ns\r\n:1\r\n");
     assert_eq!(ask(&mut engine, publisher, "PUBLISH x hi"), ":2\r\n");
@@ -49,7 +49,7 @@ fn unsubscribing_from_everything_names_each_or_says_null() {
 fn a_push_to_the_publisher_itself_follows_its_reply() {
     let mut engine = engine();
     let a = engine.open(false);
-    engine.session_mut(a).unwrap().resp3 = true;
+    engine.sessions.get_mut(a).unwrap().resp3 = true;
     ask(&mut engine, a, "SUBSCRIBE c");
     assert_eq!(ask(&mut engine, a, "PUBLISH c m"), ":1\r\n>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n");
     ask(&mut engine, a, "MULTI");

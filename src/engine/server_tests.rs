@@ -56,8 +56,8 @@ fn lolwut_names_the_version_and_leaves_chance_alone() {
 fn debug_is_closed_until_it_is_opened() {
     let mut engine = engine();
     let (near, far, inside) = (engine.open(false), engine.open(false), engine.open(true));
-    engine.session_mut(near).unwrap().address = "127.0.0.1:5".into();
-    engine.session_mut(far).unwrap().address = "10.0.0.1:5".into();
+    engine.sessions.get_mut(near).unwrap().address = "127.0.0.1:5".into();
+    engine.sessions.get_mut(far).unwrap().address = "10.0.0.1:5".into();
     let tries = |engine: &mut crate::engine::Engine| {
         [near, far, inside].map(|id| ask(engine, id, "DEBUG SET-ACTIVE-EXPIRE 1").starts_with("+OK"))
     };
@@ -90,7 +90,7 @@ fn debug_helps_tests() {
     assert_ne!(histories[0], histories[1]);
     assert_eq!(ask(&mut engine, id, "DEBUG ERROR \"MY error\""), "-MY error\r\n");
     assert_eq!(ask(&mut engine, id, "DEBUG PROTOCOL map"), "*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:2\r\n:0\r\n");
-    engine.session_mut(id).unwrap().resp3 = true;
+    engine.sessions.get_mut(id).unwrap().resp3 = true;
     assert_eq!(ask(&mut engine, id, "DEBUG PROTOCOL map"), "%3\r\n:0\r\n#f\r\n:1\r\n#t\r\n:2\r\n#f\r\n");
     assert!(
         ask(&mut engine, id, "DEBUG foo").starts_with("-ERR unknown subcommand or wrong number of arguments for 'foo'")

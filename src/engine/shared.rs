@@ -235,7 +235,7 @@ impl Engine {
         is_replay: bool,
     ) -> Result<usize, Fault> {
         let id = self.open(true);
-        self.session_mut(id).into_iter().for_each(|session| session.db = *db);
+        self.sessions.get_mut(id).into_iter().for_each(|session| session.db = *db);
         let bulk = self.keyspace.limits.lift_bulk();
         self.keyspace.holds_expiry = true;
         let changes = &mut self.keyspace.changes;
@@ -255,7 +255,7 @@ impl Engine {
             bytes = &bytes[taken..];
         }
         (self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, bulk);
-        *db = self.session(id).map_or(0, |session| session.db);
+        *db = self.sessions.get(id).map_or(0, |session| session.db);
         self.close(id);
         // An engine that only reads never ticks.
         self.keyspace.free_garbage();

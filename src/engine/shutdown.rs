@@ -98,7 +98,7 @@ pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
     // Nothing is answered: the connection ends with the server.
     engine.shutdown.request(&given, engine.sessions.client(call.session));
     // The client blocks while replicas catch up, so that it learns of an abort and its next commands do not run.
-    if engine.replication.has_followers() && !given("now") && !engine.caller(&call).internal {
+    if engine.replication.has_followers() && !given("now") && !engine.sessions.caller(call.session).internal {
         return Ok(Outcome::Wait(Wait::new(SHUTDOWN, Vec::new(), None, TimeoutReply::Null)));
     }
     Ok(Outcome::Done)

@@ -12,7 +12,7 @@ pub(super) fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
 
 /// Takes what a session has to send.
 pub(super) fn text(engine: &mut Engine, id: SessionId) -> String {
-    let text = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let text = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.sent(id, text.len());
     text
 }
@@ -22,7 +22,7 @@ fn get_and_set_through_resp() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.receive(id, b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$2\r\nhi\r\n*2\r\n$3\r\nget\r\n$1\r\na\r\n");
-    assert_eq!(engine.output(id), b"+OK\r\n$2\r\nhi\r\n");
+    assert_eq!(engine.sessions.output(id), b"+OK\r\n$2\r\nhi\r\n");
 }
 
 #[test]
@@ -30,12 +30,12 @@ fn a_request_over_http_ends_the_connection_before_its_body_is_run() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.receive(id, b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET hacked 1\r\n");
-    assert!(engine.is_to_close(id));
-    assert_eq!(engine.output(id), b"");
+    assert!(engine.sessions.is_to_close(id));
+    assert_eq!(engine.sessions.output(id), b"");
     let other = engine.open(false);
     assert_eq!(ask(&mut engine, other, "GET hacked"), "$-1\r\n");
     assert_eq!(ask(&mut engine, other, "Host: x"), "");
-    assert!(engine.is_to_close(other));
+    assert!(engine.sessions.is_to_close(other));
 }
 
 #[test]
@@ -94,10 +94,10 @@ fn a_pipeline_sent_whole_is_answered_piece_by_piece() {
     for part in request.chunks(777) {
         engine.receive(id, part);
     }
-    assert!(engine.session(id).is_some_and(|session| session.unprocessed() > 5000));
+    assert!(engine.sessions.get(id).is_some_and(|session| session.unprocessed() > 5000));
     let mut replies = Vec::new();
-    while !engine.output(id).is_empty() {
-        let part = engine.output(id)[..engine.output(id).len().min(100_000)].to_vec();
+    while !engine.sessions.output(id).is_empty() {
+        let part = engine.sessions.output(id)[..engine.sessions.output(id).len().min(100_000)].to_vec();
         engine.sent(id, part.len());
         replies.extend_from_slice(&part);
     }
@@ -108,7 +108,7 @@ fn a_pipeline_sent_whole_is_answered_piece_by_piece() {
         expected.extend_from_slice(reply.as_bytes());
     }
     assert!(replies == expected);
-    assert!(engine.session(id).is_some_and(|session| session.unprocessed() == 0 && session.processed == 0));
+    assert!(engine.sessions.get(id).is_some_and(|session| session.unprocessed() == 0 && session.processed == 0));
 }
 
 #[test]
@@ -118,11 +118,11 @@ fn a_client_that_never_reads_is_bounded() {
     engine.receive(id, format!("SET k {}\r\n", "x".repeat(60000)).as_bytes());
     let request = b"GET k\r\n".repeat(1000);
     engine.receive(id, &request);
-    let unsent = engine.output(id).len();
+    let unsent = engine.sessions.output(id).len();
     assert!(unsent < output::STALL_BYTES + 70000, "{unsent}");
     let mut total = 0;
-    while !engine.output(id).is_empty() {
-        let some = engine.output(id).len().min(100_000);
+    while !engine.sessions.output(id).is_empty() {
+        let some = engine.sessions.output(id).len().min(100_000);
         total += some;
         engine.sent(id, some);
     }

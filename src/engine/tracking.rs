@@ -409,7 +409,7 @@ impl Engine {
     }
 
     fn redirect_is_broken(&mut self, holder: ClientRef, target: i64) {
-        if let Some(tracks) = self.session_mut(holder.session).and_then(|session| session.tracks.as_deref_mut()) {
+        if let Some(tracks) = self.sessions.get_mut(holder.session).and_then(|session| session.tracks.as_deref_mut()) {
             tracks.broken = true;
         }
         self.write_to(holder.session, |reply| {
@@ -489,7 +489,7 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
     if !given.bcast && !prefixes.is_empty() {
         return Err(Fault::Text("ERR PREFIX option requires BCAST mode to be enabled"));
     }
-    let held = engine.caller(call).tracks.as_deref();
+    let held = engine.sessions.caller(call.session).tracks.as_deref();
     if held.is_some_and(|held| held.bcast != given.bcast) {
         return Err(Fault::Text(
             "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it \
@@ -518,7 +518,7 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
     }
     let new = held.is_none();
     let Some(holder) = engine.sessions.client(call.session) else { return Ok(()) };
-    if let Some(held) = engine.caller(call).tracks.as_deref_mut() {
+    if let Some(held) = engine.sessions.caller(call.session).tracks.as_deref_mut() {
         given.prefixes = std::mem::take(&mut held.prefixes);
         given.caching = held.caching;
     }
@@ -529,7 +529,7 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
             engine.tracking.prefixes.or_default((*prefix).into()).holders.insert(holder);
         }
     }
-    engine.caller(call).tracks = Some(Box::new(given));
+    engine.sessions.caller(call.session).tracks = Some(Box::new(given));
     engine.tracking.sessions += new as usize;
     engine.refresh_listeners();
     Ok(())
@@ -537,7 +537,7 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
 
 fn caching(engine: &mut Engine, mut call: Call) -> Handled {
     let (yes, no) = (call.args.is(2, "yes"), call.args.is(2, "no"));
-    let Some(tracks) = engine.caller(&call).tracks.as_deref_mut() else {
+    let Some(tracks) = engine.sessions.caller(call.session).tracks.as_deref_mut() else {
         return Err(Fault::Text(
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
         ));
@@ -557,14 +557,14 @@ fn caching(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn getredir(engine: &mut Engine, mut call: Call) -> Handled {
-    let client = engine.caller(&call).tracks.as_deref().map_or(-1, Tracks::redirect);
+    let client = engine.sessions.caller(call.session).tracks.as_deref().map_or(-1, Tracks::redirect);
     call.reply().int(client);
     Ok(Outcome::Done)
 }
 
 fn trackinginfo(engine: &mut Engine, call: Call) -> Handled {
     let off = Tracks::default();
-    let held = engine.caller(&call).tracks.as_deref();
+    let held = engine.sessions.caller(call.session).tracks.as_deref();
     let tracks = held.unwrap_or(&off);
     let flags: Vec<&str> = [
         ("on", held.is_some()),

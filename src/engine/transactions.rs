@@ -57,7 +57,7 @@ crate::commands! {
 }
 
 fn multi(engine: &mut Engine, mut call: Call) -> Handled {
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     if session.transaction.is_some() {
         return Err(Fault::Text("ERR MULTI calls can not be nested"));
     }
@@ -67,7 +67,7 @@ fn multi(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn discard(engine: &mut Engine, mut call: Call) -> Handled {
-    if engine.caller(&call).transaction.take().is_none() {
+    if engine.sessions.caller(call.session).transaction.take().is_none() {
         return Err(Fault::Text("ERR DISCARD without MULTI"));
     }
     engine.unwatch_all(call.session);
@@ -76,10 +76,10 @@ fn discard(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn watch(engine: &mut Engine, mut call: Call) -> Handled {
-    if engine.caller(&call).transaction.is_some() {
+    if engine.sessions.caller(call.session).transaction.is_some() {
         return Err(Fault::Text("ERR WATCH inside MULTI is not allowed"));
     }
-    let db = engine.caller(&call).db;
+    let db = engine.sessions.caller(call.session).db;
     // Short keys take many times their length, which is all that admission has made room for.
     if !is_room_for(call.args.iter_from(1).map(registration_bytes).fold(0, usize::saturating_add)) {
         return Err(Fault::NO_MEMORY);
@@ -104,20 +104,20 @@ fn unwatch(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn exec(engine: &mut Engine, mut call: Call) -> Handled {
-    let Some(transaction) = engine.caller(&call).transaction.take() else {
+    let Some(transaction) = engine.sessions.caller(call.session).transaction.take() else {
         return Err(Fault::Text("ERR EXEC without MULTI"));
     };
     let running = transaction.queue.len();
     // A watched key that has expired meanwhile counts as written.
-    let watched = std::mem::take(&mut engine.caller(&call).watched);
+    let watched = std::mem::take(&mut engine.sessions.caller(call.session).watched);
     let has_expired = watched.iter().any(|(db, key)| {
         engine.keyspace.keys(*db).expire_or_hide(key) && !engine.watches.was_expired(call.session, *db, key)
     });
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     session.watched = watched;
     session.watch_broken |= has_expired;
     engine.settle_changes();
-    let broken = engine.caller(&call).watch_broken;
+    let broken = engine.sessions.caller(call.session).watch_broken;
     engine.unwatch_all(call.session);
     if transaction.spoiled {
         return Err(Fault::Text("EXECABORT Transaction discarded because of previous errors."));
@@ -127,7 +127,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         return Ok(Outcome::Done);
     }
     call.reply().array(running);
-    engine.caller(&call).transaction = Some(Transaction::executing(running));
+    engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
     for (command, args) in &transaction.queue {
         engine.make_room_for_reply(call.out);
@@ -140,7 +140,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         engine.run_inside(call.session, *command, args.args(), call.out, OnWait::Refuse);
     }
     engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
-    if let Some(session) = engine.session_mut(call.session) {
+    if let Some(session) = engine.sessions.get_mut(call.session) {
         session.transaction = None;
     }
     Ok(Outcome::Done)

@@ -95,7 +95,7 @@ fn block(
     deadline: Option<i64>,
 ) -> Handled {
     let all_written = engine.replication.written();
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     // An in-process client waits on another session than the one that wrote.
     let offset = if session.internal { all_written } else { session.written };
     let wait = AckWait { session: call.session, replicas, offset, logs };
@@ -147,7 +147,7 @@ impl Engine {
     pub(super) fn serve_acknowledged(&mut self, asking: Option<SessionId>) {
         for awaited in self.waits.ack_waits() {
             let id = awaited.session;
-            let asks = self.session(id).is_some_and(|session| session.asks);
+            let asks = self.sessions.get(id).is_some_and(|session| session.asks);
             if (!asks || asking == Some(id))
                 && awaited.count(&self.persist, &self.replication, &self.sessions).satisfy(&awaited)
             {

@@ -69,7 +69,7 @@ const _: () = {
 impl FastPath {
     /// Also returns the request buffer: the names of the plain commands, followed by `scratch` bytes.
     pub(super) fn new(engine: &Engine, scratch: usize) -> (Self, Vec<u8>) {
-        let commands = engine.table().commands();
+        let commands = engine.table.commands();
         let mut names = vec![Span { start: 0, len: 0 }; commands.len()];
         let mut head = 0;
         for (name, command) in names.iter_mut().zip(commands) {

@@ -158,7 +158,7 @@ impl Door {
     /// Sets a session's remote and local address for CLIENT LIST, one per line.
     pub fn set_address(&mut self, session: SessionId, addresses: &str) {
         if let (Some(session), Some((address, local))) =
-            (self.inner.engine.session_mut(session), addresses.split_once('\n'))
+            (self.inner.engine.sessions.get_mut(session), addresses.split_once('\n'))
         {
             (session.address, session.local_address) = (address.into(), local.into());
         }
@@ -191,9 +191,9 @@ impl Door {
     /// other sessions, and on later calls.
     pub fn dial(&mut self, session: SessionId) -> Option<String> {
         let engine = &self.inner.engine;
-        let uses_tls = engine.session(session).is_some_and(|link| engine.replication.uses_tls(link));
+        let uses_tls = engine.sessions.get(session).is_some_and(|link| engine.replication.uses_tls(link));
         let secured = if uses_tls { "s" } else { "" };
-        self.inner.engine.next_dial(session).map(|(host, port)| format!("{port}{secured} {host}"))
+        self.inner.engine.sessions.take_address(session).map(|(host, port)| format!("{port}{secured} {host}"))
     }
 
     /// Marks a session as a cluster bus connection.
@@ -209,12 +209,12 @@ impl Door {
 
     /// CLIENT ID of a session; 0 when there is no such session.
     pub fn client_id(&self, session: SessionId) -> f64 {
-        self.inner.engine.session(session).map_or(0.0, |session| session.client_id as f64)
+        self.inner.engine.sessions.get(session).map_or(0.0, |session| session.client_id as f64)
     }
 
     /// The index of a command for `door_run`, or -1 if it cannot use the fast path.
     pub fn find(&self, name: &str) -> i32 {
-        let table = self.inner.engine.table();
+        let table = &self.inner.engine.table;
         let index = table.commands().binary_search_by_key(&name, |command| command.spec.name);
         index.ok().filter(|&index| self.inner.fast_path.takes(index)).map_or(-1, |index| index as i32)
     }
@@ -524,7 +524,7 @@ pub unsafe extern "C" fn door_next(door: *mut u8) -> i32 {
 /// See [`door_request`].
 #[no_mangle]
 pub unsafe extern "C" fn door_output(door: *mut u8, session: SessionId) -> usize {
-    unsafe { at(door) }.engine.output(session).len()
+    unsafe { at(door) }.engine.sessions.output(session).len()
 }
 
 /// The address of a session's unsent output.
@@ -533,7 +533,7 @@ pub unsafe extern "C" fn door_output(door: *mut u8, session: SessionId) -> usize
 /// See [`door_request`].
 #[no_mangle]
 pub unsafe extern "C" fn door_output_at(door: *mut u8, session: SessionId) -> *const u8 {
-    unsafe { at(door) }.engine.output(session).as_ptr()
+    unsafe { at(door) }.engine.sessions.output(session).as_ptr()
 }
 
 /// Records that `count` bytes of a session's output were taken. Returns whether that resumed a stalled session.
@@ -553,7 +553,7 @@ pub unsafe extern "C" fn door_sent(door: *mut u8, session: SessionId, count: usi
 /// See [`door_request`].
 #[no_mangle]
 pub unsafe extern "C" fn door_is_to_close(door: *mut u8, session: SessionId) -> bool {
-    unsafe { at(door) }.engine.is_to_close(session)
+    unsafe { at(door) }.engine.sessions.is_to_close(session)
 }
 
 /// Runs the time-driven work, and returns the same as [`door_next_tick`].

@@ -130,14 +130,14 @@ fn send(host: &mut Host, input: &[u8]) -> Vec<u8> {
     for block in input.chunks(super::REQUEST) {
         host.engine.receive(id, block);
         loop {
-            let unsent = host.engine.output(id).len();
+            let unsent = host.engine.sessions.output(id).len();
             if unsent == 0 {
                 break;
             }
-            arena::without(|| answer.extend_from_slice(host.engine.output(id)));
+            arena::without(|| answer.extend_from_slice(host.engine.sessions.output(id)));
             host.engine.sent(id, unsent);
         }
-        assert!(!host.engine.is_to_close(id), "the connection stays");
+        assert!(!host.engine.sessions.is_to_close(id), "the connection stays");
     }
     answer
 }

@@ -154,9 +154,9 @@ impl Host {
     fn after(&mut self) {
         arena::settle();
         while let Some(id) = self.engine.next_listed() {
-            let unsent = self.engine.output(id).len();
+            let unsent = self.engine.sessions.output(id).len();
             self.engine.sent(id, unsent);
-            if self.engine.is_to_close(id) {
+            if self.engine.sessions.is_to_close(id) {
                 self.engine.close(id);
                 let fresh = self.engine.open(id == self.sessions[0] || id == self.sessions[4]);
                 self.sessions.iter_mut().filter(|session| **session == id).for_each(|session| *session = fresh);

@@ -12,7 +12,7 @@ fn engine() -> (Engine, SessionId) {
 
 fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
     engine.receive(id, format!("{line}\r\n").as_bytes());
-    let text = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let text = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.sent(id, text.len());
     text
 }
@@ -67,7 +67,7 @@ fn changes_are_counted_as_redis_does() {
         let (mut bytes, mut spans, mut out) = (Vec::new(), Vec::new(), Vec::new());
         assert!(split_inline(line.as_bytes(), &mut bytes, &mut spans));
         let args = Args::new(&bytes, &spans);
-        let command = engine.table().find_name(args.at(0)).expect("a command");
+        let command = engine.table.find_name(args.at(0)).expect("a command");
         engine.perform(id, command, args, &mut out);
         assert_eq!(std::mem::take(&mut engine.keyspace.changes.dirty), count, "{line}");
     }

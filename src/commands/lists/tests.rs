@@ -9,7 +9,7 @@ fn engine() -> Engine {
 }
 
 fn text(engine: &mut Engine, id: SessionId) -> String {
-    let text = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let text = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.sent(id, text.len());
     text
 }
@@ -78,7 +78,7 @@ fn blocking_commands_time_out() {
         assert_eq!(text(&mut engine, id), "*-1\r\n");
     }
     assert_eq!(text(&mut engine, ids[3]), "");
-    engine.session_mut(ids[3]).unwrap().resp3 = true;
+    engine.sessions.get_mut(ids[3]).unwrap().resp3 = true;
     engine.set_clock(1_600_000);
     engine.tick();
     assert_eq!(text(&mut engine, ids[3]), "_\r\n");
@@ -182,7 +182,7 @@ fn results_count_changes_as_redis_does() {
         let (bytes, spans) = split(line);
         let mut out = Vec::new();
         let id = engine.open(true);
-        let command = engine.table().find_name(line.split(' ').next().unwrap().as_bytes()).unwrap();
+        let command = engine.table.find_name(line.split(' ').next().unwrap().as_bytes()).unwrap();
         engine.perform(id, command, crate::resp::Args::new(&bytes, &spans), &mut out);
         std::mem::take(&mut engine.keyspace.changes.dirty)
     };

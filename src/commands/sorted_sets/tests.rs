@@ -15,7 +15,7 @@ impl Server {
         let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000, databases: 16 });
         let id = engine.open(true);
-        engine.session_mut(id).unwrap().resp3 = resp3;
+        engine.sessions.get_mut(id).unwrap().resp3 = resp3;
         Server { engine, id }
     }
 
@@ -31,7 +31,7 @@ impl Server {
     }
 
     fn take_reply(&mut self, id: SessionId) -> String {
-        let text = String::from_utf8_lossy(self.engine.output(id)).into_owned();
+        let text = String::from_utf8_lossy(self.engine.sessions.output(id)).into_owned();
         self.engine.sent(id, text.len());
         text.replace("\r\n", " ").trim_end().to_owned()
     }
@@ -227,7 +227,7 @@ fn blocked_clients_are_served_in_order_and_replicated_as_plain_pops() {
     server.engine.record_effects(true);
     let (first, second) = (server.engine.open(true), server.engine.open(true));
     for id in [first, second] {
-        server.engine.session_mut(id).unwrap().resp3 = false;
+        server.engine.sessions.get_mut(id).unwrap().resp3 = false;
     }
     assert_eq!(server.ask_as(first, "BZPOPMAX other z 0"), "");
     assert_eq!(server.ask_as(second, "BZMPOP 1 1 z MIN COUNT 5"), "");

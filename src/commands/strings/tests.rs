@@ -24,7 +24,7 @@ impl Server {
     }
 
     fn reply(&mut self) -> String {
-        let reply = String::from_utf8_lossy(self.0.output(self.1)).trim_end().replace("\r\n", " ");
+        let reply = String::from_utf8_lossy(self.0.sessions.output(self.1)).trim_end().replace("\r\n", " ");
         self.0.sent(self.1, usize::MAX);
         reply
     }

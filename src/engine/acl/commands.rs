@@ -138,7 +138,7 @@ fn cat(engine: &mut Engine, mut call: Call) -> Handled {
         (3, Some(name)) => {
             let known = CATEGORIES.iter().find(|known| known.as_bytes().eq_ignore_ascii_case(name));
             let unknown = || Fault::naming("ERR Unknown category '", quoted(name), "'");
-            in_category(engine.table(), known.ok_or_else(unknown)?).into_iter().map(|spec| spec.name).collect()
+            in_category(&engine.table, known.ok_or_else(unknown)?).into_iter().map(|spec| spec.name).collect()
         }
         _ => return Err(Fault::bad_subcommand(call.args)),
     };
@@ -164,7 +164,7 @@ fn deluser(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn dryrun(engine: &mut Engine, mut call: Call) -> Handled {
-    let (args, table) = (call.args, engine.table());
+    let (args, table) = (call.args, &engine.table);
     let not_found = |what: &[u8], name: &[u8]| Fault::made([b"ERR ", what, b" '", name, b"' not found"].concat());
     let (_, user) = engine.acl.find(args.at(2)).ok_or_else(|| not_found(b"User", args.at(2)))?;
     let whole = args.skip(3);
@@ -284,7 +284,7 @@ fn users(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn whoami(engine: &mut Engine, mut call: Call) -> Handled {
-    match engine.caller(&call).user {
+    match engine.sessions.caller(call.session).user {
         NOBODY => call.reply().null(),
         user => call.reply().bulk(engine.acl.name(user)),
     }

@@ -192,22 +192,22 @@ fn who_is_removed_or_may_hear_no_more_is_closed() {
     let (mut engine, admin, bob) = with_user("+@all ~* &a* &b");
     assert!(ask(&mut engine, bob, "SUBSCRIBE a1").starts_with("*3"));
     assert_eq!(ask(&mut engine, admin, "ACL SETUSER bob &c"), "+OK\r\n");
-    assert!(!engine.is_to_close(bob));
+    assert!(!engine.sessions.is_to_close(bob));
     assert_eq!(ask(&mut engine, admin, "ACL SETUSER bob resetchannels &a1 &b"), "+OK\r\n");
-    assert!(!engine.is_to_close(bob));
+    assert!(!engine.sessions.is_to_close(bob));
     assert_eq!(ask(&mut engine, admin, "ACL SETUSER bob resetchannels &b"), "+OK\r\n");
-    assert!(engine.is_to_close(bob));
+    assert!(engine.sessions.is_to_close(bob));
     let other = engine.open(false);
     ask(&mut engine, other, "AUTH bob x");
     assert_eq!(ask(&mut engine, admin, "ACL DELUSER bob nobody"), ":1\r\n");
-    assert!(engine.is_to_close(other));
+    assert!(engine.sessions.is_to_close(other));
     let reply = ask(&mut engine, admin, "ACL DELUSER default");
     assert_eq!(reply, "-ERR The 'default' user cannot be removed\r\n");
     // Who removes itself still gets the answer.
     ask(&mut engine, admin, "ACL SETUSER eve on nopass +@all");
     ask(&mut engine, admin, "AUTH eve x");
     assert_eq!(ask(&mut engine, admin, "ACL DELUSER eve"), ":1\r\n");
-    assert!(engine.is_to_close(admin));
+    assert!(engine.sessions.is_to_close(admin));
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn clients_are_listed_and_closed_by_user() {
     assert!(ask(&mut engine, bob, "CLIENT INFO").contains(" user=bob "));
     assert_eq!(ask(&mut engine, admin, "CLIENT KILL USER nobody"), "-ERR No such user 'nobody'\r\n");
     assert_eq!(ask(&mut engine, admin, "CLIENT KILL USER bob"), ":1\r\n");
-    assert!(engine.is_to_close(bob));
+    assert!(engine.sessions.is_to_close(bob));
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn is_master(session: &Session) -> bool {
 }
 
 pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
-    let session = engine.session(call.session).expect("the caller is open");
+    let session = engine.sessions.get(call.session).expect("the caller is open");
     if !session.can_describe(engine.acl.user_name(session), 0) {
         return Err(Fault::NO_MEMORY);
     }
@@ -178,7 +178,7 @@ pub(super) fn kill(engine: &mut Engine, mut call: Call) -> Handled {
     for &id in &fitting {
         if id == call.session {
             // It still gets its reply.
-            engine.caller(&call).closing = true;
+            engine.sessions.caller(call.session).closing = true;
         } else {
             engine.kill(id);
         }

@@ -146,7 +146,7 @@ fn ok(mut call: Call) -> Handled {
 }
 
 fn getname(engine: &mut Engine, mut call: Call) -> Handled {
-    let name = &engine.caller(&call).name;
+    let name = &engine.sessions.caller(call.session).name;
     let mut reply = call.reply();
     if name.is_empty() {
         reply.null();
@@ -157,7 +157,7 @@ fn getname(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn id(engine: &mut Engine, mut call: Call) -> Handled {
-    let id = engine.caller(&call).client_id;
+    let id = engine.sessions.caller(call.session).client_id;
     call.reply().int(id);
     Ok(Outcome::Done)
 }
@@ -171,12 +171,12 @@ fn on_or_off(call: &Call) -> Result<bool, Fault> {
 }
 
 fn no_evict(engine: &mut Engine, call: Call) -> Handled {
-    engine.caller(&call).no_evict = on_or_off(&call)?;
+    engine.sessions.caller(call.session).no_evict = on_or_off(&call)?;
     ok(call)
 }
 
 fn no_touch(engine: &mut Engine, call: Call) -> Handled {
-    engine.caller(&call).no_touch = on_or_off(&call)?;
+    engine.sessions.caller(call.session).no_touch = on_or_off(&call)?;
     ok(call)
 }
 
@@ -209,7 +209,7 @@ fn unpause(engine: &mut Engine, call: Call) -> Handled {
 
 fn reply(engine: &mut Engine, call: Call) -> Handled {
     let args = call.args;
-    let session = engine.caller(&call);
+    let session = engine.sessions.caller(call.session);
     session.reply_mode = if args.is(2, "on") {
         ReplyMode::On
     } else if args.is(2, "off") {
@@ -226,7 +226,7 @@ fn reply(engine: &mut Engine, call: Call) -> Handled {
 
 fn setinfo(engine: &mut Engine, call: Call) -> Handled {
     let (attribute, value) = (call.args.at(2), call.args.at(3));
-    let library = &mut engine.caller(&call).library;
+    let library = &mut engine.sessions.caller(call.session).library;
     let (place, name) = if call.args.is(2, "lib-name") {
         (&mut library.0, "lib-name")
     } else if call.args.is(2, "lib-ver") {
@@ -245,7 +245,7 @@ fn setname(engine: &mut Engine, call: Call) -> Handled {
     if !is_printable(call.args.at(2)) {
         return Err(BAD_CLIENT_NAME);
     }
-    engine.caller(&call).name = call.args.at(2).to_vec();
+    engine.sessions.caller(call.session).name = call.args.at(2).to_vec();
     ok(call)
 }
 

@@ -131,7 +131,7 @@ impl Engine {
 
     /// Whether a pause prevents this request from running now.
     pub(in crate::engine) fn is_paused_for(&self, id: SessionId, command: Command, args: Args) -> bool {
-        let Some(session) = self.session(id).filter(|_| self.pauses.is_active) else { return false };
+        let Some(session) = self.sessions.get(id).filter(|_| self.pauses.is_active) else { return false };
         let may_write = self.request_flags(id, command, args).may_write();
         if !session.internal {
             return may_write || self.pauses.includes_reads && !session.is_replica();
@@ -147,7 +147,7 @@ impl Engine {
         let Some(command) = self.find(args).ok().filter(|&command| self.is_paused_for(id, command, args)) else {
             return false;
         };
-        let Some(session) = self.session_mut(id).filter(|session| session.internal) else { return false };
+        let Some(session) = self.sessions.get_mut(id).filter(|session| session.internal) else { return false };
         session.paused = false;
         if session.transaction.take().is_some() {
             self.unwatch_all(id);

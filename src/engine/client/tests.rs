@@ -5,7 +5,7 @@ use crate::engine::OutputLimit;
 fn a_line_names_the_fields_of_redis_in_order() {
     let mut engine = engine();
     let id = engine.open(false);
-    engine.session_mut(id).unwrap().address = "10.0.0.1:99".into();
+    engine.sessions.get_mut(id).unwrap().address = "10.0.0.1:99".into();
     ask(&mut engine, id, "CLIENT SETINFO lib-name lib");
     let line = ask(&mut engine, id, "CLIENT INFO");
     let names: Vec<&str> =
@@ -37,18 +37,18 @@ fn lists_filter_by_type_and_by_number() {
 fn killing_by_address_by_filters_and_oneself() {
     let mut engine = engine();
     let (a, b, c) = (engine.open(false), engine.open(false), engine.open(false));
-    engine.session_mut(b).unwrap().address = "h:2".into();
+    engine.sessions.get_mut(b).unwrap().address = "h:2".into();
     assert_eq!(ask(&mut engine, a, "CLIENT KILL h:1"), "-ERR No such client\r\n");
     assert_eq!(ask(&mut engine, a, "CLIENT KILL h:2"), "+OK\r\n");
-    assert!(engine.is_to_close(b));
+    assert!(engine.sessions.is_to_close(b));
     assert_eq!(ask(&mut engine, a, "CLIENT KILL h:2"), "-ERR No such client\r\n");
     engine.set_clock(engine.keyspace.now_us() + 10_000_000);
     assert_eq!(ask(&mut engine, a, "CLIENT KILL MAXAGE 11 SKIPME no"), ":0\r\n");
     assert_eq!(ask(&mut engine, a, "CLIENT KILL MAXAGE 10"), ":1\r\n");
-    assert!(engine.is_to_close(c));
+    assert!(engine.sessions.is_to_close(c));
     assert_eq!(ask(&mut engine, a, "CLIENT KILL TYPE normal"), ":0\r\n");
     assert_eq!(ask(&mut engine, a, "CLIENT KILL ID 1 SKIPME no"), ":1\r\n");
-    assert!(engine.is_to_close(a));
+    assert!(engine.sessions.is_to_close(a));
 }
 
 #[test]
@@ -107,13 +107,13 @@ fn a_listener_that_does_not_read_is_cut_off() {
     ask(&mut engine, a, "SUBSCRIBE c");
     let message = format!("PUBLISH c {}", "x".repeat(1200));
     assert_eq!(ask(&mut engine, b, &message), ":1\r\n");
-    assert!(!engine.is_to_close(a));
+    assert!(!engine.sessions.is_to_close(a));
     for _ in 0..3 {
         let wanted = engine.next_tick().unwrap();
         engine.set_clock(wanted * 1000);
         engine.tick();
     }
-    assert!(engine.is_to_close(a), "over the soft limit for three seconds");
+    assert!(engine.sessions.is_to_close(a), "over the soft limit for three seconds");
     assert_eq!(ask(&mut engine, b, &message), ":0\r\n");
     engine.close(a);
     let a = engine.open(false);
@@ -121,7 +121,7 @@ fn a_listener_that_does_not_read_is_cut_off() {
     for _ in 0..5 {
         ask(&mut engine, b, &message);
     }
-    assert!(engine.is_to_close(a), "over the hard limit");
+    assert!(engine.sessions.is_to_close(a), "over the hard limit");
     assert_eq!(engine.metrics.stats.output_limit_closed, 2);
 }
 
@@ -132,14 +132,14 @@ fn idle_sessions_and_those_too_many_are_closed() {
     engine.sessions.limits.clients = 2;
     let c = engine.open(false);
     assert_eq!(text(&mut engine, c), "-ERR max number of clients reached\r\n");
-    assert!(engine.is_to_close(c));
+    assert!(engine.sessions.is_to_close(c));
     engine.close(c);
     engine.configure("timeout", &[b"10"]).unwrap();
     ask(&mut engine, b, "SUBSCRIBE x");
     assert_eq!(engine.tick(), Some(11_001));
     engine.set_clock(11_001_000);
     assert_eq!(engine.tick(), None, "a subscriber needs no further check");
-    assert!(engine.is_to_close(a) && !engine.is_to_close(b));
+    assert!(engine.sessions.is_to_close(a) && !engine.sessions.is_to_close(b));
     engine.close(a);
     let d = engine.open(false);
     assert_eq!(ask(&mut engine, d, "PING"), "+PONG\r\n");
@@ -160,7 +160,7 @@ fn a_client_times_out_after_it_stops_waiting() {
         assert_eq!(engine.tick(), Some(70_001));
         engine.set_clock(70_001_000);
         engine.tick();
-        assert!(engine.is_to_close(client) && !engine.is_to_close(other), "{wait}");
+        assert!(engine.sessions.is_to_close(client) && !engine.sessions.is_to_close(other), "{wait}");
     }
 }
 
@@ -170,9 +170,9 @@ fn an_unread_request_is_bounded() {
     let a = engine.open(false);
     engine.sessions.limits.input = 1000;
     engine.receive(a, b"*2\r\n$3\r\nGET\r\n$100000\r\n");
-    assert!(!engine.is_to_close(a));
+    assert!(!engine.sessions.is_to_close(a));
     engine.receive(a, &[b'x'; 2000]);
-    assert!(engine.is_to_close(a));
+    assert!(engine.sessions.is_to_close(a));
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn a_transaction_that_grows_without_end_is_bounded() {
         assert_eq!(ask(&mut engine, a, &command), "+QUEUED\r\n");
     }
     ask(&mut engine, a, &command);
-    assert!(engine.is_to_close(a));
+    assert!(engine.sessions.is_to_close(a));
     assert_eq!(engine.metrics.stats.input_limit_closed, 1);
 }
 
@@ -214,7 +214,7 @@ fn unprocessed_input_of_all_sessions_together_is_bounded() {
     let ids: Vec<_> = (0..20).map(|_| engine.open(false)).collect();
     for _ in 0..3 {
         for &id in &ids {
-            if engine.session(id).is_some_and(|session| session.pending.is_empty()) {
+            if engine.sessions.get(id).is_some_and(|session| session.pending.is_empty()) {
                 engine.receive(id, b"*2\r\n$4\r\nECHO\r\n$500000000\r\n");
             }
             engine.receive(id, &part);
@@ -222,7 +222,7 @@ fn unprocessed_input_of_all_sessions_together_is_bounded() {
         let held: usize = engine.sessions.iter().map(|(_, session)| session.pending.len()).sum();
         assert!(held <= 1 << 20);
     }
-    assert!(ids.iter().all(|&id| !engine.is_to_close(id)), "what is passed over closes nobody");
+    assert!(ids.iter().all(|&id| !engine.sessions.is_to_close(id)), "what is passed over closes nobody");
     let other = engine.open(false);
     assert_eq!(ask(&mut engine, other, "PING"), "+PONG\r\n");
 }
@@ -240,7 +240,7 @@ fn a_request_larger_than_what_all_may_hold_is_refused_by_an_answer_and_the_next_
         engine.receive(id, b"\r\n");
     }
     engine.receive(id, b"PING\r\n");
-    let answer = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let answer = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     assert!(answer.starts_with("-OOM ") && answer.ends_with("\r\n+PONG\r\n"), "{answer}");
     assert_eq!((engine.keyspace.database(0).len(), engine.metrics.stats.input_limit_closed), (0, 0));
 }

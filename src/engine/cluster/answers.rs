@@ -92,7 +92,7 @@ pub(super) fn links(engine: &mut Engine, call: Call) -> Handled {
     let mut reply = Reply::new(call.out, call.resp3);
     reply.array(links.len());
     for (node, direction, link) in links {
-        let session = engine.session(link);
+        let session = engine.sessions.get(link);
         reply.map(6);
         let (created, unsent) = session.map_or((0, 0), |session| (session.created, session.unsent() as i64));
         for (name, text) in [("direction", direction), ("node", node.name())] {
@@ -192,7 +192,7 @@ pub(super) fn slots(engine: &mut Engine, mut call: Call) -> Handled {
     engine.inform_cluster();
     let cluster = require(engine)?;
     // Who has met nobody does not know its address. The caller does, and some clients pass over a node that has none.
-    let here = engine.session(call.session).map_or("", |session| host(&session.local_address));
+    let here = engine.sessions.get(call.session).map_or("", |session| host(&session.local_address));
     let mut owned: Vec<((u16, u16), &Node)> =
         cluster.nodes().iter().flat_map(|node| ranges(node).into_iter().map(move |range| (range, node))).collect();
     sort_by_key(&mut owned, |(range, _)| *range);

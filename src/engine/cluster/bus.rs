@@ -120,7 +120,7 @@ impl Engine {
     /// Says that a session's other side is a node of the cluster: it came to the port of the bus.
     pub fn accept_node(&mut self, id: SessionId) {
         let is_node = self.cluster.is_enabled();
-        match self.session_mut(id).filter(|_| is_node) {
+        match self.sessions.get_mut(id).filter(|_| is_node) {
             Some(session) => session.link = Some(Box::new(Link::accepted(Purpose::Bus))),
             None => self.kill(id),
         }
@@ -150,7 +150,7 @@ impl Engine {
     /// and must find that out before it accepts another write.
     pub(in crate::engine) fn resume_bus(&mut self) {
         for id in 0..self.sessions.id_limit() {
-            let link = self.session(id).and_then(|session| session.link.as_ref());
+            let link = self.sessions.get(id).and_then(|session| session.link.as_ref());
             if link.is_some_and(|link| matches!(link.purpose, Purpose::Bus)) {
                 self.receive_from_node(id);
             }
@@ -163,7 +163,7 @@ impl Engine {
             return;
         }
         self.inform_cluster();
-        while let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
+        while let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) {
             let length = match Cluster::length(&session.pending) {
                 Ok(Some(length)) if length <= session.pending.len() => length,
                 Ok(_) => break,
@@ -192,7 +192,7 @@ impl Engine {
     /// Sends a packet on the bus, or closes the link if its unsent packets exceed `cluster-link-sendbuf-limit`.
     fn send_to_node(&mut self, id: SessionId, packet: &[u8]) {
         let limit = self.cluster.settings.send_limit;
-        if limit > 0 && self.session(id).is_some_and(|session| !session.killed && session.unsent() > limit) {
+        if limit > 0 && self.sessions.get(id).is_some_and(|session| !session.killed && session.unsent() > limit) {
             self.config.warn("Closing a cluster link whose send buffer exceeds cluster-link-sendbuf-limit");
             self.cluster.overflowed_links += 1;
             return self.kill(id);

@@ -307,7 +307,7 @@ impl Engine {
         if self.cluster.handover.held.is_none() || self.scripts.is_running() {
             return;
         }
-        let Some(session) = self.session_mut(id).filter(|session| session.paused) else { return };
+        let Some(session) = self.sessions.get_mut(id).filter(|session| session.paused) else { return };
         session.paused = false;
         if args.is(0, "exec") {
             session.transaction = None;

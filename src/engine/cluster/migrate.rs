@@ -104,13 +104,13 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     let timeout = if timeout <= 0 { TIMEOUT } else { timeout };
     let port = parse_i64(args.at(2)).and_then(|port| u16::try_from(port).ok());
     let host = String::from_utf8_lossy(args.at(1)).into_owned();
-    let (own_db, now) = (engine.caller(&call).db, engine.keyspace.now());
+    let (own_db, now) = (engine.sessions.caller(call.session).db, engine.keyspace.now());
     let keys: Vec<&[u8]> = options.keys.into_iter().filter(|key| engine.keyspace.keys(own_db).exists(key)).collect();
     if keys.is_empty() {
         call.reply().simple("NOKEY");
         return Ok(Outcome::Done);
     }
-    if engine.scripts.is_executing() || engine.caller(&call).transaction.is_some() {
+    if engine.scripts.is_executing() || engine.sessions.caller(call.session).transaction.is_some() {
         return Err(Fault::Text("ERR MIGRATE blocks, so it is not allowed in transactions or scripts"));
     }
     let Some(port) = port else { return Err(Fault::Text("IOERR error or timeout writing to target instance")) };
@@ -136,10 +136,10 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     for key in keys {
         migration.send_key(&mut engine.keyspace, &mut out, key, options.replaces)?;
     }
-    let client = engine.caller(&call).client_id;
+    let client = engine.sessions.caller(call.session).client_id;
     let link = engine.open_link(host, port, Purpose::Migration(ClientRef { session: call.session, client }));
     migration.link = link;
-    if let Some(session) = engine.session_mut(link) {
+    if let Some(session) = engine.sessions.get_mut(link) {
         session.out = out;
     }
     engine.cluster.add_migration(migration);
@@ -234,7 +234,7 @@ impl Engine {
         if !super::IS_HERE {
             return;
         }
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         let mut pending = std::mem::take(&mut session.pending);
         let Some(migration) = self.cluster.migrations.iter_mut().find(|migration| migration.link == id) else { return };
         let mut is_sound = true;
@@ -273,7 +273,7 @@ impl Engine {
             }
         }
         let is_done = migration.read == migration.awaited.len();
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.pending = pending;
         }
         if is_done || !is_sound {
@@ -296,11 +296,11 @@ impl Engine {
             let words = std::iter::once(&b"DEL"[..]).chain(arrived.iter().map(|(key, _)| &**key));
             let kept = KeptArgs::of(words.collect::<Vec<_>>().into_iter());
             let own = if waits { asker } else { self.open(true) };
-            let db = self.session_mut(own).map(|session| std::mem::replace(&mut session.db, migration.db));
+            let db = self.sessions.get_mut(own).map(|session| std::mem::replace(&mut session.db, migration.db));
             if let Ok(command) = self.find(kept.args()) {
                 self.run_inside(own, command, kept.args(), &mut Vec::new(), OnWait::Refuse);
             }
-            if let Some((session, db)) = self.session_mut(own).zip(db) {
+            if let Some((session, db)) = self.sessions.get_mut(own).zip(db) {
                 session.db = db;
             }
             if !waits {

@@ -239,7 +239,7 @@ impl Engine {
         one.updated = self.keyspace.now();
         let id = self.open_link(host, port, Purpose::Slots(Ending::default()));
         self.cluster.moves[at].link = Some(id);
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.out = out;
         }
     }
@@ -248,7 +248,7 @@ impl Engine {
         let one = &self.cluster.moves[at];
         let (Some(id), name) = (one.link, one.name) else { return };
         let words = [&[&b"CLUSTER"[..], b"SYNCSLOTS", words[0], &name], &words[1..]].concat();
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             tell(&mut session.out, &words);
         }
         if lost() {
@@ -262,7 +262,7 @@ impl Engine {
         if !super::IS_HERE {
             return;
         }
-        while let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
+        while let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) {
             let Some(link) = session.link.as_mut() else { return };
             let Purpose::Slots(ending) = &mut link.purpose else { return };
             let length = match ending.find(&session.pending) {

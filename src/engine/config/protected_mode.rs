@@ -26,11 +26,11 @@ impl Engine {
         if !is_server || !self.acl.needs_no_password() {
             return;
         }
-        let is_exposed = self.session(id).is_some_and(|session| !session.internal && is_remote(&session.address));
+        let is_exposed = self.sessions.get(id).is_some_and(|session| !session.internal && is_remote(&session.address));
         if is_exposed && self.config.parameter("protected-mode").is_some_and(|value| value == b"yes") {
             self.metrics.stats.rejected += 1;
             self.write_to(id, |reply| reply.error(&DENIED));
-            if let Some(session) = self.session_mut(id) {
+            if let Some(session) = self.sessions.get_mut(id) {
                 session.closing = true;
             }
         }

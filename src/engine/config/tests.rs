@@ -215,7 +215,7 @@ fn a_stored_user_is_recreated_exactly() {
     let setuser =
         br#"ACL SETUSER "a'\xff" on >x %RW~* %R~b "~\"" &c "+select|1 +@all" "(~d) \"~'\" +get)" (&* +@all -set)"#;
     original.receive(id, &[&setuser[..], b"\r\n"].concat());
-    assert_eq!(original.output(id), b"+OK\r\n");
+    assert_eq!(original.sessions.output(id), b"+OK\r\n");
     let change = recorded.take().remove(0);
     let line = format!("user {} {}", change.name, change.value);
     let args = read_directives(line.as_bytes()).unwrap().remove(0).args;

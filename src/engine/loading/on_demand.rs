@@ -171,7 +171,7 @@ impl Engine {
     ) -> Result<(), Fault> {
         match self.memory.unloaded {
             0 => Ok(()),
-            _ => self.load_for(self.session(id).map_or(0, |session| session.db), command, args),
+            _ => self.load_for(self.sessions.get(id).map_or(0, |session| session.db), command, args),
         }
     }
 

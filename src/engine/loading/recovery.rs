@@ -109,7 +109,7 @@ impl Engine {
     pub(super) fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
         let name = || String::from_utf8_lossy(args.at(0)).into_owned();
         let id = self.replayer();
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.db = db;
         }
         let command = self.find(args).map_err(|_| match left_out(args.at(0)) {

@@ -148,12 +148,12 @@ impl Engine {
         let mut index = 0;
         while let Some(id) = self.replication.follower_at(index) {
             index += 1;
-            let out = self.session(id).filter(|session| !session.killed).map(|session| &session.out);
+            let out = self.sessions.get(id).filter(|session| !session.killed).map(|session| &session.out);
             let growth = out.filter(|out| out.len() > UNCHECKED).map_or(0, |out| buffer_growth(out, UNCHECKED));
             if (1..usage.limit / 8).contains(&growth)
                 && self.provide(Need::default().piece(growth + RESERVE / 2), eviction)
             {
-                self.session_mut(id).into_iter().for_each(|session| _ = grow_buffer(&mut session.out, UNCHECKED));
+                self.sessions.get_mut(id).into_iter().for_each(|session| _ = grow_buffer(&mut session.out, UNCHECKED));
             }
         }
     }

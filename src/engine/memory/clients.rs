@@ -75,7 +75,7 @@ impl Engine {
 
     /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
     pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
-        let Some(session) = self.session(id) else { return };
+        let Some(session) = self.sessions.get(id) else { return };
         need.blocks(REGISTRATION * count, 0);
         match spec.group {
             _ if spec.has(flags::BLOCKING) => {
@@ -117,7 +117,7 @@ impl Engine {
         let Some((id, _)) = receivers.max_by_key(|(_, session)| session.out.capacity()) else { return };
         self.metrics.stats.output_limit_closed += 1;
         self.kill(id);
-        self.session_mut(id).into_iter().for_each(|session| drop(session.take_output()));
+        self.sessions.get_mut(id).into_iter().for_each(|session| drop(session.take_output()));
         self.sessions.note_buffers(id);
     }
 
@@ -129,7 +129,7 @@ impl Engine {
         let size = buffer_growth(&session.out, more);
         if size > 0 && !session.killed && !grow_buffer(&mut session.out, more) {
             self.compact_for(Need::default().piece(size).piece(RESERVE / 2));
-            self.session_mut(id).map(|session| grow_buffer(&mut session.out, more));
+            self.sessions.get_mut(id).map(|session| grow_buffer(&mut session.out, more));
         }
     }
 }

@@ -375,7 +375,7 @@ impl Engine {
         }
         self.load_for_session(id, command, args)?;
         let grows = command.spec.flags & flags::DENYOOM != 0;
-        let queues = self.session(id).is_some_and(|session| session.transaction.is_some());
+        let queues = self.sessions.get(id).is_some_and(|session| session.transaction.is_some());
         let needs = command.needs.any || command.spec.has(flags::PUBSUB);
         if self.memory.limit > 0 || needs || queues || is_large(args) {
             self.memory.admitting = if args.size() > LARGE { args.size() } else { 0 };
@@ -387,7 +387,7 @@ impl Engine {
     }
 
     fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
-        let queue = self.session(id).and_then(|session| session.transaction.as_ref());
+        let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
         if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.may_evict() {
             // The command is not stored, so nothing is evicted for it.
@@ -524,7 +524,7 @@ impl Engine {
     /// Makes room as far as it can, for what grows without being a command; false where there is none.
     pub(crate) fn has_room(&mut self) -> bool {
         // Within a transaction, its queue and its replies would count as data.
-        let session = self.sessions.current().and_then(|client| self.session(client.session));
+        let session = self.sessions.current().and_then(|client| self.sessions.get(client.session));
         let is_executing = session.and_then(|session| session.transaction.as_ref()).is_some();
         self.excess() == 0 || is_executing && self.may_evict() || self.make_room(0) != Room::None
     }

@@ -100,7 +100,7 @@ fn usage(engine: &mut Engine, mut call: Call) -> Handled {
         samples = usize::try_from(count).map_err(|_| Fault::Syntax)?;
         at += 2;
     }
-    let db = engine.caller(&call).db;
+    let db = engine.sessions.caller(call.session).db;
     let place = engine.keyspace.entry_share(db, args.at(2));
     let bytes = engine.keyspace.keys(db).peek(args.at(2)).map(|entry| place + entry.footprint(samples));
     match bytes {

@@ -35,10 +35,10 @@ impl Engine {
     /// Takes spilled input back for as long as the session can run it.
     #[cold]
     pub(in crate::engine) fn resume_spilled_input(&mut self, id: SessionId) {
-        let Some(mut waiting) = self.session_mut(id).map(|session| std::mem::take(&mut session.overflow)) else {
+        let Some(mut waiting) = self.sessions.get_mut(id).map(|session| std::mem::take(&mut session.overflow)) else {
             return;
         };
-        while let Some(session) = self.session_mut(id) {
+        while let Some(session) = self.sessions.get_mut(id) {
             let Some(bytes) = waiting.next_len().filter(|_| !session.holds_input() && !session.stalled) else {
                 return session.overflow.append(waiting);
             };

@@ -236,7 +236,7 @@ impl Engine {
             Some(OldValue::Examined) => self.secure(&need, usage, Eviction::SparingKeys(command, args)),
             Some(OldValue::Returned) => {
                 // Keys must not be evicted for the new value if the old one then has no room in the reply.
-                let db = self.session(id).map_or(0, |session| session.db);
+                let db = self.sessions.get(id).map_or(0, |session| session.db);
                 let reply = self.keyspace.find(db, args.at(1)).map_or(0, string_length);
                 // A retry asks for a little more than the reply.
                 need.piece(reply + reply / 32).piece(RESERVE / 2);
@@ -255,7 +255,7 @@ impl Engine {
         let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
         let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
         // The list of commands doubles.
-        let queue = self.session(id).and_then(|session| session.transaction.as_ref());
+        let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let (list, held, count) =
             queue.map_or((0, 0, 0), |queue| (queue.growth(), queue.heap_bytes(), queue.queue.len()));
         need.piece(args.size()).piece(LISTED * args.len()).piece(list);
@@ -268,7 +268,7 @@ impl Engine {
     /// Whether there is memory for the arguments of all commands of a transaction, so that it does not stop halfway.
     pub(super) fn is_room_to_execute(&mut self, id: SessionId) -> bool {
         // A transaction that is about to be discarded needs nothing.
-        let session = self.session(id).filter(|session| !session.watch_broken);
+        let session = self.sessions.get(id).filter(|session| !session.watch_broken);
         let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.spoiled);
         let (Some(usage), Some(queue)) = (self.memory.usage(), queue) else { return true };
         let (mut stored, mut written) = (Size::default(), Size::default());
@@ -316,7 +316,7 @@ impl Engine {
         self.add_growth_of_keys(&mut need, id, command, args);
         let table = match command.spec.is_marked(marks::OTHER_DATABASE) {
             true => Database::FIRST_KEY_BYTES,
-            false => self.keyspace.database(self.session(id).map_or(0, |session| session.db)).unallocated_bytes(),
+            false => self.keyspace.database(self.sessions.get(id).map_or(0, |session| session.db)).unallocated_bytes(),
         };
         need.piece(RESERVE / 8).piece(table);
         // The buffers for reading the log may have taken the margin that writes leave free.
@@ -382,7 +382,7 @@ impl Engine {
             need.piece(if spec.group == "stream" { args.size() + 2 * ELEMENT } else { 0 });
         }
         if args.size() > LARGE {
-            let db = self.session(id).map_or(0, |session| session.db);
+            let db = self.sessions.get(id).map_or(0, |session| session.db);
             spec.visit_keys(args, &mut |index, _| {
                 if let Some(key) = args.get(index).filter(|key| key.len() > LARGE) {
                     // A read can find that a key or its fields have expired.
@@ -419,7 +419,7 @@ impl Engine {
 
     /// Adds the events and other records for the keys of a command, and the removal of those that have expired.
     fn add_records(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
-        let (space, db) = (&self.keyspace, self.session(id).map_or(0, |session| session.db));
+        let (space, db) = (&self.keyspace, self.sessions.get(id).map_or(0, |session| session.db));
         if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
             // Up to two events list the fields, and each is published as one message.
             // A command that stores values ends with pairs, whose values are not listed.
@@ -480,7 +480,7 @@ impl Engine {
     }
 
     fn add_growth_of_keys(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args) {
-        let db = self.session(id).map_or(0, |session| session.db);
+        let db = self.sessions.get(id).map_or(0, |session| session.db);
         let node_limit = self.keyspace.limits.stream.bytes;
         let (memory, mut keys) = (&self.memory, self.keyspace.keys(db));
         let spec = command.spec;

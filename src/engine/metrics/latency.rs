@@ -321,8 +321,8 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
         shown.extend(engine.metrics.latency.histograms.keys());
     }
     for name in args.iter_from(2) {
-        let Some(command) = engine.table().find_name(name) else { continue };
-        let own = std::iter::once(command).chain(engine.table().subcommands(command.spec));
+        let Some(command) = engine.table.find_name(name) else { continue };
+        let own = std::iter::once(command).chain(engine.table.subcommands(command.spec));
         for command in own {
             if engine.metrics.latency.histograms.contains_key(&command.index) && !shown.contains(&command.index) {
                 shown.push(command.index);
@@ -332,7 +332,7 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
     let mut reply = call.reply();
     reply.map(shown.len());
     for index in shown {
-        let name = engine.table().get(index as usize).map_or("", |command| command.spec.name);
+        let name = engine.table.get(index as usize).map_or("", |command| command.spec.name);
         let counts = engine.metrics.latency.histograms.get(&index).copied().unwrap_or_default();
         reply.bulk(name.as_bytes());
         reply.map(2);

@@ -71,10 +71,10 @@ impl Engine {
         if self.replication.waits_for_store(&self.config, &self.persist, self.keyspace.now()) {
             return self.drop_link(id);
         }
-        let Some(session) = self.session(id).filter(|session| !session.killed) else { return };
+        let Some(session) = self.sessions.get(id).filter(|session| !session.killed) else { return };
         let length = session.pending.len() + input.len();
         let grow = |engine: &mut Engine| {
-            engine.session_mut(id).is_some_and(|link| grow_buffer(&mut link.pending, input.len()))
+            engine.sessions.get_mut(id).is_some_and(|link| grow_buffer(&mut link.pending, input.len()))
         };
         if !grow(self) {
             if input.len() > SLICE {
@@ -84,7 +84,7 @@ impl Engine {
                 return self.give_up_link(id, NO_BUFFER);
             }
         }
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         let mut pending = std::mem::take(&mut session.pending);
         let mut parser = session.parser.take().unwrap_or_default();
         pending.extend_from_slice(input);
@@ -94,7 +94,7 @@ impl Engine {
         let (mut out, mut is_torn) = (Vec::new(), false);
         self.keyspace.holds_expiry = true;
         self.effects.begin_unit();
-        while self.session(id).is_some_and(|session| !session.killed) {
+        while self.sessions.get(id).is_some_and(|session| !session.killed) {
             match parser.next(&pending[at..], LONGEST, true) {
                 Ok(Parsed::Incomplete) => break,
                 Ok(Parsed::Nothing(length)) => {
@@ -129,7 +129,7 @@ impl Engine {
                 }
             }
             // A transaction that fails may have selected another database.
-            self.replication.database = self.session(id).map_or(0, |session| session.db);
+            self.replication.database = self.sessions.get(id).map_or(0, |session| session.db);
             self.pass_on(&pending[done..at]);
             done = at;
         }
@@ -152,7 +152,7 @@ impl Engine {
         self.effects.end_unit(&mut self.persist, &mut self.replication);
         if let Some(reason) = failure {
             self.give_up_link(id, &reason);
-        } else if let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
+        } else if let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) {
             (session.pending, session.parser) = (pending, Some(parser));
         }
         self.serve_waits();

@@ -66,7 +66,7 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
         out.line("min_slaves_good_slaves", engine.replication.good_followers(&engine.sessions, engine.keyspace.now()));
     }
     for (number, id) in replication.followers.iter().filter(|_| IS_HERE).enumerate() {
-        let Some(session) = engine.session(*id).filter(|session| !session.killed) else { continue };
+        let Some(session) = engine.sessions.get(*id).filter(|session| !session.killed) else { continue };
         let Some(follower) = &session.follower else { continue };
         let host = follower.host.as_deref().unwrap_or(host(&session.address));
         let (state, lag) = (stage_name(follower.stage), (now - follower.heard) / 1000);
@@ -114,7 +114,7 @@ pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
     reply.array(3);
     reply.bulk(b"master");
     reply.int(replication.offset as i64);
-    let sessions = replication.followers.iter().filter_map(|&id| engine.session(id));
+    let sessions = replication.followers.iter().filter_map(|&id| engine.sessions.get(id));
     let online =
         sessions.filter(|session| !session.killed).filter_map(|session| Some((session, session.follower.as_ref()?)));
     let online: Vec<_> = online.filter(|(_, follower)| follower.stage == FollowerStage::Online).collect();

@@ -34,7 +34,7 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
         let (name, value) = (args.at(at).to_ascii_lowercase(), args.at(at + 1));
         if name == b"ack" || name == b"fack" {
             let offset = parse_i64(value).and_then(|offset| u64::try_from(offset).ok());
-            let Some(follower) = &mut engine.caller(&call).follower else { return Ok(Outcome::Done) };
+            let Some(follower) = &mut engine.sessions.caller(call.session).follower else { return Ok(Outcome::Done) };
             let place = if name == b"ack" { &mut follower.applied } else { follower.durable.get_or_insert(0) };
             *place = (*place).max(offset.unwrap_or(0));
             follower.heard = now;
@@ -46,7 +46,7 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
             continue;
         }
         let number = parse_i64(value);
-        let follower = engine.caller(&call).follower.get_or_insert_default();
+        let follower = engine.sessions.caller(call.session).follower.get_or_insert_default();
         match name.as_slice() {
             b"listening-port" => follower.port = number.ok_or(Fault::NotInteger)?,
             b"ip-address" => follower.host = Some(String::from_utf8_lossy(value).into_owned()),
@@ -69,11 +69,12 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 pub(super) fn sync(engine: &mut Engine, call: Call) -> Handled {
-    if engine.caller(&call).follower.as_ref().is_some_and(|follower| follower.stage != Stage::Greeting) {
+    if engine.sessions.caller(call.session).follower.as_ref().is_some_and(|follower| follower.stage != Stage::Greeting)
+    {
         return Ok(Outcome::Done);
     }
     engine.replication.check_source(engine.cluster.is_joining())?;
-    engine.caller(&call).follower.get_or_insert_default().is_silent = true;
+    engine.sessions.caller(call.session).follower.get_or_insert_default().is_silent = true;
     engine.replication.add_follower(&mut engine.sessions, call.session, Stage::Waiting, engine.keyspace.now());
     engine.begin_snapshots();
     Ok(Outcome::Done)
@@ -81,7 +82,8 @@ pub(super) fn sync(engine: &mut Engine, call: Call) -> Handled {
 
 pub(super) fn psync(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
-    if engine.caller(&call).follower.as_ref().is_some_and(|follower| follower.stage != Stage::Greeting) {
+    if engine.sessions.caller(call.session).follower.as_ref().is_some_and(|follower| follower.stage != Stage::Greeting)
+    {
         return Ok(Outcome::Done);
     }
     if args.is(3, "failover") {
@@ -315,7 +317,7 @@ impl Engine {
 
     /// Empties the stream if no replica is connected, unless the backlog would then be allocated from `free_bytes`.
     pub(in crate::engine) fn feed_backlog(&mut self, free_bytes: usize) {
-        let is_connected = |&id: &SessionId| self.session(id).is_some_and(|session| !session.killed);
+        let is_connected = |&id: &SessionId| self.sessions.get(id).is_some_and(|session| !session.killed);
         let takes_nothing =
             self.replication.backlog.as_ref().is_some_and(|backlog| backlog.held() > 0 || backlog.size() > free_bytes);
         if IS_HERE && takes_nothing && !self.replication.followers.iter().any(is_connected) {
@@ -352,7 +354,7 @@ impl Engine {
         self.replication.advance(bytes);
         for at in 0..self.replication.followers.len() {
             let id = self.replication.followers[at];
-            let Some(session) = self.session_mut(id) else { continue };
+            let Some(session) = self.sessions.get_mut(id) else { continue };
             let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
             let is_online = follower.stage == Stage::Online;
             let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
@@ -405,7 +407,7 @@ impl Engine {
                 follower.stage == Stage::Online && !follower.is_silent && now - follower.heard > timeout
             };
             let late: Vec<SessionId> = (self.replication.followers.iter().copied())
-                .filter(|&id| self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(late))
+                .filter(|&id| self.sessions.get(id).and_then(|session| session.follower.as_deref()).is_some_and(late))
                 .collect();
             for id in late {
                 self.config.notice("Disconnecting timedout replica (streaming sync)");

@@ -423,7 +423,7 @@ impl Engine {
             }
             // Keeps the master from taking a long snapshot for silence.
             (Some(id), Stage::Snapshot(_)) => {
-                if let Some(session) = self.session_mut(id).filter(|session| session.out.is_empty()) {
+                if let Some(session) = self.sessions.get_mut(id).filter(|session| session.out.is_empty()) {
                     session.out.push(b'\n');
                 }
                 self.sessions.list(id);
@@ -460,7 +460,7 @@ impl Engine {
                 },
                 _ => {}
             }
-            let Some(session) = self.session_mut(id) else { return };
+            let Some(session) = self.sessions.get_mut(id) else { return };
             session.pending.extend_from_slice(std::mem::take(&mut input));
             // Nothing that is read by lines is long.
             let Some(line) = line(&mut session.pending) else {
@@ -478,7 +478,8 @@ impl Engine {
                 .as_ref()
                 .is_some_and(|master| matches!(master.stage, Stage::Snapshot(_) | Stage::Stream));
             if is_binary {
-                let rest = self.session_mut(id).map(|session| std::mem::take(&mut session.pending)).unwrap_or_default();
+                let rest =
+                    self.sessions.get_mut(id).map(|session| std::mem::take(&mut session.pending)).unwrap_or_default();
                 return self.read_from_master(id, &rest);
             }
         }

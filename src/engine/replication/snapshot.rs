@@ -47,7 +47,7 @@ impl Engine {
             return;
         }
         let is_waiting = |engine: &Engine, id: SessionId| {
-            let session = engine.session(id).filter(|session| !session.killed);
+            let session = engine.sessions.get(id).filter(|session| !session.killed);
             session.and_then(|session| session.follower.as_ref()).is_some_and(|one| one.stage == Stage::Waiting)
         };
         let waiting = self.replication.followers.iter().copied().filter(|&id| is_waiting(self, id));
@@ -59,7 +59,7 @@ impl Engine {
     }
 
     fn begin_snapshot(&mut self, id: SessionId) -> bool {
-        let Some(follower) = self.session(id).and_then(|session| session.follower.as_ref()) else { return true };
+        let Some(follower) = self.sessions.get(id).and_then(|session| session.follower.as_ref()) else { return true };
         let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
         let reads_valkey = follower.reads_valkey;
         self.begin_writing();
@@ -92,7 +92,7 @@ impl Engine {
         }
         self.config.notice("Starting a snapshot for SYNC with a replica");
         let (history, offset) = (self.replication.history(), self.replication.offset);
-        let Some(session) = self.session_mut(id) else { return true };
+        let Some(session) = self.sessions.get_mut(id) else { return true };
         if !is_silent {
             let line = format!("+FULLRESYNC {} {offset}\r\n", String::from_utf8_lossy(&history));
             session.out.extend_from_slice(line.as_bytes());
@@ -111,7 +111,7 @@ impl Engine {
     /// Gives a follower the next piece of its snapshot when it has taken the last, and the stream behind it.
     pub(in crate::engine) fn feed_snapshot(&mut self, id: SessionId) {
         let is_sending = |follower: &Follower| IS_HERE && follower.snapshot.is_some();
-        if self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
+        if self.sessions.get(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
             self.make_room_for_part();
         }
         let session = self.sessions.get_mut(id);
@@ -168,7 +168,7 @@ impl Engine {
 
     /// Ends the snapshot of a follower that is gone.
     pub(in crate::engine) fn drop_snapshot(&mut self, id: SessionId) {
-        let follower = self.session_mut(id).and_then(|session| session.follower.as_mut());
+        let follower = self.sessions.get_mut(id).and_then(|session| session.follower.as_mut());
         if let Some(sending) = follower.and_then(|follower| follower.snapshot.take()) {
             self.keyspace.end_cut(sending.cut);
             self.update_snapshot_pause();

@@ -154,8 +154,8 @@ fn measured(master: &mut Engine, mut write: impl FnMut(&mut Engine, usize)) -> (
     let id = master.open(false);
     master.receive(id, b"PSYNC ? -1\r\n");
     let (mut sent, mut pieces) = (Vec::new(), 0);
-    while !master.output(id).is_empty() {
-        let piece = master.output(id).to_vec();
+    while !master.sessions.output(id).is_empty() {
+        let piece = master.sessions.output(id).to_vec();
         assert!(piece.len() < 100_000, "no piece holds others up");
         master.sent(id, piece.len());
         sent.extend(piece);
@@ -208,7 +208,7 @@ fn what_a_redis_server_did_by_its_own_rules_is_done_again() {
     let whole = [head.as_bytes(), size.as_bytes(), &file, lines.as_bytes()].concat();
     let mut link = None;
     while let Some(id) = net.servers[0].next_listed() {
-        link = net.servers[0].next_dial(id).map(|_| id).or(link);
+        link = net.servers[0].sessions.take_address(id).map(|_| id).or(link);
     }
     net.servers[0].receive(link.expect("the master is called"), &whole);
     assert_eq!(net.tell(0, "LRANGE l 0 -1"), "*2\r\n$1\r\nc\r\n$1\r\nb\r\n");
@@ -262,7 +262,7 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
         server.tick();
         let mut link = None;
         while let Some(id) = server.next_listed() {
-            link = server.next_dial(id).map(|_| id).or(link);
+            link = server.sessions.take_address(id).map(|_| id).or(link);
         }
         let link = link.unwrap_or_else(|| panic!("round {round}: the master is not called again"));
         let mut bytes = whole.clone();
@@ -327,7 +327,7 @@ fn a_snapshot_waits_for_the_script_that_runs() {
     net.pass(1);
     begin_long(&mut net, 0, "EVAL \"redis.call('INCR', 'a')");
     let follower = net.servers[0].replication.followers[0];
-    net.servers[0].session_mut(follower).and_then(|session| session.follower.as_mut()).unwrap().stage =
+    net.servers[0].sessions.get_mut(follower).and_then(|session| session.follower.as_mut()).unwrap().stage =
         crate::engine::session::FollowerStage::Waiting;
     net.servers[0].begin_snapshots();
     assert_eq!(net.servers[0].replication.syncs[0], 1);

@@ -279,7 +279,7 @@ impl Engine {
         if !spec.has(flags::STALE) && !run.has_written && self.replication.check_stale().is_err() {
             return Err(Fault::Text("ERR Can not execute the command on a stale replica"));
         }
-        if self.session(id).is_some_and(|session| !session.unrestricted) {
+        if self.sessions.get(id).is_some_and(|session| !session.unrestricted) {
             self.acl.check_in_script(&mut self.sessions, id, command, args, self.keyspace.now()).map_err(|fault| {
                 let text = fault.bytes();
                 Fault::made([b"ERR ACL failure in script: ", text.strip_prefix(b"NOPERM ").unwrap_or(&text)].concat())
@@ -304,7 +304,7 @@ impl Engine {
         if self.cluster.is_enabled() && spec.visits_keys() {
             let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
             let is_read_only = run.has(Script::NO_WRITES);
-            let said = self.session(id).map(|session| session.said).unwrap_or_default();
+            let said = self.sessions.get(id).map(|session| session.said).unwrap_or_default();
             let found = self.cluster.route_for_script(&mut self.keyspace, said, spec, args, is_read_only)?;
             if found.is_some_and(|found| !crosses && *run.slot.get_or_insert(found) != found) {
                 return Err(Fault::Text("ERR Script attempted to access keys that do not hash to the same slot"));
@@ -313,7 +313,7 @@ impl Engine {
         self.check_room(id, command, args)?;
         run.has_written |= request.writes();
         self.scripts.resp3 = run.resp3;
-        if let Some(tracks) = self.session_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
+        if let Some(tracks) = self.sessions.get_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
             tracks.caching = run.caching;
         }
         self.effects.mute(run.deaf);

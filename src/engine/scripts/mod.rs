@@ -349,7 +349,7 @@ fn evalsha(engine: &mut Engine, call: Call) -> Handled {
 fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
     let args = call.args;
     let keys = count_keys(args).inspect_err(|_| engine.show_failed_script(&call))?;
-    let is_request = engine.caller(&call).is_request;
+    let is_request = engine.sessions.caller(call.session).is_request;
     let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
     let found = match by_sha {
         true => scripts.cache.find(args.at(1)),
@@ -365,7 +365,7 @@ fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
 }
 
 fn load(engine: &mut Engine, mut call: Call) -> Handled {
-    let is_request = engine.caller(&call).is_request;
+    let is_request = engine.sessions.caller(call.session).is_request;
     let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
     let source = call.args.at(2);
     let loaded = engine.compiling(&mut scripts, source.len(), |scripts| {
@@ -434,7 +434,7 @@ impl Engine {
         let is_read_only = call.spec.has(flags::READONLY);
         let flags = script.flags | if is_read_only { Script::NO_WRITES } else { 0 };
         let lacks_memory = !self.has_room();
-        let Some(session) = self.session(id) else { return Ok(Outcome::Done) };
+        let Some(session) = self.sessions.get(id) else { return Ok(Outcome::Done) };
         let (db, can_wait) = (session.db, !session.internal && session.transaction.is_none());
         let caching = session.tracks.as_ref().is_some_and(|tracks| tracks.caching);
         if flags & Script::ALLOW_STALE == 0 {
@@ -539,7 +539,7 @@ impl Engine {
 
     /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
     fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
-        if let Some(session) = self.session_mut(run.session) {
+        if let Some(session) = self.sessions.get_mut(run.session) {
             session.db = run.db;
         }
         self.scripts.is_executing = true;
@@ -565,7 +565,7 @@ impl Engine {
             }
         };
         self.scripts.is_executing = false;
-        if let Some(session) = self.session_mut(run.session) {
+        if let Some(session) = self.sessions.get_mut(run.session) {
             run.db = std::mem::replace(&mut session.db, run.callers_db);
         }
         ended

@@ -113,9 +113,9 @@ impl Engine {
             return;
         }
         let own = self.open(true);
-        let Some(client) = self.session(id) else { return };
+        let Some(client) = self.sessions.get(id) else { return };
         let permissions = (client.user, client.unrestricted, client.is_read_only);
-        if let Some(session) = self.session_mut(own) {
+        if let Some(session) = self.sessions.get_mut(own) {
             (session.user, session.unrestricted, session.is_read_only) = permissions;
         }
         if let Some(paused) = self.scripts.paused_mut() {
@@ -148,7 +148,7 @@ impl Engine {
         }
         self.effects.end_unit(&mut self.persist, &mut self.replication);
         let id = paused.run.session;
-        let resp3 = self.session(id).is_some_and(|session| session.resp3);
+        let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         let mut out = Vec::new();
         let handled = self.answer_script(&mut scripts, &paused.run, ended, &mut out, resp3);
         self.scripts.put(scripts);
@@ -174,7 +174,7 @@ impl Engine {
         }
         if paused.is_alone {
             self.close(id);
-        } else if let Some(session) = self.session_mut(id) {
+        } else if let Some(session) = self.sessions.get_mut(id) {
             // Earlier replies may still be waiting, for the store or for a slow client.
             let start = session.out.len();
             join(&mut session.out, &mut out);

@@ -206,12 +206,12 @@ impl Engine {
 
     /// Takes what came through one of the sentinel's links.
     pub(super) fn receive_for_sentinel(&mut self, id: SessionId, input: &[u8]) {
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         session.pending.extend_from_slice(input);
         let addresses = [session.local_address.clone(), session.address.clone()];
         let [own, other] = addresses.map(|address| address.rsplit_once(':').map_or(String::new(), |(ip, _)| ip.into()));
         loop {
-            let Some(session) = self.session_mut(id) else { return };
+            let Some(session) = self.sessions.get_mut(id) else { return };
             let Some(Purpose::Sentinel(link, ending)) = session.link.as_mut().map(|link| &mut link.purpose) else {
                 return;
             };

@@ -57,7 +57,7 @@ fn a_vote_is_on_the_disk_before_it_is_answered_and_is_given_once() {
     let vote = |id: &str, epoch| format!("SENTINEL IS-MASTER-DOWN-BY-ADDR 10.0.0.1 6379 {epoch} {id}");
     let reply = |id: &str, epoch| format!("*3\r\n:0\r\n$40\r\n{id}\r\n:{epoch}\r\n");
     SAVED.take();
-    let session = engine.session_mut(client).unwrap();
+    let session = engine.sessions.get_mut(client).unwrap();
     session.resp3 = false;
     engine.receive(client, format!("{}\r\n", vote(&one, 5)).as_bytes());
     // Nothing was handed to the host yet.
@@ -92,7 +92,7 @@ fn nonsense_from_a_master_ends_its_link_and_nothing_else() {
     engine.tick();
     let mut links = Vec::new();
     while let Some(id) = engine.next_listed() {
-        links.extend(engine.next_dial(id).map(|_| id));
+        links.extend(engine.sessions.take_address(id).map(|_| id));
     }
     assert_eq!(links.len(), 4, "two for the master, two for the replica");
     for (id, bytes) in

@@ -68,6 +68,12 @@ impl Sessions {
         self.slots.get_mut(id as usize)?.as_deref_mut()
     }
 
+    /// The session whose command is running. Panics if it is closed.
+    #[inline]
+    pub(in crate::engine) fn caller(&mut self, id: SessionId) -> &mut Session {
+        self.get_mut(id).expect("a session outlives its own command")
+    }
+
     /// All open sessions, ordered by ID.
     pub fn iter(&self) -> impl Iterator<Item = (SessionId, &Session)> {
         self.slots.iter().enumerate().filter_map(|(id, session)| Some((id as SessionId, session.as_deref()?)))
@@ -290,8 +296,9 @@ impl Sessions {
         self.list(id);
     }
 
-    /// Takes the address that a link must be connected to.
-    pub(in crate::engine) fn take_address(&mut self, id: SessionId) -> Option<(String, u16)> {
+    /// Takes the address to which the host must connect a listed session that it does not know yet. If the connection
+    /// fails, the host closes the session.
+    pub fn take_address(&mut self, id: SessionId) -> Option<(String, u16)> {
         self.get_mut(id)?.link.as_mut()?.address.take()
     }
 

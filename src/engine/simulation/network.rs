@@ -47,7 +47,7 @@ impl Server for Engine {
     }
 
     fn set_addresses(&mut self, session: SessionId, local: &str, remote: &str) {
-        let session = self.session_mut(session).expect("an open session");
+        let session = self.sessions.get_mut(session).expect("an open session");
         (session.local_address, session.address) = (local.into(), remote.into());
     }
 
@@ -56,17 +56,17 @@ impl Server for Engine {
     }
 
     fn take_dial(&mut self, session: SessionId) -> Option<(String, u16)> {
-        self.next_dial(session)
+        self.sessions.take_address(session)
     }
 
     fn take_output(&mut self, session: SessionId) -> Vec<u8> {
-        let bytes = self.output(session).to_vec();
+        let bytes = self.sessions.output(session).to_vec();
         self.sent(session, bytes.len());
         bytes
     }
 
     fn wants_close(&self, session: SessionId) -> bool {
-        self.is_to_close(session)
+        self.sessions.is_to_close(session)
     }
 
     fn on_data(&mut self, session: SessionId, bytes: &[u8]) {

@@ -77,7 +77,7 @@ impl Workload {
             match replies.lines().last().and_then(|line| line.chars().next()) {
                 Some(':') => acknowledged.push(number),
                 Some('-') => {}
-                _ => assert!(servers[old].is_to_close(id), "seed {seed}: write {number} is still waiting"),
+                _ => assert!(servers[old].sessions.is_to_close(id), "seed {seed}: write {number} is still waiting"),
             }
             servers[old].close(id);
         }

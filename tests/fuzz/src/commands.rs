@@ -125,7 +125,7 @@ fn known() -> &'static [Known] {
     static KNOWN: OnceLock<Vec<Known>> = OnceLock::new();
     KNOWN.get_or_init(|| {
         let engine = Engine::new(catalog::table(), Setup::default());
-        let wanted = engine.table().commands().iter().filter(|command| !is_left_out(command.spec.name));
+        let wanted = engine.table.commands().iter().filter(|command| !is_left_out(command.spec.name));
         let split = |grammar: &'static str| {
             let words = grammar.split(|c: char| !(c.is_ascii_uppercase() || c.is_ascii_digit()));
             words.filter(|word| word.len() > 1).collect()
@@ -201,7 +201,7 @@ pub fn run_words(engine: &mut Engine, id: SessionId, words: &[Vec<u8>]) {
         args.write_resp(&mut out);
         engine.receive(id, &out);
     }
-    engine.sent(id, engine.output(id).len());
+    engine.sent(id, engine.sessions.output(id).len());
 }
 
 /// The input is commands: whose, which, and each argument's kind and value.
@@ -231,7 +231,7 @@ pub fn run(data: &[u8]) {
         }
         let at = whose % sessions.len();
         run_words(&mut engine, sessions[at], &input.command());
-        if engine.session(sessions[at]).is_none() || engine.is_to_close(sessions[at]) {
+        if engine.sessions.get(sessions[at]).is_none() || engine.sessions.is_to_close(sessions[at]) {
             engine.close(sessions[at]);
             sessions[at] = engine.open(at == 0);
         }
@@ -240,7 +240,7 @@ pub fn run(data: &[u8]) {
     sessions.into_iter().for_each(|id| engine.close(id));
     // Nobody answers where REPLICAOF or MIGRATE call.
     while let Some(id) = engine.next_listed() {
-        if engine.next_dial(id).is_some() {
+        if engine.sessions.take_address(id).is_some() {
             engine.close(id);
         }
     }

@@ -116,7 +116,7 @@ fn populate(network: &mut Network) {
 fn ask(engine: &mut Engine, line: &str) -> String {
     let id = engine.open(false);
     engine.receive(id, format!("{line}\r\n").as_bytes());
-    let reply = String::from_utf8_lossy(engine.output(id)).into_owned();
+    let reply = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.close(id);
     reply
 }
@@ -219,7 +219,7 @@ pub fn run(data: &[u8]) {
             _ => {
                 let words = if what == 5 { input.command() } else { order(orders, &mut input, &mut network.servers) };
                 let engine = &mut network.servers[at];
-                if engine.is_to_close(clients[at]) {
+                if engine.sessions.is_to_close(clients[at]) {
                     engine.close(clients[at]);
                     clients[at] = engine.open(false);
                 }

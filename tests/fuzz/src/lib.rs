@@ -23,7 +23,7 @@ use cachelet::engine::{Engine, SessionId};
 fn serves_the_next(engine: &mut Engine) {
     let fresh = engine.open(false);
     engine.receive(fresh, b"PING\r\n");
-    let output = engine.output(fresh);
+    let output = engine.sessions.output(fresh);
     assert!(output == b"+PONG\r\n" || output.starts_with(b"-NOAUTH"), "{}", output.escape_ascii());
     engine.close(fresh);
 }

@@ -32,7 +32,7 @@ impl Client {
         self.engine.receive(self.id, &bytes);
         let mut all = Vec::new();
         loop {
-            let output = self.engine.output(self.id).to_vec();
+            let output = self.engine.sessions.output(self.id).to_vec();
             if output.is_empty() {
                 return all;
             }

@@ -43,7 +43,7 @@ pub fn run(data: &[u8]) {
     let id = engine.open(false);
     for piece in pieces {
         engine.receive(id, piece);
-        engine.sent(id, engine.output(id).len());
+        engine.sent(id, engine.sessions.output(id).len());
     }
     engine.close(id);
     super::serves_the_next(&mut engine);

@@ -77,7 +77,7 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
         return Err(Fault::Text("ERR Slots are being manually migrated"));
     }
     let moves = read_moves(engine, &call)?;
-    if engine.scripts.is_executing() || engine.caller(&call).transaction.is_some() {
+    if engine.scripts.is_executing() || engine.sessions.caller(call.session).transaction.is_some() {
         return Err(Fault::Text("ERR This command blocks, so it is not allowed in transactions or scripts"));
     }
     let source = require(engine)?.me().id;
