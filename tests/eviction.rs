@@ -31,7 +31,7 @@ struct Bench {
 impl Bench {
     fn new(seed: u64) -> Self {
         let mut engine = Engine::new(cachelet::catalog::table(), Setup { seed, now_us: START_US, ..Setup::default() });
-        engine.set_memory_source(Some(heap::usage));
+        engine.memory.set_source(&mut engine.keyspace, &mut engine.persist, Some(heap::usage));
         let id = engine.open(false);
         Bench { engine, id, now_us: START_US }
     }

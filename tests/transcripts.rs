@@ -41,12 +41,11 @@ impl Player {
         let setup = Setup { seed: 7, now_us: START_US, ..Setup::default() };
         let mut engine = Engine::new(cachelet::catalog::table(), setup);
         // What is in use is said, not measured: transcripts name limits of which one byte is too little and gigabytes are enough.
-        engine.set_memory_source(Some(|| Usage {
-            used: 1 << 20,
-            peak: 1 << 20,
-            limit: usize::MAX,
-            ..Usage::default()
-        }));
+        engine.memory.set_source(
+            &mut engine.keyspace,
+            &mut engine.persist,
+            Some(|| Usage { used: 1 << 20, peak: 1 << 20, limit: usize::MAX, ..Usage::default() }),
+        );
         // As the oracle is started.
         engine.configure("enable-debug-command", &[b"yes"]).expect("a parameter");
         Player { engine, now_us: START_US, connections: BTreeMap::new(), saved: BTreeMap::new(), piece }

@@ -111,7 +111,7 @@ impl Rule {
     #[inline(always)]
     fn check(self, engine: &mut Engine, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, session) = (command.spec, || caller(engine, id));
-        let request = || engine.request_flags(id, command, args);
+        let request = || engine.scripts.request_flags(&engine.sessions, id, command, args);
         match self {
             Rule::Authentication if !spec.has(flags::NO_AUTH) => Err(Fault::Text("NOAUTH Authentication required.")),
             Rule::Transaction if spec.has(flags::NO_MULTI) => {
@@ -124,9 +124,9 @@ impl Rule {
                 engine.cluster.check_slots(&mut engine.keyspace, session, command, args, writes)
             }
             // A pause prevents eviction, so memory is checked when the command resumes.
-            Rule::Memory if engine.pauses.is_active() && engine.is_paused_for(id, command, args) => Ok(()),
+            Rule::Memory if engine.pauses.is_active() && engine.pauses.applies_to(session(), command, request()) => Ok(()),
             Rule::Memory => engine.check_memory(id, command, args),
-            Rule::Store if engine.persist.takes_deletions() && engine.only_deletes(id, command, args) => Ok(()),
+            Rule::Store if engine.persist.takes_deletions() && engine.scripts.only_deletes(&engine.sessions, id, command, args) => Ok(()),
             Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
             Rule::Role => engine.replication.check_role(&engine.sessions, request(), engine.keyspace.now()),
             Rule::Shared => engine.shared.check(command),
@@ -157,16 +157,26 @@ impl Rule {
                 let (cluster, runs_now) =
                     (&engine.cluster, session.transaction.is_none() || command.spec.name == "exec");
                 // MIGRATE blocks network clients' writes to its keys. A slot migration blocks all access to its slots.
-                let writes_migrating_key =
-                    || engine.may_write_key(id, command, args, false, &|key| cluster.is_migrating(key));
-                let uses_held_slot =
-                    || engine.may_write_key(id, command, args, true, &|key| cluster.holds_slot(key_slot(key)));
+                let writes_migrating_key = || {
+                    engine
+                        .scripts
+                        .may_write_key(&engine.sessions, id, command, args, false, &|key| cluster.is_migrating(key))
+                };
+                let uses_held_slot = || {
+                    engine.scripts.may_write_key(&engine.sessions, id, command, args, true, &|key| {
+                        cluster.holds_slot(key_slot(key))
+                    })
+                };
                 cluster.has_migrations() && !session.internal && writes_migrating_key()
                     || cluster.holds_slots() && runs_now && uses_held_slot()
             }
-            Rule::Loading => engine.waits_for_recovery(session.db, command, args),
+            Rule::Loading => engine.loading.waits_for_recovery(session.db, command, args),
             Rule::Script => !command.spec.has(flags::ALLOW_BUSY),
-            Rule::Pause => engine.is_paused_for(id, command, args),
+            Rule::Pause => engine.pauses.applies_to(
+                session,
+                command,
+                engine.scripts.request_flags(&engine.sessions, id, command, args),
+            ),
             _ => false,
         }
     }

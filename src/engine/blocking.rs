@@ -213,6 +213,17 @@ impl Waits {
     pub(super) fn take_store_waits(&mut self) -> Vec<StoreWait> {
         std::mem::take(&mut self.store)
     }
+
+    /// If `due` is the time of a retry rather than the timeout, makes one of the session's keys ready and returns true.
+    fn retry_soon(&mut self, sessions: &mut Sessions, id: SessionId, due: i64) -> bool {
+        let Some(session) = sessions.get_mut(id) else { return false };
+        let Some(blocked) = session.blocked.as_ref().filter(|blocked| blocked.wait.deadline != Some(due)) else {
+            return false;
+        };
+        self.written(blocked.db, &blocked.wait.keys[0]);
+        self.set_retry(id, session, None);
+        true
+    }
 }
 
 impl crate::memory::Relocate for Waits {
@@ -281,7 +292,7 @@ impl Engine {
 
     /// Ends a wait with what its time-out answers, and goes on with the session's input later.
     pub(super) fn time_out(&mut self, id: SessionId) {
-        self.save_session(id);
+        self.shared.save_session(&self.sessions, &self.memory, id);
         let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
         let on_timeout = blocked.wait.on_timeout;
         let ack = self.waits.acks.iter().find(|ack| ack.session == id);
@@ -312,21 +323,10 @@ impl Engine {
             if deadline > self.keyspace.now() || self.waits.awaits_turn(id) {
                 break;
             }
-            if !(cfg!(feature = "streams") && self.retry_soon(id, deadline)) {
+            if !(cfg!(feature = "streams") && self.waits.retry_soon(&mut self.sessions, id, deadline)) {
                 self.time_out(id);
             }
         }
-    }
-
-    /// If `due` is the time of a retry rather than the timeout, makes one of the session's keys ready and returns true.
-    fn retry_soon(&mut self, id: SessionId, due: i64) -> bool {
-        let Some(session) = self.sessions.get_mut(id) else { return false };
-        let Some(blocked) = session.blocked.as_ref().filter(|blocked| blocked.wait.deadline != Some(due)) else {
-            return false;
-        };
-        self.waits.written(blocked.db, &blocked.wait.keys[0]);
-        self.waits.set_retry(id, session, None);
-        true
     }
 
     /// Runs the waiting commands of written keys again, until no key is left that could serve somebody.
@@ -363,11 +363,13 @@ impl Engine {
 
     /// Runs a session's waiting command again if `key` is what it waits for.
     fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
-        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
+        let Some(session) = self.sessions.get(id) else { return };
+        let Some(blocked) = &session.blocked else { return };
         if self.scripts.is_running() {
             return;
         }
-        if self.is_paused_for(id, blocked.command, blocked.args.args()) {
+        let request = || self.scripts.request_flags(&self.sessions, id, blocked.command, blocked.args.args());
+        if self.pauses.is_active() && self.pauses.applies_to(session, blocked.command, request()) {
             self.waits.deferred.insert((db, key.into()));
             return;
         }
@@ -397,7 +399,7 @@ impl Engine {
     }
 
     fn retry(&mut self, id: SessionId) {
-        self.save_session(id);
+        self.shared.save_session(&self.sessions, &self.memory, id);
         let Some(session) = self.sessions.get_mut(id) else { return };
         let Some(blocked) = session.blocked.take() else { return };
         let mut out = session.take_output();

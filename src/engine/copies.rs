@@ -7,8 +7,28 @@
 //! [`Sessions::epoch`]: super::Sessions::epoch
 //! [`Keyspace::version`]: crate::keyspace::Keyspace::version
 
-use super::{Engine, SessionId};
+use super::{Engine, Metrics, SessionId, Sessions, Table};
+use crate::keyspace::Keyspace;
 use crate::resp::Args;
+
+impl Metrics {
+    /// Counts `reads` GETs of a session that the host answered from copies.
+    pub fn count_copied(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        table: &Table,
+        id: SessionId,
+        reads: u32,
+    ) {
+        let Some(get) = table.find_name(b"get") else { return };
+        let Some(session) = sessions.get_mut(id) else { return };
+        session.commands += reads as u64;
+        session.last_command = get.spec.name;
+        keyspace.stats.hits += reads as u64;
+        self.count_calls(get, reads as u64);
+    }
+}
 
 impl Engine {
     /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read
@@ -18,16 +38,6 @@ impl Engine {
         let is_plain = self.admits_repeated_reads(session) && !session.holds_input() && !session.no_touch;
         let is_counted = self.metrics.times_everybody() || self.keyspace.counts_uses();
         (is_plain && !is_counted).then_some(session.db)
-    }
-
-    /// Counts `reads` GETs of a session that the host answered from copies.
-    pub fn count_copied(&mut self, id: SessionId, reads: u32) {
-        let Some(get) = self.table.find_name(b"get") else { return };
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        session.commands += reads as u64;
-        session.last_command = get.spec.name;
-        self.keyspace.stats.hits += reads as u64;
-        self.metrics.count_calls(get, reads as u64);
     }
 
     /// [`Engine::call`] of a command whose index in the table is known; its name stands among `args` all the same.

@@ -9,9 +9,8 @@
 //! - otherwise all at once, [`DELAY_MS`] after the first of them expired.
 
 use super::table::Command;
-use super::Engine;
+use super::{Engine, Memory, Metrics};
 use crate::commands::spec::marks;
-use crate::keyspace::Class;
 use crate::resp::Args;
 
 /// How long an idle database keeps an expired key.
@@ -44,61 +43,41 @@ pub(super) struct Deferral {
     clean_at: i64,
 }
 
-impl Engine {
-    /// Defers the removal of expired keys while nothing depends on it. It has no effect in the slim build.
-    pub fn defer_expiry(&mut self, has_alarm: bool) {
-        let (commands, bytes) = (self.metrics.stats.commands, self.data_bytes());
-        self.expiry.deferral = cfg!(feature = "on-demand").then_some(Deferral {
-            has_alarm,
-            commands,
-            bytes,
-            is_sweeping: false,
-            clean_at: i64::MIN,
-        });
-    }
-
-    /// Whether expired keys may have been left in place.
-    #[inline(always)]
-    pub(super) fn may_defer_expiry(&self) -> bool {
-        cfg!(feature = "on-demand") && self.expiry.deferral.is_some()
-    }
-
-    /// The state of deferral, unless somebody could observe a removal.
-    pub(super) fn active_deferral(&self) -> Option<&Deferral> {
-        let changes = &self.keyspace.changes;
-        let notifies = changes.record_events & (Class::EXPIRED | Class::HASH | Class::GENERIC) != 0;
-        let has_local_listeners = changes.record_touched || notifies || self.effects.has_host();
-        let replicates = self.replication.writes() || self.replication.is_replica();
-        self.expiry.deferral.as_ref().filter(|_| self.may_defer_expiry() && !has_local_listeners && !replicates)
-    }
-
-    fn data_bytes(&self) -> usize {
-        self.memory.usage().map_or(0, |usage| usage.used).saturating_add(self.memory.unloaded)
+impl Deferral {
+    pub(super) fn new(memory: &Memory, metrics: &Metrics, has_alarm: bool) -> Self {
+        let (commands, bytes) = (metrics.stats.commands, memory.data_bytes());
+        Deferral { has_alarm, commands, bytes, is_sweeping: false, clean_at: i64::MIN }
     }
 
     /// Whether a sweep should run now, if the first deadline is `first`.
-    fn is_sweep_due(&self, deferral: &Deferral, first: i64) -> bool {
-        let is_busy = self.metrics.stats.commands.abs_diff(deferral.commands) >= BUSY_COMMANDS
-            || self.data_bytes().saturating_sub(deferral.bytes) >= BUSY_BYTES;
-        let now = self.keyspace.now();
-        first <= now && (deferral.is_sweeping || is_busy || sweep_time(first) <= now)
+    fn is_sweep_due(&self, memory: &Memory, metrics: &Metrics, first: i64, now: i64) -> bool {
+        let is_busy = metrics.stats.commands.abs_diff(self.commands) >= BUSY_COMMANDS
+            || memory.data_bytes().saturating_sub(self.bytes) >= BUSY_BYTES;
+        first <= now && (self.is_sweeping || is_busy || sweep_time(first) <= now)
     }
 
     /// When a tick is wanted for a sweep, if the first deadline is `first`.
-    pub(super) fn next_deferred_sweep(&self, deferral: &Deferral, first: i64) -> Option<i64> {
-        match self.is_sweep_due(deferral, first) {
+    pub(super) fn next_sweep(&self, memory: &Memory, metrics: &Metrics, first: i64, now: i64) -> Option<i64> {
+        match self.is_sweep_due(memory, metrics, first, now) {
             true => Some(first),
-            false => deferral.has_alarm.then(|| sweep_time(first)),
+            false => self.has_alarm.then(|| sweep_time(first)),
         }
     }
+}
 
+impl Engine {
     /// Runs the part of a sweep that is due in this tick. Returns whether more keys may be due.
     pub(super) fn sweep_deferred(&mut self) -> bool {
-        let (Some(deferral), Some(first)) = (self.active_deferral(), self.first_expiry()) else { return false };
-        let is_due = self.is_sweep_due(deferral, first);
+        let (Some(deferral), Some(first)) = (
+            self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication),
+            self.loading.first_expiry(&self.keyspace, &self.persist),
+        ) else {
+            return false;
+        };
+        let is_due = deferral.is_sweep_due(&self.memory, &self.metrics, first, self.keyspace.now());
         // All chunks are loaded first, so that their deletions share a write of the log.
         let has_more = is_due && (!self.pauses.is_active() && self.load_expired() || self.expire_for_one_write());
-        let (commands, bytes) = (self.metrics.stats.commands, self.data_bytes());
+        let (commands, bytes) = (self.metrics.stats.commands, self.memory.data_bytes());
         if let Some(deferral) = &mut self.expiry.deferral {
             deferral.is_sweeping = has_more;
             if is_due {
@@ -129,11 +108,6 @@ impl Engine {
         has_more
     }
 
-    fn may_remove_expired(&self) -> bool {
-        let is_on_hold = self.pauses.is_active() || self.loading.is_recovering() || self.scripts.is_running();
-        self.may_defer_expiry() && self.expiry.is_enabled() && !is_on_hold
-    }
-
     /// Removes the expired data that would change a command's result. Its keys have been loaded.
     #[inline(never)]
     pub(super) fn remove_expired_for(&mut self, db: usize, command: Command, args: Args) {
@@ -145,7 +119,7 @@ impl Engine {
             if (0..self.keyspace.databases()).any(|db| has_timed_fields(self, db)) {
                 self.remove_loaded_expired(&|_| true);
             }
-        } else if has_timed_fields(self, db) && self.may_remove_expired() {
+        } else if has_timed_fields(self, db) && self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses) {
             spec.visit_keys(args, &mut |index, _| {
                 let Some(key) = args.get(index) else { return };
                 while self.keyspace.has_expired_fields(db, key) && self.can_record_evictions(true) {
@@ -163,7 +137,8 @@ impl Engine {
     #[cold]
     pub(super) fn remove_loaded_expired(&mut self, is_needed: &dyn Fn(&mut Engine) -> bool) {
         let now = self.keyspace.now();
-        if !self.may_remove_expired() || self.expiry.deferral.as_ref().is_some_and(|deferral| deferral.clean_at == now)
+        if !self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses)
+            || self.expiry.deferral.as_ref().is_some_and(|deferral| deferral.clean_at == now)
         {
             return;
         }
@@ -181,7 +156,8 @@ impl Engine {
     pub(super) fn remove_expired(&mut self, is_needed: &dyn Fn(&mut Engine) -> bool) {
         self.remove_loaded_expired(is_needed);
         let now = self.keyspace.now();
-        let mut has_unloaded = self.may_remove_expired() && self.next_unloaded_expiry().is_some_and(|at| at <= now);
+        let mut has_unloaded = self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses)
+            && self.loading.next_unloaded_expiry(&self.keyspace, &self.persist).is_some_and(|at| at <= now);
         while has_unloaded && is_needed(self) {
             has_unloaded = self.load_expired();
             self.remove_loaded_expired(is_needed);

@@ -5,7 +5,7 @@ use crate::engine::{Engine, SessionId};
 /// An engine whose 100 keys have expired, 100 ms apart.
 fn with_expired_keys(has_alarm: bool) -> (Engine, SessionId) {
     let mut engine = engine();
-    engine.defer_expiry(has_alarm);
+    engine.expiry.defer(&engine.memory, &engine.metrics, has_alarm);
     let client = engine.open(true);
     for key in 1..=100 {
         ask(&mut engine, client, &format!("SET {key} x PX {}", 100 * key));
@@ -86,7 +86,7 @@ fn a_hash_whose_many_fields_have_expired_is_gone() {
     let commands = ["HLEN h", "EXISTS h", "TYPE h", "GET h", "SET h x NX", "DUMP h", "KEYS *", "SCAN 0", "COPY h g"];
     for line in commands.into_iter().chain(["MOVE h 1", "RANDOMKEY", "HSET h new x\r\nTTL h"]) {
         let (mut deferring, mut empty) = (engine(), engine());
-        deferring.defer_expiry(true);
+        deferring.expiry.defer(&deferring.memory, &deferring.metrics, true);
         let (client, other) = (deferring.open(false), empty.open(false));
         ask(&mut deferring, client, &format!("HSET h{pairs}"));
         ask(&mut deferring, client, &format!("HPEXPIRE h 300 FIELDS 5000{fields}"));

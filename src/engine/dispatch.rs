@@ -6,7 +6,7 @@ use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
 use super::session::{ClientRef, KeptArgs};
 use super::table::{unknown, Command, Run};
-use super::{Engine, ReplyMode, SessionId};
+use super::{Engine, Metrics, ReplyMode, SessionId, Sessions, Table};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Words;
@@ -15,6 +15,39 @@ use crate::resp::{is_lost, join, Args, Fault, Reply};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
+
+#[inline]
+fn find_as(metrics: &mut Metrics, table: &Table, name: &[u8], args: Args) -> Result<Command, Fault> {
+    let command = table.resolve(name, args)?;
+    if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
+        metrics.count_rejected(command);
+        return Err(Fault::Arity(command.spec.name));
+    }
+    Ok(command)
+}
+
+/// The same where `rename-command` gave commands other names. This program's own clients go on using the old ones. Requests over
+/// HTTP, whose rights are told by names, have neither.
+#[cold]
+fn find_renamed(
+    sessions: &Sessions,
+    metrics: &mut Metrics,
+    table: &Table,
+    id: SessionId,
+    args: Args,
+) -> Result<Command, Fault> {
+    let (internal, is_request) =
+        sessions.get(id).map_or((false, false), |session| (session.internal, session.is_request));
+    let name = table.real_name(args.at(0)).into_owned();
+    if is_request && name != args.at(0).to_ascii_lowercase() {
+        return Err(unknown(args));
+    }
+    if internal {
+        find_as(metrics, table, args.at(0), args)
+    } else {
+        find_as(metrics, table, &name, args)
+    }
+}
 
 impl Engine {
     /// Runs a client's command and appends its reply. Returns false if the command was postponed and must be run again.
@@ -59,7 +92,11 @@ impl Engine {
             self.expire_pauses();
         }
         let mut start = out.len();
-        let found = if self.table.has_renames() { self.find_renamed(id, args) } else { self.find(args) };
+        let found = if self.table.has_renames() {
+            find_renamed(&self.sessions, &mut self.metrics, &self.table, id, args)
+        } else {
+            self.find(args)
+        };
         if !found.as_ref().is_ok_and(|command| command.is_plain) {
             self.sessions.next_epoch();
         }
@@ -149,14 +186,6 @@ impl Engine {
         true
     }
 
-    /// Replies with an error to a command that was postponed but cannot wait, and counts it as rejected.
-    pub(super) fn reject(&mut self, id: SessionId, args: Args, fault: &Fault, out: &mut Vec<u8>) {
-        if let Ok(command) = self.find(args) {
-            self.metrics.count_rejected(command);
-        }
-        self.refuse(id, fault, out);
-    }
-
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_for_memory() { &paused } else { fault };
@@ -168,34 +197,7 @@ impl Engine {
     /// Finds the command that `args` name, its subcommand where it has some, and checks the arity.
     #[inline]
     pub(super) fn find(&mut self, args: Args) -> Result<Command, Fault> {
-        self.find_as(args.at(0), args)
-    }
-
-    /// The same where `rename-command` gave commands other names. This program's own clients go on using the old ones. Requests over
-    /// HTTP, whose rights are told by names, have neither.
-    #[cold]
-    fn find_renamed(&mut self, id: SessionId, args: Args) -> Result<Command, Fault> {
-        let (internal, is_request) =
-            self.sessions.get(id).map_or((false, false), |session| (session.internal, session.is_request));
-        let name = self.table.real_name(args.at(0)).into_owned();
-        if is_request && name != args.at(0).to_ascii_lowercase() {
-            return Err(unknown(args));
-        }
-        if internal {
-            self.find(args)
-        } else {
-            self.find_as(&name, args)
-        }
-    }
-
-    #[inline]
-    fn find_as(&mut self, name: &[u8], args: Args) -> Result<Command, Fault> {
-        let command = self.table.resolve(name, args)?;
-        if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
-            self.metrics.count_rejected(command);
-            return Err(Fault::Arity(command.spec.name));
-        }
-        Ok(command)
+        find_as(&mut self.metrics, &self.table, args.at(0), args)
     }
 
     /// Runs a command that passed the gates. Its reply is in `out`, unless it waits.
@@ -229,17 +231,17 @@ impl Engine {
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         if let Some(set) = self.keyspace.changes.set_effect.take() {
-            set.with_words(args, |words| self.record(db, Some(words)));
+            set.with_words(args, |words| self.record(db, Some(words), false));
         } else if command.spec.is_marked(marks::DELETES_KEYS) && has_succeeded && self.persist.may_drop_deletions() {
             // The store may still have a key that memory does not, so the deletion is logged in any case.
-            self.record_effects_of(db, Some(Words::Given(args)), true);
+            self.record(db, Some(Words::Given(args)), true);
             self.persist.review_deletion(&self.keyspace);
-        } else if self.wants_effects() {
+        } else if self.effects.has_readers(&self.persist, &self.replication) {
             // Flushing an empty database changes nothing here, but a writable replica may have keys of its own.
             let changes = &self.keyspace.changes;
             let verbatim =
                 (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
-            self.record(db, verbatim.then_some(Words::Given(args)));
+            self.record(db, verbatim.then_some(Words::Given(args)), false);
         }
         outcome
     }
@@ -256,9 +258,9 @@ impl Engine {
     ) -> Handled {
         if self.persist.on_demand.is_some() {
             self.load_for(db, command, args)?;
-            self.collect_reads(db, command, args);
+            self.loading.collect_reads(&mut self.keyspace, &mut self.persist, db, command, args);
         }
-        if self.may_defer_expiry() {
+        if self.expiry.may_defer() {
             self.remove_expired_for(db, command, args);
         }
         match command.run {
@@ -365,7 +367,7 @@ impl Engine {
         let whole = std::mem::take(&mut changes.whole);
         if let Some(state) = self.persist.on_demand.as_mut().filter(|_| whole) {
             state.count_flush(&mut self.keyspace);
-            self.count_unloaded();
+            self.memory.count_unloaded(&self.persist);
         }
         let tracks = self.tracking.is_active();
         if whole && tracks {
@@ -386,7 +388,7 @@ impl Engine {
             self.watches.key_changed(name.0, &name.1, &self.keyspace, &mut self.sessions);
         }
         if !self.keyspace.changes.removals.is_empty() {
-            self.record(0, None);
+            self.record(0, None, false);
         }
         if !self.keyspace.changes.events.is_empty() {
             let events = std::mem::take(&mut self.keyspace.changes.events);

@@ -124,6 +124,12 @@ impl EffectStream {
     pub(super) fn continue_from(&mut self, last: u64) {
         self.last = last;
     }
+
+    /// Whether somebody reads the effects.
+    #[inline]
+    pub(super) fn has_readers(&self, persist: &Persistence, replication: &Replication) -> bool {
+        persist.log.is_on() || self.host.is_some() || replication.writes()
+    }
 }
 
 /// Units that the host has not taken yet.
@@ -186,12 +192,6 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// Whether somebody reads the effects.
-    #[inline]
-    pub(super) fn wants_effects(&self) -> bool {
-        self.persist.log.is_on() || self.effects.host.is_some() || self.replication.writes()
-    }
-
     /// `appendonly`. A transaction that switches the log is cut in two.
     pub(super) fn set_append_log(&mut self, wanted: bool) {
         self.effects.cut_unit(&mut self.persist, &mut self.replication);
@@ -199,15 +199,10 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// Tells those who read what a command changed; `args` stand for it when it named no effects of its own.
-    #[inline]
-    pub(crate) fn record(&mut self, db: usize, args: Option<Words>) {
-        self.record_effects_of(db, args, false);
-    }
-
-    /// Like [`Engine::record`]. `deletes_keys` says that the command does nothing but delete whole keys.
+    /// Passes a command's effects to their readers. `args` is the effect if the command recorded none of its own.
+    /// `deletes_keys` says that the command does nothing but delete whole keys.
     #[inline(never)]
-    pub(super) fn record_effects_of(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
+    pub(super) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
         // Engines that share a log would diverge if a script could hide its writes.
         let deaf = if self.shared.is_enabled() { 0 } else { self.effects.deaf };
         let changes = &mut self.keyspace.changes;
@@ -225,7 +220,7 @@ impl Engine {
             self.persist.quota.break_log();
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_on() {
-            self.file_changes(db, args, deaf & LOG != 0);
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, args, deaf & LOG != 0);
         }
         if removals > 0 {
             self.make_room_for_removals(args);

@@ -5,15 +5,15 @@
 
 use super::deferred_expiry::Deferral;
 use super::metrics::Metrics;
-use super::Engine;
-use crate::keyspace::Keyspace;
+use super::{EffectStream, Engine, Loading, Memory, Pauses, Replication, Scripts};
+use crate::keyspace::{Class, Keyspace};
 
 /// Extra entries to visit for each new expiring key. More than one, because most visited entries may still be alive.
 const VISITS_PER_NEW_KEY: usize = 8;
 
 /// The settings and progress of active expiration.
 #[derive(Debug)]
-pub(super) struct ActiveExpiry {
+pub struct ActiveExpiry {
     /// DEBUG SET-ACTIVE-EXPIRE.
     is_enabled: bool,
     /// Entries that one slice visits.
@@ -71,6 +71,37 @@ impl ActiveExpiry {
         }
         more
     }
+
+    /// Whether expired keys may have been left in place.
+    #[inline(always)]
+    pub(super) fn may_defer(&self) -> bool {
+        cfg!(feature = "on-demand") && self.deferral.is_some()
+    }
+
+    /// The state of deferral, unless somebody could observe a removal.
+    pub(super) fn active_deferral(
+        &self,
+        keyspace: &Keyspace,
+        effects: &EffectStream,
+        replication: &Replication,
+    ) -> Option<&Deferral> {
+        let changes = &keyspace.changes;
+        let notifies = changes.record_events & (Class::EXPIRED | Class::HASH | Class::GENERIC) != 0;
+        let has_local_listeners = changes.record_touched || notifies || effects.has_host();
+        let replicates = replication.writes() || replication.is_replica();
+        self.deferral.as_ref().filter(|_| self.may_defer() && !has_local_listeners && !replicates)
+    }
+
+    /// Whether keys whose removal was deferred may be removed now.
+    pub(super) fn may_remove(&self, loading: &Loading, scripts: &Scripts, pauses: &Pauses) -> bool {
+        let is_on_hold = pauses.is_active() || loading.is_recovering() || scripts.is_running();
+        self.may_defer() && self.is_enabled() && !is_on_hold
+    }
+
+    /// Defers the removal of expired keys while nothing depends on it. It has no effect in the slim build.
+    pub fn defer(&mut self, memory: &Memory, metrics: &Metrics, has_alarm: bool) {
+        self.deferral = cfg!(feature = "on-demand").then(|| Deferral::new(memory, metrics, has_alarm));
+    }
 }
 
 fn expiring_keys(keyspace: &Keyspace) -> usize {
@@ -78,25 +109,13 @@ fn expiring_keys(keyspace: &Keyspace) -> usize {
 }
 
 impl Engine {
-    /// No key or field expires before this time, whether it is loaded or not.
-    pub(super) fn first_expiry(&self) -> Option<i64> {
-        self.keyspace.next_expiry().into_iter().chain(self.next_unloaded_expiry()).min()
-    }
-
-    /// When a tick is wanted for active expiration. It need not be punctual, so `hz` bounds how often it runs.
-    pub(super) fn next_expiry_tick(&self) -> Option<i64> {
-        let first = self.first_expiry()?;
-        let at = self.active_deferral().map_or(Some(first), |deferral| self.next_deferred_sweep(deferral, first))?;
-        Some(at.max(self.keyspace.now() + self.expiry.delay()))
-    }
-
     /// Runs the active expiration of one tick. Returns whether more keys may be due.
     pub(super) fn expire_for_tick(&mut self) -> bool {
         let behind = self.expiry.behind.take();
         if !self.expiry.is_enabled {
             return false;
         }
-        if self.active_deferral().is_some() {
+        if self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication).is_some() {
             let has_more = self.sweep_deferred();
             self.expiry.behind = has_more.then(|| expiring_keys(&self.keyspace));
             return has_more;

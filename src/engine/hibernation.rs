@@ -8,7 +8,7 @@
 //! `active` is the time of the last request in seconds, so that `timeout` counts across hibernation. It is present if
 //! the flags include `HAS_ACTIVE`.
 
-use super::{Engine, SessionId};
+use super::{Acl, Engine, Replication, SessionId, Sessions};
 use crate::engine::session::{ReplyMode, NOBODY};
 
 const RESP3: u8 = 1;
@@ -20,11 +20,11 @@ const READ_ONLY: u8 = 32;
 const HAS_ACTIVE: u8 = 64;
 const FEED: u8 = 128;
 
-impl Engine {
+impl Sessions {
     /// A session as bytes; `None` while it holds what these cannot say: a transaction, watched keys, a wait, a part of a command
     /// or of a reply, tracking, MONITOR, a part in replication.
-    pub fn remember(&self, id: SessionId) -> Option<Vec<u8>> {
-        let session = self.sessions.get(id)?;
+    pub fn remember(&self, acl: &Acl, replication: &Replication, id: SessionId) -> Option<Vec<u8>> {
+        let session = self.get(id)?;
         let holds = session.transaction.is_some()
             || !session.watched.is_empty()
             || session.watch_broken
@@ -37,13 +37,13 @@ impl Engine {
             || !session.overflow.is_empty()
             || session.closing
             || session.killed;
-        let user = if session.user == NOBODY { &b""[..] } else { self.acl.name(session.user) };
+        let user = if session.user == NOBODY { &b""[..] } else { acl.name(session.user) };
         let (user_length, name_length) = (u8::try_from(user.len()).ok()?, u16::try_from(session.name.len()).ok()?);
         if holds {
             return None;
         }
         if session.link.is_some() {
-            return self.replication.feed_place(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
+            return replication.feed_place(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
         }
         let flag = |is: bool, flag: u8| if is { flag } else { 0 };
         let mut bytes = vec![
@@ -77,8 +77,10 @@ impl Engine {
         }
         Some(bytes)
     }
+}
 
-    /// Makes a new session what [`Engine::remember`] said of another. False where it cannot be: its user is gone.
+impl Engine {
+    /// Makes a new session what [`Sessions::remember`] said of another. False where it cannot be: its user is gone.
     pub fn resume(&mut self, id: SessionId, mut bytes: &[u8]) -> bool {
         if let [FEED, place @ ..] = bytes {
             return place.try_into().is_ok_and(|place| {

@@ -15,11 +15,11 @@ fn a_session_is_the_same_again_in_another_engine() {
     ] {
         ask(&mut engine, id, line);
     }
-    let bytes = engine.remember(id).unwrap();
+    let bytes = engine.sessions.remember(&engine.acl, &engine.replication, id).unwrap();
     let mut other = super::super::tests::engine();
     let (again, sender) = (other.open(false), other.open(false));
     assert!(other.resume(again, &bytes));
-    assert_eq!(other.remember(again).unwrap(), bytes);
+    assert_eq!(other.sessions.remember(&other.acl, &other.replication, again).unwrap(), bytes);
     assert_eq!(text(&mut other, again), "", "nothing is told twice");
     let info = ask(&mut other, again, "CLIENT INFO");
     for part in ["name=ada", "db=3", "resp=3", "sub=2", "psub=1", "ssub=1", "user=default"] {
@@ -45,7 +45,7 @@ fn what_cannot_be_made_again_is_not_remembered() {
             ask(&mut engine, id, if line.contains("TRACKING") { "HELLO 3" } else { "PING" });
             ask(&mut engine, id, line);
         }
-        assert_eq!(engine.remember(id), None, "{line}");
+        assert_eq!(engine.sessions.remember(&engine.acl, &engine.replication, id), None, "{line}");
     }
 }
 
@@ -53,7 +53,7 @@ fn what_cannot_be_made_again_is_not_remembered() {
 fn the_idle_timeout_counts_across_hibernation() {
     let mut before = engine();
     let id = before.open(false);
-    let state = before.remember(id).unwrap();
+    let state = before.sessions.remember(&before.acl, &before.replication, id).unwrap();
     let mut after = engine();
     after.set_clock(8_000_000);
     after.configure("timeout", &[b"10"]).unwrap();

@@ -2,7 +2,7 @@
 //! where there is one that knows; what this engine never does, as forking, is 0.
 
 use super::metrics::{CommandStats, Section};
-use super::{Call, Engine, Host, Session, REDIS_VERSION};
+use super::{Acl, Call, Engine, Host, Metrics, Replication, Session, REDIS_VERSION};
 use crate::bytes::decimal::Fixed;
 use crate::bytes::{hash_bytes, Rng};
 use crate::commands::{Handled, Outcome};
@@ -61,6 +61,16 @@ const ABSENT: &[(&str, &str)] = &[
     ),
 ];
 
+impl Metrics {
+    /// CONFIG RESETSTAT: resets the counters of past events.
+    pub(super) fn reset_all(&mut self, keyspace: &mut Keyspace, acl: &mut Acl, replication: &mut Replication) {
+        self.reset(keyspace.now_us());
+        keyspace.stats = Default::default();
+        acl.reset_stats();
+        replication.reset_stats();
+    }
+}
+
 impl Engine {
     /// The text of INFO. A section is chosen by its lower-case name; each opens with a comment line.
     pub fn info(&self, chosen: impl Fn(&str) -> bool) -> String {
@@ -77,14 +87,6 @@ impl Engine {
             }
         }
         text.0
-    }
-
-    /// CONFIG RESETSTAT: resets the counters of past events.
-    pub(super) fn reset_stats(&mut self) {
-        self.metrics.reset(self.keyspace.now_us());
-        self.keyspace.stats = Default::default();
-        self.acl.reset_stats();
-        self.replication.reset_stats();
     }
 }
 
@@ -109,7 +111,7 @@ fn server(engine: &Engine, text: &mut Section) {
     let id: String = (0..5).map(|_| format!("{:08x}", rng.next_u64() as u32)).collect();
     text.line("redis_version", REDIS_VERSION);
     text.line("cachelet_version", env!("CARGO_PKG_VERSION"));
-    text.line("redis_mode", engine.mode());
+    text.line("redis_mode", super::sentinel::mode(&engine.cluster, &engine.sentinel));
     // Clients turn features off where it is 32, and integers have 64 bits here, too.
     text.line("arch_bits", 64);
     text.line("run_id", id);

@@ -59,7 +59,11 @@ fn figures_are_true() {
     }
     assert_eq!(field(&text, "used_memory"), None, "nobody said how much");
     assert_eq!(field(&text, "run_id").unwrap().len(), 40);
-    engine.set_memory_source(Some(|| Usage { used: 3 << 20, peak: 3 << 20, ..Usage::default() }));
+    engine.memory.set_source(
+        &mut engine.keyspace,
+        &mut engine.persist,
+        Some(|| Usage { used: 3 << 20, peak: 3 << 20, ..Usage::default() }),
+    );
     let text = ask(&mut engine, a, "INFO memory");
     assert_eq!(field(&text, "used_memory").as_deref(), Some("3145728"));
     assert_eq!(field(&text, "used_memory_peak_human").as_deref(), Some("3.00M"));

@@ -1,10 +1,14 @@
 //! Turns a session's input into commands, and buffers the input that cannot run yet.
 
+use super::cluster::HELD;
 use super::memory::has_room_for_reply;
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
 use crate::memory::{leaving, reserve_urgently, RESERVE};
 use crate::resp::{join, Args, Fault, Parsed, Reply};
+
+const WRITES_PAUSED: Fault =
+    Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover, a shutdown or a snapshot");
 
 /// Bytes of buffered input that one session may process before the others get their turn.
 const TURN_BYTES: usize = 256 << 10;
@@ -177,7 +181,7 @@ impl Engine {
         self.memory.input_in_use += pending.capacity();
         let done = start + self.process(id, &pending[start..], TURN_BYTES);
         self.memory.input_in_use -= pending.capacity();
-        let max_idle = self.max_idle_buffer();
+        let max_idle = self.memory.max_idle_buffer(&self.sessions);
         if let Some(session) = self.sessions.get_mut(id) {
             if done == pending.len() {
                 // Keep a modest buffer: the next request will want it.
@@ -219,7 +223,7 @@ impl Engine {
             // What a replica says concerns what it was sent.
             if (out.len() > STALL_BYTES || !has_room_for_reply(&mut out))
                 && session.follower.is_none()
-                && self.stall(id, out.len())
+                && self.sessions.stall(&self.memory, id, out.len())
             {
                 break;
             }
@@ -277,7 +281,7 @@ impl Engine {
         self.keyspace.end_prefetch();
         self.metrics.carry(false);
         self.memory.output_in_use = 0;
-        let max_idle = self.max_idle_buffer();
+        let max_idle = self.memory.max_idle_buffer(&self.sessions);
         let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
         if session.killed {
             out.clear();
@@ -308,8 +312,8 @@ impl Engine {
     #[inline]
     pub fn call(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
         if args.len() > 0 && self.sessions.get(id).is_some_and(|session| !session.holds_input()) {
-            if !self.run(id, args, out) && !self.refuse_early(id, args, out) && !self.refuse_paused(id, args, out) {
-                self.refuse_held(id, args, out);
+            if !self.run(id, args, out) {
+                self.refuse_postponed(id, args, out);
             }
             if let Some(session) = self.sessions.get_mut(id) {
                 if session.unsent() > 0 || session.killed || session.closing {
@@ -330,5 +334,34 @@ impl Engine {
             self.broadcast_changes();
         }
         self.feed_followers();
+    }
+
+    /// Fails a postponed command whose caller needs an immediate reply, with an error that names the cause.
+    #[cold]
+    fn refuse_postponed(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
+        let command = self.find(args).ok();
+        let Some(session) = self.sessions.get(id) else { return };
+        let is_paused = |command| {
+            self.pauses.applies_to(session, command, self.scripts.request_flags(&self.sessions, id, command, args))
+        };
+        let (fault, ends_transaction) = if self.loading.serves_early() {
+            (Fault::LOADING, false)
+        } else if session.internal && self.pauses.is_active() && command.is_some_and(is_paused) {
+            (WRITES_PAUSED, session.transaction.is_some())
+        } else if session.paused && self.cluster.holds_slots() && !self.scripts.is_running() {
+            (HELD, args.is(0, "exec"))
+        } else {
+            return;
+        };
+        let session = self.sessions.caller(id);
+        session.paused = false;
+        if ends_transaction {
+            session.transaction = None;
+            self.unwatch_all(id);
+        }
+        if let Some(command) = command {
+            self.metrics.count_rejected(command);
+        }
+        self.refuse(id, &fault, out);
     }
 }

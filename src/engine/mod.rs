@@ -60,6 +60,7 @@ pub use cluster::{ClusterNode, Rebuild};
 pub use config::{read_directives, Config, Directive};
 pub use connection::REDIS_VERSION;
 pub use effects::{EffectSink, EffectStream, Unit};
+pub use expiry::ActiveExpiry;
 pub use host::{Host, HostError, HostResult, PendingScript, Setting};
 pub use loading::Loading;
 pub use memory::Memory;
@@ -78,7 +79,7 @@ use crate::persist::Persistence;
 use blocking::Waits;
 use call::help;
 use client::pause::{PauseReason, Pauses};
-use expiry::ActiveExpiry;
+
 use monitor::Monitors;
 use pubsub::Subscriptions;
 use sentinel::SentinelMode;
@@ -141,6 +142,8 @@ pub struct Engine {
     pub acl: Acl,
     /// Memory usage and limits.
     pub memory: Memory,
+    /// The pace of active expiration.
+    pub expiry: ActiveExpiry,
     /// Counters and timings.
     pub metrics: Metrics,
     /// The changes that commands make, for the log, the replicas and the host.
@@ -167,7 +170,7 @@ pub struct Engine {
     tracking: TrackingTable,
     monitors: Monitors,
     pauses: Pauses,
-    expiry: ActiveExpiry,
+
     sentinel: SentinelMode,
 }
 
@@ -232,7 +235,7 @@ impl Engine {
     fn refresh_listeners(&mut self) {
         self.keyspace.changes.record_whole = !self.watches.is_empty() || !self.waits.is_empty();
         self.keyspace.changes.record_touched = self.keyspace.changes.record_whole || self.tracking.is_active();
-        self.keyspace.changes.record_effects = self.wants_effects();
+        self.keyspace.changes.record_effects = self.effects.has_readers(&self.persist, &self.replication);
         self.keyspace.changes.record_events = match self.shared.is_passive() {
             // The log carries the notifications, for the subscribers of every engine.
             true => 0,

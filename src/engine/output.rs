@@ -1,7 +1,7 @@
 //! Writes to sessions outside their own commands, and hands output to the host.
 
 use super::session::Blocked;
-use super::{Engine, SessionId, Sessions};
+use super::{Engine, Memory, SessionId, Sessions};
 use crate::resp::{lost, Fault, Reply};
 
 /// A session with more unsent output than this runs no further command until the host has taken some. A client that
@@ -18,6 +18,16 @@ impl Sessions {
     pub fn is_to_close(&self, id: SessionId) -> bool {
         self.get(id).is_some_and(|session| session.killed || (session.closing && session.unsent() == 0))
     }
+
+    /// Makes a session with `output` bytes of replies wait until the host has taken some. Returns false if it goes on instead.
+    #[cold]
+    pub(super) fn stall(&mut self, memory: &Memory, id: SessionId, output: usize) -> bool {
+        let stalls = !self.runs_into_limit(id, output, memory.limit());
+        if let Some(session) = self.get_mut(id) {
+            session.stalled = stalls;
+        }
+        stalls
+    }
 }
 
 impl Engine {
@@ -33,16 +43,6 @@ impl Engine {
         self.check_lost(id);
         self.check_output_limit(id);
         self.check_client_memory(id);
-    }
-
-    /// Makes a session with `output` bytes of replies wait until the host has taken some. Returns false if it goes on instead.
-    #[cold]
-    pub(super) fn stall(&mut self, id: SessionId, output: usize) -> bool {
-        let stalls = !self.sessions.runs_into_limit(id, output, self.memory.limit());
-        if let Some(session) = self.sessions.get_mut(id) {
-            session.stalled = stalls;
-        }
-        stalls
     }
 
     /// Sends the reply to a command that has waited, and counts the call.
@@ -83,7 +83,7 @@ impl Engine {
     /// Records that the host took `count` bytes of a session's output. Returns true if that resumed a stalled session,
     /// whose commands may have written data.
     pub fn sent(&mut self, id: SessionId, count: usize) -> bool {
-        let (now, max_idle) = (self.keyspace.now(), self.max_idle_buffer());
+        let (now, max_idle) = (self.keyspace.now(), self.memory.max_idle_buffer(&self.sessions));
         let Some(session) = self.sessions.get_mut(id) else { return false };
         let count = count.min(session.unsent());
         session.active = session.active.max(now);

@@ -209,7 +209,7 @@ impl Engine {
     /// Records that the store is empty. Nothing is written until the next change.
     pub fn make_store_dormant(&mut self) {
         self.persist.become_dormant(&mut self.keyspace);
-        self.count_unloaded();
+        self.memory.count_unloaded(&self.persist);
     }
 
     /// Records that the store is empty or about to be, and empties memory too: all databases, the slow log, and with
@@ -247,7 +247,7 @@ impl Engine {
         self.keep_position();
         // Notes cost nothing extra in a write that happens anyway.
         if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
-            self.write_notes();
+            self.loading.write_notes(&mut self.keyspace, &mut self.persist);
         }
         self.make_room_for_log_part();
         self.persist.next_write(self.keyspace.now(), flushing)

@@ -15,7 +15,7 @@
 use super::call::OnWait;
 use super::replay::Replayed;
 use super::session::{Blocked, Session, Transaction};
-use super::{Command, Engine, SessionId, Unit};
+use super::{Command, Engine, Memory, SessionId, Sessions, Unit};
 use crate::bytes::Rng;
 use crate::commands::spec::{flags, marks};
 use crate::commands::Size;
@@ -144,6 +144,38 @@ impl Shared {
             keyspace.end_cut(instant.cut);
         }
     }
+
+    /// Remembers a session's state for [`Engine::restore_sessions`]. The host calls this before it runs commands on it.
+    pub fn save_session(&mut self, sessions: &Sessions, memory: &Memory, id: SessionId) {
+        let Some(session) = sessions.get(id).filter(|_| self.is_enabled()) else { return };
+        let mut saved = SavedSession { id, db: session.db, watch_broken: session.watch_broken, ..Default::default() };
+        let need = SavedSession::need_for(session);
+        if need.fits() && memory.set_aside(&need) {
+            (saved.transaction, saved.blocked) = (session.transaction.clone(), session.blocked.clone());
+            saved.watched.clone_from(&session.watched);
+        } else {
+            // Without a copy, the session cannot continue after a rollback. Its transaction must then fail as a whole.
+            saved.transaction = session.transaction.as_ref().map(|_| Transaction::aborted());
+            saved.watch_broken |= !session.watched.is_empty();
+            saved.has_lost_wait = session.blocked.is_some();
+        }
+        self.sessions.push(saved);
+    }
+
+    /// Returns the data to the savepoint, and drops that. If this returns false, the data is no longer usable.
+    pub fn roll_back(&mut self, keyspace: &mut Keyspace) -> bool {
+        let Some(instant) = self.savepoint.take_if(|one| one.is_intact(keyspace)) else { return false };
+        keyspace.restore_cut(instant.cut);
+        true
+    }
+}
+
+impl Memory {
+    /// Whether a tick within a draft may find keys to expire or to evict.
+    pub fn has_removals_due(&self, keyspace: &Keyspace) -> bool {
+        let keyspace = keyspace;
+        self.is_evicting() || (0..keyspace.databases()).any(|db| keyspace.database(db).soonest() <= keyspace.now())
+    }
 }
 
 impl Engine {
@@ -179,23 +211,6 @@ impl Engine {
         units
     }
 
-    /// Remembers a session's state for [`Engine::restore_sessions`]. The host calls this before it runs commands on it.
-    pub fn save_session(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get(id).filter(|_| self.shared.is_enabled()) else { return };
-        let mut saved = SavedSession { id, db: session.db, watch_broken: session.watch_broken, ..Default::default() };
-        let need = SavedSession::need_for(session);
-        if need.fits() && self.memory.set_aside(&need) {
-            (saved.transaction, saved.blocked) = (session.transaction.clone(), session.blocked.clone());
-            saved.watched.clone_from(&session.watched);
-        } else {
-            // Without a copy, the session cannot continue after a rollback. Its transaction must then fail as a whole.
-            saved.transaction = session.transaction.as_ref().map(|_| Transaction::aborted());
-            saved.watch_broken |= !session.watched.is_empty();
-            saved.has_lost_wait = session.blocked.is_some();
-        }
-        self.shared.sessions.push(saved);
-    }
-
     /// Undoes what the latest draft did to sessions. The host discards their output.
     pub fn restore_sessions(&mut self) {
         while let Some(saved) = self.shared.sessions.pop() {
@@ -213,13 +228,6 @@ impl Engine {
             }
         }
         self.refresh_listeners();
-    }
-
-    /// Returns the data to the savepoint, and drops that. If this returns false, the data is no longer usable.
-    pub fn roll_back(&mut self) -> bool {
-        let Some(instant) = self.shared.savepoint.take_if(|one| one.is_intact(&self.keyspace)) else { return false };
-        self.keyspace.restore_cut(instant.cut);
-        true
     }
 
     /// Applies effects from the log, in RESP, with SELECT for other databases than 0. With `is_replay`, they were applied
@@ -290,12 +298,5 @@ impl Engine {
     /// When a draft is needed to serve or time out a blocked client, in milliseconds since 1970.
     pub fn next_wait_due(&self) -> Option<i64> {
         self.waits.has_ready().then_some(0).or(self.waits.next_deadline())
-    }
-
-    /// Whether a tick within a draft may find keys to expire or to evict.
-    pub fn has_removals_due(&self) -> bool {
-        let keyspace = &self.keyspace;
-        self.memory.is_evicting()
-            || (0..keyspace.databases()).any(|db| keyspace.database(db).soonest() <= keyspace.now())
     }
 }

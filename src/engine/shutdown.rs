@@ -115,7 +115,7 @@ impl Engine {
         if !request.is_immediate && self.replication.has_followers() && self.waits_for_replicas(request) {
             return Some(false);
         }
-        self.count_unsaved_position();
+        self.replication.count_unsaved_position(&mut self.persist);
         Some(true)
     }
 

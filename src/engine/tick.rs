@@ -33,7 +33,7 @@ impl Engine {
         self.serve_waits();
         more |= !self.pauses.is_stepping_down() && self.drop_some();
         more |= self.keyspace.free_some(2000);
-        self.tick_notes();
+        self.loading.tick_notes(&mut self.keyspace, &mut self.persist);
         self.prepare_checkpoint();
         let commands = self.metrics.stats.commands;
         self.advance_snapshot(|persist, space| persist.tick(space, commands));
@@ -59,8 +59,13 @@ impl Engine {
         }
         let garbage =
             (self.keyspace.has_garbage() || self.memory.is_evicting() || self.cluster.is_dropping()).then_some(now + 1);
+        // Active expiration need not be punctual, so `hz` bounds how often it runs.
+        let expiry = self.loading.first_expiry(&self.keyspace, &self.persist).and_then(|first| {
+            let deferral = self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication);
+            deferral.map_or(Some(first), |deferral| deferral.next_sweep(&self.memory, &self.metrics, first, now))
+        });
         let deadlines = [
-            self.next_expiry_tick(),
+            expiry.map(|at| at.max(now + self.expiry.delay())),
             garbage,
             self.waits.next_deadline(),
             self.keyspace.tracker.readings.next_deadline(),

@@ -157,7 +157,13 @@ impl Inner {
     pub(super) fn count_copied(&mut self) {
         let copied = self.fast_path.shared.copied;
         let reads = copied.wrapping_sub(std::mem::replace(&mut self.fast_path.counted, copied));
-        self.engine.count_copied(self.fast_path.copier, reads);
+        self.engine.metrics.count_copied(
+            &mut self.engine.keyspace,
+            &mut self.engine.sessions,
+            &self.engine.table,
+            self.fast_path.copier,
+            reads,
+        );
     }
 }
 

@@ -41,7 +41,12 @@ impl Inner {
             step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all().is_err() => {
                 return Err(ExportError::NoMemory)
             }
-            step::BEGIN | step::REPLACE => engine.begin_import(count as SessionId, number == step::REPLACE),
+            step::BEGIN | step::REPLACE => engine.loading.begin_import(
+                &mut engine.keyspace,
+                &engine.shared,
+                count as SessionId,
+                number == step::REPLACE,
+            ),
             step::FEED | step::LAST => {
                 match engine.import(scratch(&self.request, &self.fast_path, count), number == step::LAST) {
                     Ok(None) => {}
@@ -76,7 +81,7 @@ impl Inner {
                 }
                 return Ok(());
             }
-            step::SKIP => engine.skip_unsupported_keys(),
+            step::SKIP => engine.loading.skip_unsupported_keys(),
             step::SUSPEND_LOG => {
                 reply.int(engine.suspend_log_for_import().into());
                 return Ok(());

@@ -139,7 +139,7 @@ impl Door {
             units: None,
             fast_path,
         }));
-        inner.engine.set_memory_source(Some(allocator::usage));
+        inner.engine.memory.set_source(&mut inner.engine.keyspace, &mut inner.engine.persist, Some(allocator::usage));
         inner.engine.memory.set_ground(allocator::ground());
         inner.engine.memory.set_spill(&spill::HostMemory);
         Door { inner }

@@ -41,7 +41,7 @@ impl Door {
     /// Serializes a session whose connection outlives this engine. Returns `undefined` if its state cannot be
     /// serialized now.
     pub fn remember(&self, session: SessionId) -> Option<Vec<u8>> {
-        self.inner.engine.remember(session)
+        self.inner.engine.sessions.remember(&self.inner.engine.acl, &self.inner.engine.replication, session)
     }
 
     /// Restores the state that `remember` returned into a new session. Returns false if that is impossible.

@@ -28,7 +28,7 @@ impl Door {
     pub fn begin_draft(&mut self, now: f64) -> bool {
         let engine = self.engine_at(now);
         engine.begin_draft();
-        engine.has_removals_due()
+        engine.memory.has_removals_due(&engine.keyspace)
     }
 
     /// Ends a draft, and returns its effects as [`Door::take_effects`] does.
@@ -39,13 +39,13 @@ impl Door {
 
     /// Remembers a session's state for a rollback.
     pub fn save_session(&mut self, session: SessionId) {
-        self.inner.engine.save_session(session);
+        self.inner.engine.shared.save_session(&self.inner.engine.sessions, &self.inner.engine.memory, session);
     }
 
     /// Restores the sessions and, with `has_effects`, the data. Returns false if that is impossible.
     pub fn roll_back(&mut self, has_effects: bool) -> bool {
         self.inner.engine.restore_sessions();
-        !has_effects || self.inner.engine.roll_back()
+        !has_effects || self.inner.engine.shared.roll_back(&mut self.inner.engine.keyspace)
     }
 
     /// Drops the savepoint, unless it holds `min_bytes` of copies. Returns whether it was kept.

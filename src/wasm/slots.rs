@@ -60,7 +60,7 @@ impl Door {
 
     /// An estimate of the keys that an export has yet to send.
     pub fn left_to_export(&self, id: u32) -> f64 {
-        self.inner.engine.left_to_export(id) as f64
+        self.inner.engine.cluster.left_to_export(&self.inner.engine.keyspace, &self.inner.engine.scripts, id) as f64
     }
 
     /// How many batches of an export were sent in vain.

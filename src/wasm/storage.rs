@@ -64,17 +64,17 @@ impl Door {
     pub fn load_on_demand(&mut self, read: Function) -> bool {
         let engine = &mut self.inner.engine;
         let memory_limit = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-        engine.load_on_demand(Box::new(StoreReader { read, memory_limit }))
+        engine.persist.load_on_demand(&engine.memory, Box::new(StoreReader { read, memory_limit }))
     }
 
     /// Defers the removal of expired keys while nothing depends on it. Without `has_alarm`, it requests no tick for that.
     pub fn defer_expiry(&mut self, has_alarm: bool) {
-        self.inner.engine.defer_expiry(has_alarm);
+        self.inner.engine.expiry.defer(&self.inner.engine.memory, &self.inner.engine.metrics, has_alarm);
     }
 
     /// Lets the next recovery serve reads before it is complete.
     pub fn allow_early_reads(&mut self) {
-        self.inner.engine.allow_early_reads();
+        self.inner.engine.loading.allow_early_reads();
     }
 
     /// Runs the waiting commands whose data has been loaded. Returns whether reads are being served early.
@@ -133,7 +133,7 @@ impl Door {
     pub fn wanted(&mut self, prefetch: bool) -> String {
         let inner = &mut *self.inner;
         let Some(recovery) = &mut inner.recovery else { return String::new() };
-        let early = inner.engine.serving_early().inspect(|early| recovery.prefer_requested(early));
+        let early = inner.engine.loading.serving_early().inspect(|early| recovery.prefer_requested(early));
         let ahead = if early.is_some() { EARLY_PREFETCH } else { PREFETCH };
         let Some((name, _)) = recovery.wanted() else { return String::new() };
         let mut names = if prefetch { recovery.upcoming(ahead) } else { Vec::new() };

@@ -39,7 +39,7 @@ fn open(disk: &SharedDisk, config: &[(&str, &str)], now: i64, is_on_demand: bool
     engine.expect_store();
     config.iter().for_each(|(name, value)| engine.configure(name, &[value.as_bytes()]).unwrap());
     if is_on_demand {
-        engine.load_on_demand(Box::new(DiskReader(disk.clone())));
+        engine.persist.load_on_demand(&engine.memory, Box::new(DiskReader(disk.clone())));
     }
     let mut recovery = engine.begin_recovery(STORE, disk.borrow().names(), Mode::Refuse);
     engine.recover_from(&mut recovery, &mut |_, name| disk.borrow().get(name)).unwrap();

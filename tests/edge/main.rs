@@ -60,7 +60,7 @@ impl Host {
     fn open(seed: u64, ceiling: usize, keeps: bool, config: &[(&str, &str)]) -> Host {
         arena::set_ceiling(ceiling);
         let mut engine = Engine::new(cachelet::catalog::table(), Setup { seed, now_us: NOW, databases: 16 });
-        engine.set_memory_source(Some(arena::usage));
+        engine.memory.set_source(&mut engine.keyspace, &mut engine.persist, Some(arena::usage));
         engine.memory.set_ground(arena::ground());
         if keeps {
             engine.expect_store();

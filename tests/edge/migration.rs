@@ -49,7 +49,7 @@ fn source() -> Engine {
 /// Moves all keys. `step` runs each export and import call, and gets its number. Returns how many calls failed.
 fn migrate(source: &mut Engine, mut step: impl FnMut(usize, &mut dyn FnMut() -> bool) -> bool) -> usize {
     let (mut target, all) = (node("target\nsource 0-16383"), SlotSet::read("0-16383").unwrap());
-    target.set_memory_source(Some(arena::usage));
+    target.memory.set_source(&mut target.keyspace, &mut target.persist, Some(arena::usage));
     let (mut steps, mut failures) = (0.., 0);
     'restart: loop {
         let (export, import) = (
@@ -57,7 +57,7 @@ fn migrate(source: &mut Engine, mut step: impl FnMut(usize, &mut dyn FnMut() -> 
             target.cluster.begin_import(&target.keyspace, all.clone()).unwrap(),
         );
         let mut arrived = 0;
-        while source.left_to_export(export) > 0 {
+        while source.cluster.left_to_export(&source.keyspace, &source.scripts, export) > 0 {
             assert!(failures < 10, "the migration does not recover");
             let mut batch = Vec::new();
             // A failed export is simply repeated.

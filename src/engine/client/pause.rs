@@ -10,12 +10,9 @@
 //! | In-process client | Exempt | Writes wait, or fail with TRYAGAIN where the caller cannot wait |
 //! | Replica | Exempt, except for writes | Exempt, except for writes |
 
-use crate::engine::{Command, Engine, SessionId, Sessions};
+use crate::engine::may_write::RequestFlags;
+use crate::engine::{Command, Engine, Session, Sessions};
 use crate::keyspace::Keyspace;
-use crate::resp::{Args, Fault};
-
-const WRITES_PAUSED: Fault =
-    Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover, a shutdown or a snapshot");
 
 /// Why clients are paused. Each pause ends separately, so that CLIENT UNPAUSE cannot release writes into a failover.
 #[derive(Clone, Copy)]
@@ -102,6 +99,16 @@ impl Pauses {
         keyspace.defers_expiry = self.is_active;
         sessions.next_epoch();
     }
+
+    /// Whether an active pause prevents a request with these flags from running now.
+    pub(in crate::engine) fn applies_to(&self, session: &Session, command: Command, request: RequestFlags) -> bool {
+        if !session.internal {
+            return request.may_write() || self.includes_reads && !session.is_replica();
+        }
+        // These callers may be refused rather than delayed, and a transaction must be refused as a whole.
+        let only_queues = session.transaction.is_some() && command.spec.name != "exec";
+        request.may_write() && !only_queues && (session.is_request || self.applies_to_all())
+    }
 }
 
 impl Engine {
@@ -127,34 +134,6 @@ impl Engine {
                 self.serve_waits();
             }
         }
-    }
-
-    /// Whether a pause prevents this request from running now.
-    pub(in crate::engine) fn is_paused_for(&self, id: SessionId, command: Command, args: Args) -> bool {
-        let Some(session) = self.sessions.get(id).filter(|_| self.pauses.is_active) else { return false };
-        let may_write = self.request_flags(id, command, args).may_write();
-        if !session.internal {
-            return may_write || self.pauses.includes_reads && !session.is_replica();
-        }
-        // These callers may be refused rather than delayed, and a transaction must be refused as a whole.
-        let only_queues = session.transaction.is_some() && command.spec.name != "exec";
-        may_write && !only_queues && (session.is_request || self.pauses.applies_to_all())
-    }
-
-    /// Fails a postponed request whose caller needs an immediate reply. Returns false if a pause was not the cause.
-    #[cold]
-    pub(in crate::engine) fn refuse_paused(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
-        let Some(command) = self.find(args).ok().filter(|&command| self.is_paused_for(id, command, args)) else {
-            return false;
-        };
-        let Some(session) = self.sessions.get_mut(id).filter(|session| session.internal) else { return false };
-        session.paused = false;
-        if session.transaction.take().is_some() {
-            self.unwatch_all(id);
-        }
-        self.metrics.count_rejected(command);
-        self.refuse(id, &WRITES_PAUSED, out);
-        true
     }
 }
 

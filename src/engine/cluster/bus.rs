@@ -6,7 +6,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::{key_slot, SlotSet};
 use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::session::{Link, Purpose};
-use crate::engine::{Config, Engine, HostError, PauseReason, SessionId};
+use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId};
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 
 /// An address without its port.
@@ -66,21 +66,27 @@ impl ClusterNode {
         let is_there = !self.drops_slot(slot);
         entries.filter(move |entry| is_there && key_slot(entry.key()) == slot)
     }
-}
 
-impl Engine {
     /// Makes this server a node of a cluster, or none; for its start.
-    pub(in crate::engine) fn enable_cluster(&mut self, wanted: bool) {
+    pub(in crate::engine) fn enable(
+        &mut self,
+        keyspace: &mut Keyspace,
+        config: &mut Config,
+        metrics: &Metrics,
+        wanted: bool,
+    ) {
         if !super::IS_HERE {
             return;
         }
-        self.cluster.set_enabled(&mut self.keyspace, wanted, self.metrics.started_us());
+        self.set_enabled(keyspace, wanted, metrics.started_us());
         if wanted {
-            self.keyspace.databases.resize_with(1, Default::default);
-            self.config.note_parameter("databases", b"1".to_vec());
+            keyspace.databases.resize_with(1, Default::default);
+            config.note_parameter("databases", b"1".to_vec());
         }
     }
+}
 
+impl Engine {
     /// Takes the node's place in its cluster, where it has a `nodes.conf`: its host calls this once it can be reached. Does nothing for
     /// who is no node.
     pub fn join_cluster(&mut self) -> Result<(), String> {

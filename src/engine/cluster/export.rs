@@ -30,10 +30,10 @@ use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::{Engine, SessionId, Sessions};
+use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
-use crate::resp::{Args, Fault};
+use crate::resp::Fault;
 
 /// Keys that one batch looks at, at most, and that one slice deletes.
 const LOOKS: usize = 10_000;
@@ -208,6 +208,14 @@ impl ClusterNode {
     pub fn is_dropping(&self) -> bool {
         self.handover.dropped.is_some()
     }
+
+    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
+    /// has all, once the last batch is there.
+    pub fn left_to_export(&self, keyspace: &Keyspace, scripts: &Scripts, id: ExportId) -> usize {
+        let cursor = self.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
+        let rest = cursor.filter(|_| keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
+        (keyspace.left_to_export(id) + rest).max(scripts.is_running() as usize)
+    }
 }
 
 impl Engine {
@@ -238,7 +246,7 @@ impl Engine {
     }
 
     /// Appends about `most` bytes of commands to `out`, of which the other side has `arrived` batches; what is still to be sent then tells
-    /// [`Engine::left_to_export`].
+    /// [`ClusterNode::left_to_export`].
     pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
         let index =
             self.cluster.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
@@ -286,34 +294,10 @@ impl Engine {
         Ok(())
     }
 
-    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
-    /// has all, once the last batch is there.
-    pub fn left_to_export(&self, id: ExportId) -> usize {
-        let cursor =
-            self.cluster.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
-        let rest = cursor.filter(|_| self.keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
-        (self.keyspace.left_to_export(id) + rest).max(self.scripts.is_running() as usize)
-    }
-
     /// Has commands with keys of these slots wait, or go on. So do writes that name no key, and scripts that may write.
     pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
         self.cluster.set_held(&mut self.sessions, slots, holds);
         self.finish();
-    }
-
-    /// Answers a client in this program, which cannot wait, that its command has to.
-    #[cold]
-    pub(in crate::engine) fn refuse_held(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
-        if self.cluster.handover.held.is_none() || self.scripts.is_running() {
-            return;
-        }
-        let Some(session) = self.sessions.get_mut(id).filter(|session| session.paused) else { return };
-        session.paused = false;
-        if args.is(0, "exec") {
-            session.transaction = None;
-            self.unwatch_all(id);
-        }
-        self.reject(id, args, &HELD, out);
     }
 
     /// Deletes at once what is left in dropped slots that belong to this node again, or get keys.
@@ -374,8 +358,8 @@ impl Engine {
                 self.cluster.handover.dropped = None;
             }
         }
-        if self.wants_effects() {
-            self.record(0, None);
+        if self.effects.has_readers(&self.persist, &self.replication) {
+            self.record(0, None, false);
         }
         self.settle_changes();
         count

@@ -82,7 +82,7 @@ fn keys_move_while_they_are_written() {
             if rng.below(8) > 0 {
                 there.import_keys(import, &batch).unwrap();
                 arrived += 1;
-                if here.left_to_export(export) == 0 && rounds > 100 {
+                if here.cluster.left_to_export(&here.keyspace, &here.scripts, export) == 0 && rounds > 100 {
                     break;
                 }
             }
@@ -219,7 +219,7 @@ fn large_keys_move_in_bounded_batches_despite_writes_and_lost_batches() {
         large_values::fill(&mut here, &mut rng);
         let (export, import) = begin(&mut here, &mut there);
         let mut arrived = 0;
-        while here.left_to_export(export) > 0 {
+        while here.cluster.left_to_export(&here.keyspace, &here.scripts, export) > 0 {
             let mut batch = Vec::new();
             here.export_keys(export, arrived, 30_000, &mut batch).unwrap();
             assert!(batch.len() < 200_000, "a batch of {} bytes", batch.len());
@@ -254,7 +254,7 @@ fn only_the_batches_of_an_interrupted_key_are_wasted() {
     for key in ["a", "b", "c"] {
         large_values::run(&mut here, &format!("APPEND {key} x"), &[]);
     }
-    while here.left_to_export(export) > 0 {
+    while here.cluster.left_to_export(&here.keyspace, &here.scripts, export) > 0 {
         send(&mut here);
     }
     assert_eq!(here.cluster.wasted_batches(export), 5);
@@ -272,7 +272,7 @@ fn a_partly_imported_key_that_is_evicted_does_not_return_as_a_fragment() {
         if arrived == 0 {
             assert!(there.keyspace.keys(0).take(b"list").is_some());
         }
-        if here.left_to_export(export) == 0 {
+        if here.cluster.left_to_export(&here.keyspace, &here.scripts, export) == 0 {
             assert!(arrived > 1);
             break;
         }

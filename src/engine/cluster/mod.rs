@@ -15,6 +15,7 @@ mod migrate;
 mod moves;
 mod rebuild;
 
+pub(super) use export::HELD;
 pub use rebuild::Rebuild;
 
 use super::{Call, Engine, PowerHandler};

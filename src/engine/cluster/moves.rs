@@ -340,7 +340,7 @@ impl Engine {
         loop {
             let one = &self.cluster.moves[at];
             let (transfer, arrived, stage) = (one.transfer, one.arrived, one.stage);
-            let left = self.left_to_export(transfer);
+            let left = self.cluster.left_to_export(&self.keyspace, &self.scripts, transfer);
             let one = &mut self.cluster.moves[at];
             one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
             one.least = one.least.min(left);
@@ -362,7 +362,9 @@ impl Engine {
             if self.scripts.is_running() {
                 return;
             }
-            if self.left_to_export(transfer) == 0 && self.cluster.moves[at].stage == Stage::Holding {
+            if self.cluster.left_to_export(&self.keyspace, &self.scripts, transfer) == 0
+                && self.cluster.moves[at].stage == Stage::Holding
+            {
                 break;
             }
         }

@@ -448,7 +448,7 @@ fn commit(engine: &Engine, before: &[(usize, Value)], tls_name: Option<&Vec<u8>>
 }
 
 fn resetstat(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.reset_stats();
+    engine.metrics.reset_all(&mut engine.keyspace, &mut engine.acl, &mut engine.replication);
     call.reply().ok();
     Ok(Outcome::Done)
 }

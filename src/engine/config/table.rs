@@ -254,9 +254,11 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.cluster.configure(|settings| settings.port = value.int() as u16);
     }),
     parameter("cluster-config-file", Kind::Text, "nodes.conf", looked_up).at_start().server_only(),
-    parameter("cluster-enabled", Kind::Flag, "no", |engine, value| engine.enable_cluster(value.is_yes()))
-        .check(|_, value| can_be_node(value.is_yes()))
-        .at_start(),
+    parameter("cluster-enabled", Kind::Flag, "no", |engine, value| {
+        engine.cluster.enable(&mut engine.keyspace, &mut engine.config, &engine.metrics, value.is_yes())
+    })
+    .check(|_, value| can_be_node(value.is_yes()))
+    .at_start(),
     parameter("cluster-link-sendbuf-limit", Kind::Memory(0, i64::MAX), "0", |engine, value| {
         engine.cluster.configure(|settings| settings.send_limit = value.size());
     }),
@@ -450,7 +452,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("replica-priority", COUNT31, "100", |engine, value| engine.replication.settings.priority = value.int())
         .alias("slave-priority"),
     parameter("replica-read-only", Kind::Flag, "yes", |engine, value| {
-        engine.set_replica_read_only(value.is_yes());
+        engine.replication.set_read_only(&mut engine.keyspace, value.is_yes());
     })
     .alias("slave-read-only"),
     parameter("replica-serve-stale-data", Kind::Flag, "yes", |engine, value| {

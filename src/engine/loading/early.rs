@@ -5,35 +5,34 @@
 
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::{Command, Run};
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, Loading, Memory, Replication};
 use crate::keyspace::position_of;
-use crate::persist::{EarlyReads, Mode};
-use crate::resp::{Args, Fault};
+use crate::persist::{EarlyReads, Mode, Persistence};
+use crate::resp::Args;
 
-impl Engine {
+impl Loading {
     /// Lets the next recovery serve reads before it is complete, if the store is large enough to benefit.
     pub fn allow_early_reads(&mut self) {
-        self.loading.allows_early = true;
+        self.allows_early = true;
     }
 
     /// Prepares for a recovery. Salvaging and evicting can change a key after its chunk has been loaded.
-    pub(super) fn begin_early_reads(&mut self, mode: Mode) {
-        let is_plain = mode == Mode::Refuse && !self.persist.on_demand.is_some() && !self.replication.is_replica();
-        let limit = self.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-        let is_allowed = std::mem::take(&mut self.loading.allows_early) && is_plain;
-        self.loading.early = is_allowed.then(|| Box::new(EarlyReads::new(limit)));
+    pub(super) fn begin_early_reads(
+        &mut self,
+        memory: &Memory,
+        persist: &Persistence,
+        replication: &Replication,
+        mode: Mode,
+    ) {
+        let is_plain = mode == Mode::Refuse && !persist.on_demand.is_some() && !replication.is_replica();
+        let limit = memory.usage().map_or(usize::MAX, |usage| usage.limit);
+        let is_allowed = std::mem::take(&mut self.allows_early) && is_plain;
+        self.early = is_allowed.then(|| Box::new(EarlyReads::new(limit)));
     }
 
     /// The state of the running recovery, if it serves reads.
     pub fn serving_early(&self) -> Option<&EarlyReads> {
-        self.loading.early.as_deref().filter(|early| early.is_serving())
-    }
-
-    /// Runs the waiting commands whose data has been loaded. Returns whether reads are being served early.
-    pub fn serve_early_reads(&mut self) -> bool {
-        self.sessions.resume_paused();
-        self.finish();
-        self.loading.serves_early()
+        self.early.as_deref().filter(|early| early.is_serving())
     }
 
     /// Whether a command must wait for the recovery. If it only lacks some chunks, they are loaded next.
@@ -59,14 +58,14 @@ impl Engine {
         });
         !has_keys || !is_complete
     }
+}
 
-    /// Fails a postponed command whose caller needs an immediate reply. Returns false if the recovery was not the cause.
-    #[cold]
-    pub(in crate::engine) fn refuse_early(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
-        let Some(session) = self.sessions.get_mut(id).filter(|_| self.loading.serves_early()) else { return false };
-        session.paused = false;
-        self.reject(id, args, &Fault::LOADING, out);
-        true
+impl Engine {
+    /// Runs the waiting commands whose data has been loaded. Returns whether reads are being served early.
+    pub fn serve_early_reads(&mut self) -> bool {
+        self.sessions.resume_paused();
+        self.finish();
+        self.loading.serves_early()
     }
 }
 

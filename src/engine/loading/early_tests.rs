@@ -23,7 +23,7 @@ impl<'a> Opening<'a> {
         let mut engine = engine();
         engine.expect_store();
         engine.configure("appendonly", &[b"yes"]).unwrap();
-        engine.allow_early_reads();
+        engine.loading.allow_early_reads();
         let recovery = engine.begin_recovery(disk.store, disk.objects.keys().cloned().collect(), mode);
         let now_us = engine.keyspace.now_us() + 60_000_000;
         let mut opening = Opening { disk, engine, recovery, now_us, chunks_read: Vec::new() };
@@ -32,7 +32,7 @@ impl<'a> Opening<'a> {
     }
 
     fn step(&mut self) -> Result<bool, Damaged> {
-        self.engine.serving_early().inspect(|early| self.recovery.prefer_requested(early));
+        self.engine.loading.serving_early().inspect(|early| self.recovery.prefer_requested(early));
         let Some((name, _)) = self.recovery.wanted() else { return Ok(false) };
         let object = self.disk.objects.get(name);
         // The parts of a chunk differ in their third component.

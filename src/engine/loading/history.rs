@@ -5,9 +5,9 @@
 
 use crate::commands::spec::flags;
 use crate::engine::table::Command;
-use crate::engine::Engine;
-use crate::keyspace::Order;
-use crate::persist::Note;
+use crate::engine::Loading;
+use crate::keyspace::{Keyspace, Order};
+use crate::persist::{Note, Persistence};
 use crate::resp::Args;
 use crate::structures::dict::Dict;
 
@@ -54,21 +54,43 @@ impl History {
     }
 }
 
-impl Engine {
+impl Loading {
+    /// Adds the unsaved notes to the log.
+    pub(in crate::engine) fn write_notes(&mut self, keyspace: &mut Keyspace, persist: &mut Persistence) {
+        let history = &mut self.history;
+        let keys = history.keys.take();
+        (history.due, history.period) = (None, 0);
+        let Some(state) = persist.on_demand.as_ref().filter(|_| persist.log.is_working()) else { return };
+        for note in state.outdated_expiries(keyspace) {
+            persist.add_note(&note, 0, keyspace);
+        }
+        for name in keys.iter().flat_map(Dict::iter) {
+            let (db, key) = name.split_first_chunk().expect("a database and a key");
+            let db = u32::from_le_bytes(*db) as usize;
+            if let Some(access) = keyspace.find(db, key).map(|entry| entry.access()) {
+                persist.add_note(&Note::Used { key, access }, db, keyspace);
+            }
+        }
+        persist.flush_notes(keyspace.now());
+    }
+
     /// Collects the keys that a command is about to read. Replaying a write restores its key's history by itself.
-    pub(in crate::engine) fn collect_reads(&mut self, db: usize, command: Command, args: Args) {
-        let has_history = matches!(self.keyspace.policy().order, Some(Order::LeastRecent | Order::LeastFrequent));
-        if !has_history
-            || !command.spec.has(flags::READONLY)
-            || !self.keyspace.touches
-            || !self.persist.log.is_working()
-        {
+    pub(in crate::engine) fn collect_reads(
+        &mut self,
+        keyspace: &mut Keyspace,
+        persist: &mut Persistence,
+        db: usize,
+        command: Command,
+        args: Args,
+    ) {
+        let has_history = matches!(keyspace.policy().order, Some(Order::LeastRecent | Order::LeastFrequent));
+        if !has_history || !command.spec.has(flags::READONLY) || !keyspace.touches || !persist.log.is_working() {
             return;
         }
-        if self.loading.history.keys.as_ref().is_some_and(|keys| keys.len() >= MAX_KEYS) {
-            self.write_notes();
+        if self.history.keys.as_ref().is_some_and(|keys| keys.len() >= MAX_KEYS) {
+            self.write_notes(keyspace, persist);
         }
-        let (history, space) = (&mut self.loading.history, &mut self.keyspace);
+        let (history, space) = (&mut self.history, keyspace);
         if history.period == 0 {
             history.period = (space.mean_idle() / IDLE_SHARE).max(1);
         }
@@ -87,33 +109,14 @@ impl Engine {
     }
 
     /// Writes the notes if they are due. Must be called after active expiration.
-    pub(in crate::engine) fn tick_notes(&mut self) {
-        let (Some(state), now) = (self.persist.on_demand.as_ref(), self.keyspace.now()) else { return };
-        if self.persist.log.is_working() && !state.outdated_expiries(&self.keyspace).is_empty() {
-            self.loading.history.schedule(now);
+    pub(in crate::engine) fn tick_notes(&mut self, keyspace: &mut Keyspace, persist: &mut Persistence) {
+        let (Some(state), now) = (persist.on_demand.as_ref(), keyspace.now()) else { return };
+        if persist.log.is_working() && !state.outdated_expiries(keyspace).is_empty() {
+            self.history.schedule(now);
         }
-        if self.loading.history.due.is_some_and(|due| due <= now) {
-            self.loading.history.written_at = now;
-            self.write_notes();
+        if self.history.due.is_some_and(|due| due <= now) {
+            self.history.written_at = now;
+            self.write_notes(keyspace, persist);
         }
-    }
-
-    /// Adds the unsaved notes to the log.
-    pub(in crate::engine) fn write_notes(&mut self) {
-        let history = &mut self.loading.history;
-        let keys = history.keys.take();
-        (history.due, history.period) = (None, 0);
-        let Some(state) = self.persist.on_demand.as_ref().filter(|_| self.persist.log.is_working()) else { return };
-        for note in state.outdated_expiries(&self.keyspace) {
-            self.persist.add_note(&note, 0, &mut self.keyspace);
-        }
-        for name in keys.iter().flat_map(Dict::iter) {
-            let (db, key) = name.split_first_chunk().expect("a database and a key");
-            let db = u32::from_le_bytes(*db) as usize;
-            if let Some(access) = self.keyspace.find(db, key).map(|entry| entry.access()) {
-                self.persist.add_note(&Note::Used { key, access }, db, &mut self.keyspace);
-            }
-        }
-        self.persist.flush_notes(self.keyspace.now());
     }
 }

@@ -4,7 +4,7 @@
 //! was.
 
 use super::Import;
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, Loading, SessionId, Shared};
 use crate::keyspace::Keyspace;
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind};
@@ -15,26 +15,28 @@ const MAX_COMPACTIONS: usize = 8;
 /// The bytes that follow the file, once it has ended.
 type Parsed = Result<Option<Vec<u8>>, Damage>;
 
-impl Engine {
+impl Loading {
     /// Begins an import, or its next file, in `session`. Keys that are there already are replaced when `replaces`, else a
     /// file that has them is refused. The keyspace is handed back by [`Engine::end_import`].
-    pub fn begin_import(&mut self, session: SessionId, replaces: bool) {
-        self.keyspace.holds_expiry = true;
+    pub fn begin_import(&mut self, keyspace: &mut Keyspace, shared: &Shared, session: SessionId, replaces: bool) {
+        keyspace.holds_expiry = true;
 
-        self.loading.loader = Some(session);
+        self.loader = Some(session);
         // Engines that share a log must hold the same keys, including expired ones.
-        let reader = if self.shared.is_enabled() { FileReader::for_replicas() } else { FileReader::new(replaces) };
-        let has_stopped_log = self.loading.import.as_ref().is_some_and(|import| import.has_stopped_log);
-        self.loading.import = Some(Box::new(Import { replaces, reader, has_stopped_log }));
+        let reader = if shared.is_enabled() { FileReader::for_replicas() } else { FileReader::new(replaces) };
+        let has_stopped_log = self.import.as_ref().is_some_and(|import| import.has_stopped_log);
+        self.import = Some(Box::new(Import { replaces, reader, has_stopped_log }));
     }
 
     /// Makes the current file of an import skip and count the keys of unsupported types.
     pub fn skip_unsupported_keys(&mut self) {
-        if let Some(import) = &mut self.loading.import {
+        if let Some(import) = &mut self.import {
             import.reader.skips_unsupported = true;
         }
     }
+}
 
+impl Engine {
     /// Hands in the next bytes of an RDB file; see [`FileReader::feed`].
     pub fn import(&mut self, bytes: &[u8], last: bool) -> Result<Option<Vec<u8>>, Damage> {
         let Some(import) = &mut self.loading.import else { return Ok(None) };
@@ -55,8 +57,8 @@ impl Engine {
             self.load_library(&code, replaces)
                 .map_err(|fault| Damage::new(offset, Kind::Library(fault.text().trim_start_matches("ERR ").into())))?;
         }
-        if self.wants_effects() {
-            self.record(0, None);
+        if self.effects.has_readers(&self.persist, &self.replication) {
+            self.record(0, None, false);
         }
         self.settle_changes();
         // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.

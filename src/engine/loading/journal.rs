@@ -2,10 +2,10 @@
 
 use crate::commands::spec::marks;
 use crate::engine::table::Run;
-use crate::engine::Engine;
-use crate::keyspace::{position_of, Effect, Words};
+use crate::engine::{Engine, Loading, Table};
+use crate::keyspace::{position_of, Effect, Keyspace, Words};
 use crate::memory::room_for;
-use crate::persist::{Failure, Note};
+use crate::persist::{Failure, Note, Persistence};
 use crate::resp::{Args, Span};
 use std::ops::Range;
 
@@ -30,106 +30,125 @@ fn words_of<'a>(args: Args<'a>, range: Range<usize>) -> Vec<&'a [u8]> {
     (0..1).chain(range).map(|index| args.at(index)).collect()
 }
 
-impl Engine {
-    /// Divides an effect into pieces that can be replayed independently, or returns `None` if that is not possible.
-    ///
-    /// With `for_patch`, it also refuses an effect that computes a value from other keys, as SUNIONSTORE does. A patch
-    /// could run when the database has grown and no longer has that memory.
-    fn divide(&self, db: usize, args: Args, for_patch: bool) -> Option<Vec<Piece>> {
-        let command = self.table.resolve(args.at(0), args).ok()?;
-        let spec = command.spec;
-        let reaches_further = spec.is_marked(marks::WHOLE_KEYSPACE | marks::OTHER_DATABASE);
-        if !matches!(command.run, Run::Data(_)) || reaches_further || !spec.takes(args.len()) {
-            return None;
+/// Divides an effect into pieces that can be replayed independently, or returns `None` if that is not possible.
+///
+/// With `for_patch`, it also refuses an effect that computes a value from other keys, as SUNIONSTORE does. A patch
+/// could run when the database has grown and no longer has that memory.
+fn divide(table: &Table, db: usize, args: Args, for_patch: bool) -> Option<Vec<Piece>> {
+    let command = table.resolve(args.at(0), args).ok()?;
+    let spec = command.spec;
+    let reaches_further = spec.is_marked(marks::WHOLE_KEYSPACE | marks::OTHER_DATABASE);
+    if !matches!(command.run, Run::Data(_)) || reaches_further || !spec.takes(args.len()) {
+        return None;
+    }
+    let mut pieces: Vec<Piece> = room_for(args.len())?;
+    let (mut reads, mut overwrites) = (false, false);
+    spec.visit_keys(args, &mut |index, usage| {
+        reads |= usage.starts_with("RO");
+        overwrites |= usage.starts_with("OW");
+        if let Some(key) = args.get(index) {
+            pieces.last_mut().into_iter().for_each(|(_, range)| range.end = index);
+            pieces.push((position_of(db, key), index..args.len()));
         }
-        let mut pieces: Vec<Piece> = room_for(args.len())?;
-        let (mut reads, mut overwrites) = (false, false);
-        spec.visit_keys(args, &mut |index, usage| {
-            reads |= usage.starts_with("RO");
-            overwrites |= usage.starts_with("OW");
-            if let Some(key) = args.get(index) {
-                pieces.last_mut().into_iter().for_each(|(_, range)| range.end = index);
-                pieces.push((position_of(db, key), index..args.len()));
-            }
-        });
-        if for_patch && reads && overwrites {
-            return None;
+    });
+    if for_patch && reads && overwrites {
+        return None;
+    }
+    let (first, range) = pieces.first()?.clone();
+    if pieces.iter().all(|(position, _)| *position == first) {
+        return Some(vec![(first, 1..args.len())]);
+    }
+    // A cluster client may split these commands by key, as with MSET and DEL.
+    let is_regular = range.start == 1 && pieces.iter().all(|(_, other)| other.len() == range.len());
+    (is_regular && spec.tips.contains("request_policy:multi_shard")).then_some(pieces)
+}
+
+impl Persistence {
+    fn count_filed_effect(&mut self, bytes: usize, time: i64) {
+        if let Some(state) = self.on_demand.as_mut() {
+            state.count_effect(bytes, time);
         }
-        let (first, range) = pieces.first()?.clone();
-        if pieces.iter().all(|(position, _)| *position == first) {
-            return Some(vec![(first, 1..args.len())]);
-        }
-        // A cluster client may split these commands by key, as with MSET and DEL.
-        let is_regular = range.start == 1 && pieces.iter().all(|(_, other)| other.len() == range.len());
-        (is_regular && spec.tips.contains("request_policy:multi_shard")).then_some(pieces)
     }
 
     /// Adds an effect to the journal. Returns its pieces, or `None` if it could not be added.
-    fn file_effect(&mut self, time: i64, db: usize, args: Args) -> Option<Vec<Piece>> {
+    fn file_effect(
+        &mut self,
+        keyspace: &Keyspace,
+        table: &Table,
+        time: i64,
+        db: usize,
+        args: Args,
+    ) -> Option<Vec<Piece>> {
         // Checked first, because dividing takes memory for each key.
-        self.persist.on_demand.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
-        let pieces = self.divide(db, args, true)?;
-        let journal = &mut self.persist.on_demand.as_mut()?.journal;
+        self.on_demand.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
+        let pieces = divide(table, db, args, true)?;
+        let journal = &mut self.on_demand.as_mut()?.journal;
         for (position, range) in &pieces {
-            if !self.keyspace.tracker.is_pinned(*position) {
+            if !keyspace.tracker.is_pinned(*position) {
                 journal.push(*position, time, &words_of(args, range.clone()));
             }
         }
         Some(pieces)
     }
 
-    /// Files an effect of the log, which runs once its chunk has been loaded. Returns `None` if that is not possible.
-    pub(super) fn file_for_early_reads(&mut self, time: i64, db: usize, args: Args) -> Option<()> {
-        self.loading.early.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
-        for (position, range) in self.divide(db, args, false)? {
-            self.loading.early.as_mut()?.journal.push(position, time, &words_of(args, range));
+    /// Counts and files an effect. Returns false if it could not be filed.
+    fn file_words(&mut self, keyspace: &Keyspace, table: &Table, now: i64, db: usize, words: Words) -> bool {
+        if let Words::Given(args) = words {
+            self.count_filed_effect(args.size(), now);
+            return self.file_effect(keyspace, table, now, db, args).is_some();
         }
-        Some(())
+        let size = words.iter().map(<[u8]>::len).sum();
+        self.count_filed_effect(size, now);
+        size + 16 * words.len() <= MAX_COPY
+            && with_args(&words.iter().collect::<Vec<_>>(), |args| {
+                self.file_effect(keyspace, table, now, db, args).is_some()
+            }) == Ok(true)
     }
 
     /// Files the changes that are about to be logged, and adds their notes to the log. `own` is the running command, if
     /// it is its own effect. With `is_muted`, only the removal of expired and evicted keys is logged.
     #[inline(never)]
-    pub(in crate::engine) fn file_changes(&mut self, db: usize, own: Option<Words>, is_muted: bool) {
-        let (now, changes) = (self.keyspace.now(), &mut self.keyspace.changes);
+    pub(in crate::engine) fn file_changes(
+        &mut self,
+        keyspace: &mut Keyspace,
+        table: &Table,
+        db: usize,
+        own: Option<Words>,
+        is_muted: bool,
+    ) {
+        let (now, changes) = (keyspace.now(), &mut keyspace.changes);
         let (removals, effects) = (std::mem::take(&mut changes.removals), std::mem::take(&mut changes.effects));
         let mut is_complete = !is_muted;
         for Effect { db, argv } in removals.iter().chain(effects.iter().filter(|_| !is_muted)) {
-            is_complete &= self.file_words(now, *db, Words::Made(argv));
+            is_complete &= self.file_words(keyspace, table, now, *db, Words::Made(argv));
         }
         if let Some(words) = own.filter(|_| !is_muted) {
-            is_complete &= self.file_words(now, db, words);
+            is_complete &= self.file_words(keyspace, table, now, db, words);
         }
-        (self.keyspace.changes.removals, self.keyspace.changes.effects) = (removals, effects);
-        for change in self.keyspace.take_measured() {
-            if let Some(state) = self.persist.on_demand.as_mut().filter(|_| !is_complete) {
-                state.pin(change.position as usize, &mut self.keyspace);
+        (keyspace.changes.removals, keyspace.changes.effects) = (removals, effects);
+        for change in keyspace.take_measured() {
+            if let Some(state) = self.on_demand.as_mut().filter(|_| !is_complete) {
+                state.pin(change.position as usize, keyspace);
             }
             if !is_muted && (change.counts != [0; 3] || change.next_expiry.is_some()) {
-                self.persist.add_note(&Note::Changed(change), 0, &mut self.keyspace);
+                self.add_note(&Note::Changed(change), 0, keyspace);
             }
         }
     }
+}
 
-    /// Counts and files an effect. Returns false if it could not be filed.
-    fn file_words(&mut self, now: i64, db: usize, words: Words) -> bool {
-        if let Words::Given(args) = words {
-            self.count_effect(args.size(), now);
-            return self.file_effect(now, db, args).is_some();
+impl Loading {
+    /// Files an effect of the log, which runs once its chunk has been loaded. Returns `None` if that is not possible.
+    pub(super) fn file_for_early_reads(&mut self, table: &Table, time: i64, db: usize, args: Args) -> Option<()> {
+        self.early.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
+        for (position, range) in divide(table, db, args, false)? {
+            self.early.as_mut()?.journal.push(position, time, &words_of(args, range));
         }
-        let size = words.iter().map(<[u8]>::len).sum();
-        self.count_effect(size, now);
-        size + 16 * words.len() <= MAX_COPY
-            && with_args(&words.iter().collect::<Vec<_>>(), |args| self.file_effect(now, db, args).is_some())
-                == Ok(true)
+        Some(())
     }
+}
 
-    fn count_effect(&mut self, bytes: usize, time: i64) {
-        if let Some(state) = self.persist.on_demand.as_mut() {
-            state.count_effect(bytes, time);
-        }
-    }
-
+impl Engine {
     /// Runs an effect, apart from its pieces in unloaded segments.
     fn repeat_where_loaded(&mut self, db: usize, args: Args, pieces: &[Piece]) -> Result<(), Failure> {
         if !pieces.iter().any(|piece| self.keyspace.tracker.is_unloaded(piece.0)) {
@@ -146,10 +165,10 @@ impl Engine {
 
     /// Takes an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
-        self.count_effect(args.size(), time);
+        self.persist.count_filed_effect(args.size(), time);
         self.load_all_near_limit(args);
         let may_defer = has_notes && self.memory.unloaded > 0;
-        let pieces = may_defer.then(|| self.file_effect(time, db, args)).flatten();
+        let pieces = may_defer.then(|| self.persist.file_effect(&self.keyspace, &self.table, time, db, args)).flatten();
         if let Err(failure) = self.repeat_where_loaded(db, args, pieces.as_deref().unwrap_or_default()) {
             // Recovery may try again, and must not file the effect twice. Pieces in unloaded segments come from
             // commands like MSET, for which a repetition is harmless.
@@ -163,7 +182,10 @@ impl Engine {
             return Err(failure);
         }
         // With everything loaded, recovery may repeat an effect after making room, so it is filed only once it has run.
-        let is_filed = pieces.is_some() || has_notes && !may_defer && self.file_effect(time, db, args).is_some();
+        let is_filed = pieces.is_some()
+            || has_notes
+                && !may_defer
+                && self.persist.file_effect(&self.keyspace, &self.table, time, db, args).is_some();
         match self.persist.on_demand.as_mut() {
             Some(state) if !is_filed => state.pin_written(&mut self.keyspace),
             _ => drop(self.keyspace.take_measured()),

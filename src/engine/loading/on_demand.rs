@@ -6,10 +6,10 @@
 use crate::commands::spec::marks;
 use crate::commands::{left_out, Context};
 use crate::engine::table::{Command, Run, Table};
-use crate::engine::{Engine, SessionId};
+use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
 use crate::keyspace::{position_of, Keyspace, Summary, SEGMENTS};
 use crate::memory::Usage;
-use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Reader, Store, Target};
+use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
 use crate::resp::{Args, Fault, Reply};
 
 /// Eviction chooses among at least this many loaded keys.
@@ -97,50 +97,80 @@ fn describe(error: LoadError) -> Fault {
     })
 }
 
-impl Engine {
+impl Loading {
+    /// When expiration needs to load a chunk.
+    pub(in crate::engine) fn next_unloaded_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
+        let at = persist.on_demand.as_ref().and_then(|_| keyspace.unloaded_totals().next_expiry)?;
+        Some(at.max(self.expiry_retry_at))
+    }
+
+    /// No key or field expires before this time, whether it is loaded or not.
+    pub(in crate::engine) fn first_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
+        keyspace.next_expiry().into_iter().chain(self.next_unloaded_expiry(keyspace, persist)).min()
+    }
+}
+
+impl Persistence {
     /// Makes the next recovery leave chunks in the store until they are needed. Returns false if this build cannot.
-    pub fn load_on_demand(&mut self, reader: Box<dyn Reader>) -> bool {
-        let limit = self.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-        self.persist.on_demand.0 = cfg!(feature = "on-demand").then(|| OnDemand::new(reader, limit));
-        self.persist.on_demand.is_some()
+    pub fn load_on_demand(&mut self, memory: &Memory, reader: Box<dyn Reader>) -> bool {
+        let limit = memory.usage().map_or(usize::MAX, |usage| usage.limit);
+        self.on_demand.0 = cfg!(feature = "on-demand").then(|| OnDemand::new(reader, limit));
+        self.on_demand.is_some()
     }
 
     /// Prepares for a recovery. Salvaging, replicas and the nodes of a Redis Cluster need the whole keyspace at once.
-    pub(super) fn begin_on_demand(&mut self, store: Store, mode: Mode) {
-        if mode == Mode::Salvage || self.replication.is_replica() || self.cluster.is_enabled() {
-            self.persist.on_demand.0 = None;
+    pub(super) fn begin_on_demand(
+        &mut self,
+        keyspace: &mut Keyspace,
+        replication: &Replication,
+        cluster: &ClusterNode,
+        store: Store,
+        mode: Mode,
+    ) {
+        if mode == Mode::Salvage || replication.is_replica() || cluster.is_enabled() {
+            self.on_demand.0 = None;
         }
-        if let Some(state) = self.persist.on_demand.as_mut() {
+        if let Some(state) = self.on_demand.as_mut() {
             state.chunk_size = state.chunk_size.min(store.object);
-            self.keyspace.tracker.start_meter();
+            keyspace.tracker.start_meter();
         }
     }
 
-    /// Gives `maxmemory` the current size of the unloaded keys.
-    pub(in crate::engine) fn count_unloaded(&mut self) {
-        self.memory.unloaded = self.persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size());
-    }
-
-    fn try_load(&mut self, index: usize) -> Result<(), LoadError> {
-        let Some(state) = self.persist.on_demand.as_mut() else { return Ok(()) };
-        let table = &self.table;
+    fn try_load_chunk(
+        &mut self,
+        keyspace: &mut Keyspace,
+        memory: &mut Memory,
+        table: &Table,
+        index: usize,
+    ) -> Result<(), LoadError> {
+        let Some(state) = self.on_demand.as_mut() else { return Ok(()) };
+        let table = table;
         let load = |space: &mut Keyspace| state.load(index, &mut ChunkTarget { space, table, out: Vec::new() });
-        let result = self.keyspace.unobserved(load);
-        state.update_totals(&mut self.keyspace);
-        self.count_unloaded();
+        let result = keyspace.unobserved(load);
+        state.update_totals(keyspace);
+        memory.count_unloaded(self);
         result
     }
+}
 
+impl Memory {
+    /// Gives `maxmemory` the current size of the unloaded keys.
+    pub(in crate::engine) fn count_unloaded(&mut self, persist: &Persistence) {
+        self.unloaded = persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size());
+    }
+}
+
+impl Engine {
     fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
-        let mut result = self.try_load(index);
+        let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         for share in RETRY_SHARES {
             let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
             // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.
             if !(self.make_piece(needed) && share.is_none_or(|share| self.evict_share(share))) {
                 break;
             }
-            result = self.try_load(index);
+            result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         }
         result.map_err(describe)
     }
@@ -240,23 +270,17 @@ impl Engine {
         self.load_random(&|chunk| if volatile_only { chunk.volatile } else { chunk.keys }) == Some(Ok(()))
     }
 
-    /// When expiration needs to load a chunk.
-    pub(in crate::engine) fn next_unloaded_expiry(&self) -> Option<i64> {
-        let at = self.persist.on_demand.as_ref().and_then(|_| self.keyspace.unloaded_totals().next_expiry)?;
-        Some(at.max(self.loading.expiry_retry_at))
-    }
-
     /// Loads one chunk in which something may have expired. Returns whether there are more.
     pub(in crate::engine) fn load_expired(&mut self) -> bool {
         let now = self.keyspace.now();
         let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now);
-        if is_due(self.next_unloaded_expiry()) {
+        if is_due(self.loading.next_unloaded_expiry(&self.keyspace, &self.persist)) {
             if let Some(Err(fault)) = self.load_random(&|chunk| is_due(chunk.next_expiry) as u64) {
                 self.config.log(3, &fault.bytes());
                 self.loading.expiry_retry_at = now + EXPIRY_RETRY_MS;
             }
         }
-        is_due(self.next_unloaded_expiry())
+        is_due(self.loading.next_unloaded_expiry(&self.keyspace, &self.persist))
     }
 
     /// Loads and pins the chunks that a checkpoint should rewrite, if one is about to begin.

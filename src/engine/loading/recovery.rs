@@ -20,8 +20,8 @@ impl Engine {
         crate::persist::track(&mut self.keyspace);
         self.memory.has_store = true;
         self.loading.loader = Some(self.replayer());
-        self.begin_on_demand(store, mode);
-        self.begin_early_reads(mode);
+        self.persist.begin_on_demand(&mut self.keyspace, &self.replication, &self.cluster, store, mode);
+        self.loading.begin_early_reads(&self.memory, &self.persist, &self.replication, mode);
         Recovery::new(store, listed, mode)
     }
 
@@ -49,10 +49,10 @@ impl Engine {
         (self.loading.loader, self.loading.early) = (None, None);
         self.set_clock(now_us);
         let report = recovery.finish(&mut self.persist, &mut self.keyspace);
-        self.count_unloaded();
+        self.memory.count_unloaded(&self.persist);
         self.effects.continue_from(self.persist.log.last());
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
-        self.reset_stats();
+        self.metrics.reset_all(&mut self.keyspace, &mut self.acl, &mut self.replication);
         self.refresh_listeners();
         self.settle_position(report.lost.is_empty());
         report
@@ -146,12 +146,12 @@ impl Target for Engine {
             return Err(Failure::Databases);
         }
         if self.early_reads().is_some_and(|early| early.is_filing()) {
-            if self.file_for_early_reads(time, db, args).is_none() {
+            if self.loading.file_for_early_reads(&self.table, time, db, args).is_none() {
                 self.early_reads().into_iter().for_each(EarlyReads::fail);
             }
             return Ok(());
         }
-        self.count_unloaded();
+        self.memory.count_unloaded(&self.persist);
         let indexing = self.persist.on_demand.as_ref().and_then(|state| state.indexing());
         if Note::is_note(args) {
             let note = Note::decode(args).ok_or_else(|| Failure::Corrupt("invalid log record".into()))?;

@@ -2,11 +2,13 @@
 //! the parts of snapshots. Each decides here whether it is worth evicting for, and `supply.rs` does the work.
 
 use super::piece::Effort;
+use super::room::copies_of_request;
 use super::supply::{Eviction, MANY_KEYS};
 use crate::commands::Size;
-use crate::engine::Engine;
+use crate::engine::{Engine, Memory, Replication, Scripts, Sessions};
 use crate::keyspace::Words;
 use crate::memory::{buffer_growth, grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
+use crate::persist::Persistence;
 use crate::rdb::UNIT;
 use crate::resp::Fault;
 
@@ -24,6 +26,36 @@ pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
 
 /// The buffer for the shortest part of a snapshot.
 const SHORTEST_PART: usize = 3 * UNIT / 2;
+
+/// The memory of effects that the store or a replica has not taken yet.
+pub(super) fn pending_effect_bytes(sessions: &Sessions, persist: &Persistence, replication: &Replication) -> usize {
+    persist.buffer_bytes() + replication.follower_bytes(sessions)
+}
+
+/// The length of the log that waits for the store, and of the stream that was not passed on.
+pub(super) fn effect_length(persist: &Persistence, replication: &Replication) -> usize {
+    persist.log.waiting_bytes() + replication.stream_length()
+}
+
+impl Memory {
+    /// Allows `eviction` for `bytes` of temporary memory only if they take at most half of the limit, together with the
+    /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
+    pub(super) fn eviction_for_temporary<'a>(
+        &self,
+        scripts: &Scripts,
+        bytes: usize,
+        eviction: Eviction<'a>,
+    ) -> Eviction<'a> {
+        let values = scripts.running_bytes();
+        // A script usually goes on to allocate more, and would fail after all.
+        let tenths = if values > 0 { 4 } else { 5 };
+        if self.usage().is_some_and(|usage| bytes.saturating_add(values) <= usage.limit / 10 * tenths) {
+            eviction
+        } else {
+            Eviction::None
+        }
+    }
+}
 
 impl Engine {
     /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
@@ -158,16 +190,6 @@ impl Engine {
         }
     }
 
-    /// The memory of effects that the store or a replica has not taken yet.
-    pub(super) fn pending_effect_bytes(&self) -> usize {
-        self.persist.buffer_bytes() + self.replication.follower_bytes(&self.sessions)
-    }
-
-    /// The length of the log that waits for the store, and of the stream that was not passed on.
-    pub(super) fn effect_length(&self) -> usize {
-        self.persist.log.waiting_bytes() + self.replication.stream_length()
-    }
-
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
     pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
         if need.pieces().next().is_some_and(|largest| largest <= self.memory.free_bytes()) {
@@ -186,7 +208,7 @@ impl Engine {
     #[cold]
     fn grow_output(&mut self, out: &mut Vec<u8>) {
         let more = OUTPUT_STEP;
-        let eviction = self.eviction_for_temporary(out.len().saturating_mul(2), Eviction::Any);
+        let eviction = self.memory.eviction_for_temporary(&self.scripts, out.len().saturating_mul(2), Eviction::Any);
         _ = self.provide(Need::default().piece(out.len() + more + RESERVE / 2), eviction) && grow_buffer(out, more)
             || reserve_urgently(out, more);
     }
@@ -217,7 +239,7 @@ impl Engine {
         // Expired keys can make room even if the policy evicts nothing.
         self.remove_loaded_expired(&|_| true);
         let mut write = Need::storing(size);
-        (0..self.copies_of_request()).for_each(|_| _ = write.piece(size));
+        (0..copies_of_request(&self.effects, &self.persist, &self.replication)).for_each(|_| _ = write.piece(size));
         self.keyspace.spare(Vec::new());
         size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any)
     }
@@ -245,20 +267,10 @@ impl Engine {
         // Its arrays of values and of strings double.
         need.piece(count.saturating_mul(16)).piece(count.saturating_mul(40)).blocks(count.saturating_mul(32), 0);
         if !self.supply().has(&need) {
-            self.provide(&need, self.eviction_for_temporary(need.total().saturating_add(reply), Eviction::Any));
-        }
-    }
-
-    /// Allows `eviction` for `bytes` of temporary memory only if they take at most half of the limit, together with the
-    /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
-    pub(super) fn eviction_for_temporary<'a>(&self, bytes: usize, eviction: Eviction<'a>) -> Eviction<'a> {
-        let values = self.scripts.running_bytes();
-        // A script usually goes on to allocate more, and would fail after all.
-        let tenths = if values > 0 { 4 } else { 5 };
-        if self.memory.usage().is_some_and(|usage| bytes.saturating_add(values) <= usage.limit / 10 * tenths) {
-            eviction
-        } else {
-            Eviction::None
+            self.provide(
+                &need,
+                self.memory.eviction_for_temporary(&self.scripts, need.total().saturating_add(reply), Eviction::Any),
+            );
         }
     }
 
@@ -266,7 +278,7 @@ impl Engine {
     pub(in crate::engine) fn make_room_for_text(&mut self, bytes: usize) -> Result<(), Fault> {
         let mut need = Need::default();
         need.text(bytes);
-        let eviction = self.eviction_for_temporary(need.total(), Eviction::Any);
+        let eviction = self.memory.eviction_for_temporary(&self.scripts, need.total(), Eviction::Any);
         let fits = self.supply().has(&need) || self.provide(&need, eviction) && self.supply().has(&need);
         fits.then_some(()).ok_or(Fault::NO_MEMORY)
     }

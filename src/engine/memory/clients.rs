@@ -7,7 +7,7 @@ use super::buffers::SHORT_REPLY;
 use super::supply::Eviction;
 use super::Memory;
 use crate::commands::spec::{flags, Spec};
-use crate::engine::{Engine, Session, SessionId};
+use crate::engine::{Engine, Session, SessionId, Sessions};
 use crate::memory::{buffer_growth, grow_buffer, list_growth, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::{Fault, Parser};
 
@@ -29,6 +29,18 @@ impl Memory {
     pub(in crate::engine) fn should_send_first(&self, bytes: usize) -> bool {
         bytes > UNCHECKED && self.usage().is_some_and(|usage| bytes > usage.free() / 4)
     }
+
+    /// The largest empty buffer that a session may keep for its next request or reply.
+    #[inline]
+    pub(in crate::engine) fn max_idle_buffer(&self, sessions: &Sessions) -> usize {
+        let total = sessions.buffer_bytes();
+        let is_crowded = total > RESERVE && self.usage().is_some_and(|usage| total > usage.limit / IDLE_SHARE);
+        if is_crowded {
+            SHORT_REPLY
+        } else {
+            MAX_IDLE_BUFFER
+        }
+    }
 }
 
 impl Engine {
@@ -44,18 +56,6 @@ impl Engine {
         usage.free() < usage.limit / 8
             && self.may_evict()
             && self.client_bytes() + self.scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
-    }
-
-    /// The largest empty buffer that a session may keep for its next request or reply.
-    #[inline]
-    pub(in crate::engine) fn max_idle_buffer(&self) -> usize {
-        let total = self.sessions.buffer_bytes();
-        let is_crowded = total > RESERVE && self.memory.usage().is_some_and(|usage| total > usage.limit / IDLE_SHARE);
-        if is_crowded {
-            SHORT_REPLY
-        } else {
-            MAX_IDLE_BUFFER
-        }
     }
 
     /// Makes room for another session, and returns whether there is some.

@@ -12,14 +12,16 @@
 //!
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
+use super::buffers::pending_effect_bytes;
 use super::piece::Moves;
 use super::room::{is_large, LARGE};
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
+use crate::keyspace::Keyspace;
 use crate::memory::{Ground, Usage, UNCHECKED};
-use crate::persist::Spill;
+use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
 use std::ops::Range;
 
@@ -283,18 +285,23 @@ impl Memory {
             self.left_over = lent.max(self.left_over);
         }
     }
+
+    /// The size of the data, including the keys that have not been loaded.
+    pub(in crate::engine) fn data_bytes(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.used).saturating_add(self.unloaded)
+    }
+
+    /// Lends the engine the allocator's figures, or takes them away. Without them INFO and MEMORY leave fields out, and
+    /// nothing holds `maxmemory`. To be called while the engine is new: what is in use then counts as its own need.
+    pub fn set_source(&mut self, keyspace: &mut Keyspace, persist: &mut Persistence, source: Option<fn() -> Usage>) {
+        self.source = source;
+        keyspace.garbage_limit.source = source;
+        persist.usage = source;
+        self.startup = self.usage().map_or(0, |usage| usage.used);
+    }
 }
 
 impl Engine {
-    /// Lends the engine the allocator's figures, or takes them away. Without them INFO and MEMORY leave fields out, and
-    /// nothing holds `maxmemory`. To be called while the engine is new: what is in use then counts as its own need.
-    pub fn set_memory_source(&mut self, source: Option<fn() -> Usage>) {
-        self.memory.source = source;
-        self.keyspace.garbage_limit.source = source;
-        self.persist.usage = source;
-        self.memory.startup = self.memory.usage().map_or(0, |usage| usage.used);
-    }
-
     /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
     /// and the output for replicas. The others are temporary: requests, replies and the values of scripts.
     /// The state of many clients has a bound of its own.
@@ -405,7 +412,7 @@ impl Engine {
         }
         // Asking what eviction can free for each queued command would take quadratic time.
         let checked = if is_queued && !self.may_evict() { queued + incoming } else { incoming };
-        if self.may_defer_expiry() {
+        if self.expiry.may_defer() {
             self.make_room_from_expired(if grows { checked } else { 0 });
         }
         if grows && checked > LARGE && !self.can_hold(checked) {
@@ -461,7 +468,7 @@ impl Engine {
     #[cold]
     fn make_room(&mut self, mut bulk_keys: usize) -> Room {
         let mut steps = 0;
-        let pending = self.pending_effect_bytes();
+        let pending = pending_effect_bytes(&self.sessions, &self.persist, &self.replication);
         let mut excess;
         let room = loop {
             excess = self.excess();
@@ -484,7 +491,9 @@ impl Engine {
             } else if self.memory.is_exhausted() && self.keyspace.give_up_cuts() {
                 // What is evicted would be copied for them first.
                 steps += 1;
-            } else if self.pending_effect_bytes() > pending + UNCHECKED && !self.can_record_evictions(true) {
+            } else if pending_effect_bytes(&self.sessions, &self.persist, &self.replication) > pending + UNCHECKED
+                && !self.can_record_evictions(true)
+            {
                 // The rest follows once the log has been written.
                 break Room::Soon;
             } else if !self.load_eviction_candidates(excess) {

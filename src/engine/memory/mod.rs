@@ -1,5 +1,5 @@
 //! MEMORY: what keys and the engine itself occupy; and what holds the engine to the memory that there is. What keys take their
-//! structures know, what is in use in all only the allocator does ([`Engine::set_memory_source`]).
+//! structures know, what is in use in all only the allocator does ([`Memory::set_source`]).
 
 mod buffers;
 mod clients;

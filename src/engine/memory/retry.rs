@@ -5,7 +5,7 @@ use crate::commands::spec::flags;
 use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::Class;
+use crate::keyspace::{Class, Keyspace};
 use crate::memory::{is_shortage_stated, missed, take_shortage, Need, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 
@@ -24,6 +24,16 @@ fn whole_size(out: &[u8]) -> usize {
     bytes.saturating_add(bytes / 64 + 1024)
 }
 
+/// Whether a command has failed for lack of memory without changing anything.
+fn has_run_short(keyspace: &Keyspace, command: Command, handled: &Handled) -> bool {
+    match (command.run, handled) {
+        (Run::Data(_), Err(fault)) => fault.is_for_memory(),
+        (Run::Data(_), Ok(_)) => is_lost() && keyspace.changes.dirty == 0,
+        (_, Err(_)) => false,
+        (_, Ok(_)) => is_lost() && command.spec.flags & LASTING == 0,
+    }
+}
+
 impl Engine {
     /// Makes room for a script's lost reply, which begins at `start`. Returns whether it can be written again.
     #[cold]
@@ -37,22 +47,15 @@ impl Engine {
         out.shrink_to(start);
         // This is the script's last need, so a moderate one is worth evicting for, however large its values are.
         let is_moderate = self.memory.usage().is_some_and(|usage| size <= usage.limit / 8);
-        let eviction =
-            if is_moderate { Eviction::Any } else { self.eviction_for_temporary(size + start, Eviction::Any) };
+        let eviction = if is_moderate {
+            Eviction::Any
+        } else {
+            self.memory.eviction_for_temporary(&self.scripts, size + start, Eviction::Any)
+        };
         if self.provide(Need::default().piece(size + RESERVE / 2), eviction) {
             _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
         }
         true
-    }
-
-    /// Whether a command has failed for lack of memory without changing anything.
-    fn has_run_short(&self, command: Command, handled: &Handled) -> bool {
-        match (command.run, handled) {
-            (Run::Data(_), Err(fault)) => fault.is_for_memory(),
-            (Run::Data(_), Ok(_)) => is_lost() && self.keyspace.changes.dirty == 0,
-            (_, Err(_)) => false,
-            (_, Ok(_)) => is_lost() && command.spec.flags & LASTING == 0,
-        }
     }
 
     /// Passes on the records of the expired keys that a failed attempt has removed. That takes memory, so the output
@@ -86,7 +89,7 @@ impl Engine {
                 // Nobody reads the reply to a replayed command.
                 out.truncate(start);
             }
-            if !self.has_run_short(command, &handled) {
+            if !has_run_short(&self.keyspace, command, &handled) {
                 break;
             }
             let mut reply = is_lost().then(|| whole_size(out));

@@ -10,9 +10,10 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::{use_of_old_value, OldValue};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
-use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
+use crate::engine::{EffectStream, Engine, Memory, Replication, SessionId, Sessions};
+use crate::keyspace::{Database, Effect, EncodingLimits, Entry, Keyspace, ValueRef};
 use crate::memory::{after_probe, is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
+use crate::persist::Persistence;
 use crate::resp::{Args, Fault, ReplyBounds};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -199,6 +200,65 @@ impl super::Memory {
     }
 }
 
+/// Adds the events and other records for the keys of a command, and the removal of those that have expired.
+fn add_records(keyspace: &Keyspace, sessions: &Sessions, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+    let (space, db) = (keyspace, sessions.get(id).map_or(0, |session| session.db));
+    if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
+        // Up to two events list the fields, and each is published as one message.
+        // A command that stores values ends with pairs, whose values are not listed.
+        let width = if spec.has(flags::DENYOOM) && !spec.is_marked(marks::KEEPS) { 2 } else { 1 };
+        let fields = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len());
+        let count = args.len().div_ceil(width);
+        let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * count;
+        need.blocks(2 * listed, 0).piece(LISTED * count).piece(LISTED * count).piece(2 * listed);
+    }
+    let may_be_due = space.database(db).expiring() > 0;
+    let mut records = space.changes.records_for(spec.has(flags::WRITE), spec.has(flags::DENYOOM));
+    if !may_be_due && records.is_empty_per_key() {
+        return;
+    }
+    spec.visit_keys(args, &mut |index, _| {
+        let key = args.get(index).unwrap_or_default();
+        records.add_key(key, may_be_due.then(|| space.find(db, key)).flatten(), space.now());
+    });
+    records.add_to(need);
+}
+
+impl Memory {
+    fn add_growth_of_keys(
+        &self,
+        keyspace: &mut Keyspace,
+        sessions: &Sessions,
+        need: &mut Need,
+        id: SessionId,
+        command: Command,
+        args: Args,
+    ) {
+        let db = sessions.get(id).map_or(0, |session| session.db);
+        let node_limit = keyspace.limits.stream.bytes;
+        let (memory, mut keys) = (self, keyspace.keys(db));
+        let spec = command.spec;
+        spec.visit_keys(args, &mut |index, usage| {
+            // A script's commands are checked one by one.
+            if !usage.starts_with("RW") || spec.runs_script() {
+                return;
+            }
+            match args.get(index).and_then(|key| keys.peek(key)) {
+                // A command for keys of any type changes only the entry.
+                Some(entry) if spec.group == "generic" => _ = need.piece(entry.block_bytes()),
+                Some(entry) => memory.add_growth(need, entry, node_limit),
+                None => {}
+            }
+        });
+    }
+}
+
+/// How many times a request's bytes are in memory while it is stored.
+pub(super) fn copies_of_request(effects: &EffectStream, persist: &Persistence, replication: &Replication) -> usize {
+    let readers = usize::from(persist.log.is_on()) + usize::from(replication.writes());
+    2 + readers + usize::from(effects.has_readers(persist, replication))
+}
+
 impl Engine {
     /// Refuses a command for which there is no memory. `maxmemory` is not checked here.
     #[inline]
@@ -259,7 +319,9 @@ impl Engine {
         let (list, held, count) =
             queue.map_or((0, 0, 0), |queue| (queue.growth(), queue.heap_bytes(), queue.queue.len()));
         need.piece(args.size()).piece(LISTED * args.len()).piece(list);
-        let may_run = (queued + args.size()).saturating_mul(self.copies_of_request()) < usage.limit;
+        let may_run =
+            (queued + args.size()).saturating_mul(copies_of_request(&self.effects, &self.persist, &self.replication))
+                < usage.limit;
         // The length of a transaction is unknown until it ends, so this bounds the eviction for one that is too long.
         let may_run = may_run && (held < usage.limit / QUEUE_SHARE || count < FEW_COMMANDS);
         self.secure(&need, usage, if may_run { Eviction::Any } else { Eviction::None })
@@ -313,7 +375,7 @@ impl Engine {
         }
         let mut need = Need::default();
         self.memory.add_arguments(&mut need, command.spec, args);
-        self.add_growth_of_keys(&mut need, id, command, args);
+        self.memory.add_growth_of_keys(&mut self.keyspace, &self.sessions, &mut need, id, command, args);
         let table = match command.spec.is_marked(marks::OTHER_DATABASE) {
             true => Database::FIRST_KEY_BYTES,
             false => self.keyspace.database(self.sessions.get(id).map_or(0, |session| session.db)).unallocated_bytes(),
@@ -329,12 +391,6 @@ impl Engine {
         let fits = fits(self) || self.provide(&need, Eviction::for_write(command, args)) && fits(self);
         promise(if fits { need.total() } else { 0 });
         fits.then_some(()).ok_or(need.total())
-    }
-
-    /// How many times a request's bytes are in memory while it is stored.
-    pub(super) fn copies_of_request(&self) -> usize {
-        let readers = usize::from(self.persist.log.is_on()) + usize::from(self.replication.writes());
-        2 + readers + usize::from(self.wants_effects())
     }
 
     fn secure(&mut self, need: &Need, usage: Usage, eviction: Eviction) -> bool {
@@ -362,7 +418,7 @@ impl Engine {
             let is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
             need.halves_margin = is_for_client || self.keyspace.is_repeated();
             if is_tight {
-                self.add_growth_of_keys(need, id, command, args);
+                self.memory.add_growth_of_keys(&mut self.keyspace, &self.sessions, need, id, command, args);
             }
         } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 && !self.publishes_only_here(spec) {
             need.piece(args.size()).piece(args.size()).blocks(2 * ELEMENT * args.len(), 0);
@@ -395,14 +451,15 @@ impl Engine {
             });
         }
         if is_large(args) && !spec.runs_script() && (is_tight || args.size() > LARGE) {
-            self.add_records(need, id, spec, args);
+            add_records(&self.keyspace, &self.sessions, need, id, spec, args);
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
             if spec.is_marked(marks::BUILDS | marks::SETS_STRING) {
                 // The arguments are not copied, or the handler checks for an effect that differs from the command.
-                need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
-            } else if spec.is_marked(marks::TIMED_PAIRS) && self.wants_effects() {
+                need.effect_bytes +=
+                    if self.effects.has_readers(&self.persist, &self.replication) { size.as_effects() } else { 0 };
+            } else if spec.is_marked(marks::TIMED_PAIRS) && self.effects.has_readers(&self.persist, &self.replication) {
                 let words = size.plus(add_deadline_effects(need, spec, args));
                 self.supply().add_effects(need, words);
             } else {
@@ -415,30 +472,6 @@ impl Engine {
     fn publishes_only_here(&self, spec: &Spec) -> bool {
         let is_passed_on = self.cluster.is_enabled() || self.shared.is_enabled() || self.replication.writes();
         spec.has(flags::PUBSUB) && spec.has(flags::MAY_REPLICATE) && !is_passed_on
-    }
-
-    /// Adds the events and other records for the keys of a command, and the removal of those that have expired.
-    fn add_records(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
-        let (space, db) = (&self.keyspace, self.sessions.get(id).map_or(0, |session| session.db));
-        if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
-            // Up to two events list the fields, and each is published as one message.
-            // A command that stores values ends with pairs, whose values are not listed.
-            let width = if spec.has(flags::DENYOOM) && !spec.is_marked(marks::KEEPS) { 2 } else { 1 };
-            let fields = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len());
-            let count = args.len().div_ceil(width);
-            let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * count;
-            need.blocks(2 * listed, 0).piece(LISTED * count).piece(LISTED * count).piece(2 * listed);
-        }
-        let may_be_due = space.database(db).expiring() > 0;
-        let mut records = space.changes.records_for(spec.has(flags::WRITE), spec.has(flags::DENYOOM));
-        if !may_be_due && records.is_empty_per_key() {
-            return;
-        }
-        spec.visit_keys(args, &mut |index, _| {
-            let key = args.get(index).unwrap_or_default();
-            records.add_key(key, may_be_due.then(|| space.find(db, key)).flatten(), space.now());
-        });
-        records.add_to(need);
     }
 
     /// Makes room for what a command has turned out to need, together with what its admission had secured, which
@@ -457,7 +490,8 @@ impl Engine {
         self.add_command(&mut admitted, id, command, args, true);
         let mut eviction = Eviction::SparingKeys(command, args);
         if !command.spec.has(flags::WRITE) || need.stored == 0 {
-            eviction = self.eviction_for_temporary(need.total().saturating_add(replies), eviction);
+            eviction =
+                self.memory.eviction_for_temporary(&self.scripts, need.total().saturating_add(replies), eviction);
         }
         if !command.spec.is_marked(marks::BUILDS) {
             // A handler that lacked working memory has not reached the check that adds these.
@@ -477,24 +511,5 @@ impl Engine {
             self.compact_for(&need);
         }
         self.secure(&admitted, usage, eviction)
-    }
-
-    fn add_growth_of_keys(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args) {
-        let db = self.sessions.get(id).map_or(0, |session| session.db);
-        let node_limit = self.keyspace.limits.stream.bytes;
-        let (memory, mut keys) = (&self.memory, self.keyspace.keys(db));
-        let spec = command.spec;
-        spec.visit_keys(args, &mut |index, usage| {
-            // A script's commands are checked one by one.
-            if !usage.starts_with("RW") || spec.runs_script() {
-                return;
-            }
-            match args.get(index).and_then(|key| keys.peek(key)) {
-                // A command for keys of any type changes only the entry.
-                Some(entry) if spec.group == "generic" => _ = need.piece(entry.block_bytes()),
-                Some(entry) => memory.add_growth(need, entry, node_limit),
-                None => {}
-            }
-        });
     }
 }

@@ -3,6 +3,7 @@
 //! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
 //! gone. It stops as soon as the need fits. For compaction, it frees up to a fifth of the limit more, and then large keys.
 
+use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, MANY, MAX_BULK};
 use super::piece::{needs_compaction, Effort, Owners, UNWIELDY};
 use super::room::LARGE;
@@ -10,7 +11,7 @@ use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
 use crate::engine::table::Command;
-use crate::engine::Engine;
+use crate::engine::{Engine, Sessions, Shared};
 use crate::keyspace::{Class, Keyspace, SEGMENTS};
 use crate::memory::{
     after_probe, held_list, is_margin_waived, largest_element, longest_name, note_later_need, note_shortage, promise,
@@ -135,6 +136,34 @@ impl Memory {
     fn exceeds_maxmemory(&self, need: &Need) -> bool {
         (1..need.stored).contains(&self.limit)
     }
+
+    /// The free memory beyond what a need requires.
+    fn surplus(&self, need: &Need) -> usize {
+        self.usage().map_or(0, |usage| usage.free().saturating_sub(self.required(need, usage, largest_element())))
+    }
+
+    /// Whether a need and its request take so much of the heap that evicting for them could empty the database.
+    fn is_overwhelming(&self, need: &Need, usage: Usage) -> bool {
+        need.total().saturating_add(self.pinned.len() + self.input_in_use) > usage.limit / 10 * 7
+    }
+
+    /// How many more bytes must be free for a need and `extra`.
+    fn lacking(&mut self, keyspace: &Keyspace, need: &Need, extra: usize) -> usize {
+        let (Some(usage), memory) = (self.usage(), self) else { return 0 };
+        let lacking = |memory: &Memory, largest| {
+            memory.required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free())
+        };
+        // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
+        memory.watch_largest_element(usage);
+        if memory.may_have_shrunk && lacking(memory, largest_element()) > lacking(memory, 0) && !keyspace.has_garbage()
+        {
+            let (element, name) = measure_largest(keyspace);
+            reset_largest_element(element, name);
+            (memory.most_used, memory.may_have_shrunk) = (memory.used_without_requests(usage), false);
+            memory.measured_element = largest_element();
+        }
+        lacking(memory, largest_element())
+    }
 }
 
 /// Tells whether memory is available now. It borrows only the parts of the engine that a command handler does not.
@@ -238,6 +267,20 @@ impl Room for Supply<'_> {
     }
 }
 
+/// Whether a script or a transaction has not written yet. Evictions until then need not be part of it.
+fn precedes_unit(effects: &EffectStream, shared: &Shared) -> bool {
+    effects.is_between_effects() && !shared.is_enabled()
+}
+
+/// Whether a large need comes on top of the large requests and replies of other clients. Each of them may be
+/// reasonable, but evicting for them all would empty the database.
+fn is_crowded(sessions: &Sessions, need: &Need, usage: Usage) -> bool {
+    let buffers = sessions.buffer_bytes();
+    need.total() > (usage.limit / 64).max(2 * RESERVE)
+        && need.total().saturating_add(buffers) > usage.limit / 2
+        && buffers - sessions.largest_buffer_bytes() > usage.limit / 16
+}
+
 impl Engine {
     pub(super) fn supply(&mut self) -> Supply<'_> {
         Supply {
@@ -261,12 +304,12 @@ impl Engine {
             self.persist.end_frame();
             self.persist.discard_unestablished_log();
         }
-        if self.may_defer_expiry() && !matches!(eviction, Eviction::None) {
+        if self.expiry.may_defer() && !matches!(eviction, Eviction::None) {
             self.remove_loaded_expired(&|_| true);
         }
         let eviction = if self.evicts() { eviction } else { Eviction::None };
         let may_evict = !matches!(eviction, Eviction::None);
-        if need.effect_bytes > LARGE && may_evict && !self.effects.is_in_unit() && self.surplus(need) == 0 {
+        if need.effect_bytes > LARGE && may_evict && !self.effects.is_in_unit() && self.memory.surplus(need) == 0 {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
             self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
             self.replication.release_room_in_stream();
@@ -287,7 +330,7 @@ impl Engine {
         let fits = self.make_fit(need, eviction) || {
             // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
             let is_write = need.stored > 0 || need.effect_bytes > 0;
-            let is_in_the_way = is_write && self.surplus(&all) > 0 && self.keyspace.tracker.held() > UNCHECKED;
+            let is_in_the_way = is_write && self.memory.surplus(&all) > 0 && self.keyspace.tracker.held() > UNCHECKED;
             let has_freed = self.keyspace.trim_strings()
                 || self.loading.is_recovering() && self.keyspace.pack_sorted_sets()
                 || is_in_the_way && self.keyspace.give_up_cuts();
@@ -302,13 +345,13 @@ impl Engine {
         let mut need = self.supply().with_buffers(without_buffers);
         let total = need.total();
         // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
-        let share = if self.is_overwhelming(&need, usage) { 0 } else { total.min(usage.limit / 8) };
+        let share = if self.memory.is_overwhelming(&need, usage) { 0 } else { total.min(usage.limit / 8) };
         let ample = (share + usage.limit / 16).max(4 * RESERVE);
         // However much is free, some eviction is better than a refusal for fragmentation. But a request that is refused
         // again and again must not evict more each time.
         let has_failed = total >= self.memory.unplaced;
         let (mut extra, max_extra) =
-            (0, if has_failed { ample } else { ample.max(self.surplus(&need) + share + RESERVE) });
+            (0, if has_failed { ample } else { ample.max(self.memory.surplus(&need) + share + RESERVE) });
         let mut may_evict = None;
         loop {
             if !self.free_until(&need, extra, false) {
@@ -342,9 +385,9 @@ impl Engine {
                     Effort::Exhaustive
                 }
                 Eviction::None => Effort::LastResort,
-                _ if has_failed && self.surplus(&need) >= max_extra => Effort::LastResort,
+                _ if has_failed && self.memory.surplus(&need) >= max_extra => Effort::LastResort,
                 // Until then, evicting a few more keys is much faster.
-                _ if self.surplus(&need) >= ample / 2 => Effort::MergeHoles,
+                _ if self.memory.surplus(&need) >= ample / 2 => Effort::MergeHoles,
                 _ => Effort::ClearWindows,
             };
             let is_compact = self.with_owners(|memory, owners| {
@@ -355,12 +398,12 @@ impl Engine {
                     && (!was_exhausted || is_exhausted(memory) || memory.compact_for(&need, owners, effort))
             });
             // The effects of eviction may have taken some of the margin.
-            if is_compact && (need.stored == 0 || self.lacking(&need, 0) == 0) {
+            if is_compact && (need.stored == 0 || self.memory.lacking(&self.keyspace, &need, 0) == 0) {
                 self.memory.unplaced = if has_failed { usize::MAX } else { self.memory.unplaced };
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
-            let surplus = self.surplus(&need);
+            let surplus = self.memory.surplus(&need);
             if extra.max(surplus) >= max_extra {
                 if may_evict == Some(true) && !has_failed && self.evict_obstacle(&need) {
                     need = self.supply().with_buffers(without_buffers);
@@ -382,7 +425,7 @@ impl Engine {
         if need.pieces().next().is_none_or(|piece| piece <= unwieldy) || !self.can_record_evictions(false) {
             return false;
         }
-        let precedes_unit = self.precedes_unit();
+        let precedes_unit = precedes_unit(&self.effects, &self.shared);
         // A snapshot would copy the key.
         self.keyspace.give_up_cuts();
         let has_evicted = self.keyspace.evict_large(unwieldy);
@@ -390,23 +433,11 @@ impl Engine {
         has_evicted
     }
 
-    /// Whether a script or a transaction has not written yet. Evictions until then need not be part of it.
-    fn precedes_unit(&self) -> bool {
-        self.effects.is_between_effects() && !self.shared.is_enabled()
-    }
-
     fn pass_on_evictions(&mut self, precedes_unit: bool) {
         self.settle_changes();
         if precedes_unit {
             self.effects.cut_unit(&mut self.persist, &mut self.replication);
         }
-    }
-
-    /// The free memory beyond what a need requires.
-    fn surplus(&self, need: &Need) -> usize {
-        self.memory
-            .usage()
-            .map_or(0, |usage| usage.free().saturating_sub(self.memory.required(need, usage, largest_element())))
     }
 
     pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
@@ -428,24 +459,10 @@ impl Engine {
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
 
-    /// Whether a need and its request take so much of the heap that evicting for them could empty the database.
-    fn is_overwhelming(&self, need: &Need, usage: Usage) -> bool {
-        need.total().saturating_add(self.memory.pinned.len() + self.memory.input_in_use) > usage.limit / 10 * 7
-    }
-
-    /// Whether a large need comes on top of the large requests and replies of other clients. Each of them may be
-    /// reasonable, but evicting for them all would empty the database.
-    fn is_crowded(&self, need: &Need, usage: Usage) -> bool {
-        let buffers = self.sessions.buffer_bytes();
-        need.total() > (usage.limit / 64).max(2 * RESERVE)
-            && need.total().saturating_add(buffers) > usage.limit / 2
-            && buffers - self.sessions.largest_buffer_bytes() > usage.limit / 16
-    }
-
     /// Whether a need would fit after all evictable keys are gone.
     pub(super) fn could_provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         let Some(usage) = self.memory.usage().filter(|_| !matches!(eviction, Eviction::None)) else { return false };
-        if self.memory.exceeds_maxmemory(need) || self.is_crowded(need, usage) {
+        if self.memory.exceeds_maxmemory(need) || is_crowded(&self.sessions, need, usage) {
             return false;
         }
         // Writes that outrun an asynchronous store would replace every key with their log, and then fail anyway.
@@ -453,7 +470,7 @@ impl Engine {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
-        if self.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
+        if self.memory.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
             return false;
         }
         // A string that needs over half of the heap free in order to grow would displace nearly all other keys.
@@ -520,16 +537,20 @@ impl Engine {
     /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
-        let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
-        let precedes_unit = self.precedes_unit();
-        let (was_written, mut was_output) = (self.effect_length(), self.sessions.buffer_bytes());
+        let (was_pending, was_lacking) = (
+            pending_effect_bytes(&self.sessions, &self.persist, &self.replication),
+            self.memory.lacking(&self.keyspace, need, extra),
+        );
+        let precedes_unit = precedes_unit(&self.effects, &self.shared);
+        let (was_written, mut was_output) =
+            (effect_length(&self.persist, &self.replication), self.sessions.buffer_bytes());
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
         while lacking > 0 {
-            let pending = self.pending_effect_bytes();
+            let pending = pending_effect_bytes(&self.sessions, &self.persist, &self.replication);
             let recorded = pending.saturating_sub(was_pending);
             // If the log takes back most of what eviction frees, it stops once writing the log would free enough.
             // Buffers grow in steps, so only the bytes that were written to them count.
-            let written = recorded.min(self.effect_length().saturating_sub(was_written));
+            let written = recorded.min(effect_length(&self.persist, &self.replication).saturating_sub(was_written));
             let freed = was_lacking.saturating_add(recorded - written).saturating_sub(lacking);
             let is_futile = written > freed.saturating_mul(2).max(UNCHECKED)
                 && pending > lacking.max(limit / 32).max(2 * RESERVE)
@@ -558,34 +579,15 @@ impl Engine {
             if !goes_on {
                 return false;
             }
-            lacking = self.lacking(need, extra);
+            lacking = self.memory.lacking(&self.keyspace, need, extra);
             // The events of tiny keys can take back all that their eviction frees, which would empty the database.
             let output = self.sessions.buffer_bytes().saturating_sub(was_output);
             if lacking > 0 && output > RESERVE.max(was_lacking.saturating_sub(lacking).saturating_mul(8)) {
                 self.close_largest_receiver();
-                (was_output, lacking) = (self.sessions.buffer_bytes(), self.lacking(need, extra));
+                (was_output, lacking) =
+                    (self.sessions.buffer_bytes(), self.memory.lacking(&self.keyspace, need, extra));
             }
         }
         true
-    }
-
-    /// How many more bytes must be free for a need and `extra`.
-    fn lacking(&mut self, need: &Need, extra: usize) -> usize {
-        let (Some(usage), memory) = (self.memory.usage(), &mut self.memory) else { return 0 };
-        let lacking = |memory: &Memory, largest| {
-            memory.required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free())
-        };
-        // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
-        memory.watch_largest_element(usage);
-        if memory.may_have_shrunk
-            && lacking(memory, largest_element()) > lacking(memory, 0)
-            && !self.keyspace.has_garbage()
-        {
-            let (element, name) = measure_largest(&self.keyspace);
-            reset_largest_element(element, name);
-            (memory.most_used, memory.may_have_shrunk) = (memory.used_without_requests(usage), false);
-            memory.measured_element = largest_element();
-        }
-        lacking(memory, largest_element())
     }
 }

@@ -35,14 +35,18 @@ fn figures_that_are_not_known_are_left_out() {
     let stats = ask(&mut engine, id, "MEMORY STATS");
     assert!(stats.contains("keys.count\r\n:1\r\n") && stats.contains("$4\r\ndb.0\r\n") && !stats.contains("peak"));
     assert!(stats.starts_with("*28\r\n"), "{stats}");
-    engine.set_memory_source(Some(|| Usage {
-        used: 3_000_000,
-        peak: 4_000_000,
-        heap: 3_600_000,
-        total: 4_500_000,
-        limit: 9_000_000,
-        exhausted: false,
-    }));
+    engine.memory.set_source(
+        &mut engine.keyspace,
+        &mut engine.persist,
+        Some(|| Usage {
+            used: 3_000_000,
+            peak: 4_000_000,
+            heap: 3_600_000,
+            total: 4_500_000,
+            limit: 9_000_000,
+            exhausted: false,
+        }),
+    );
     ask(&mut engine, id, "HELLO 3");
     let stats = ask(&mut engine, id, "MEMORY STATS");
     assert!(stats.starts_with("%33\r\n") && stats.contains("peak.percentage\r\n,75\r\n"), "{stats}");

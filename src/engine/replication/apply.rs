@@ -12,7 +12,7 @@ use super::{Backlog, HistoryId, Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
-use crate::engine::{Command, Engine, SessionId};
+use crate::engine::{Command, Config, Engine, Metrics, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::grow_buffer;
 use crate::persist::Persistence;
@@ -62,6 +62,28 @@ impl Replication {
         if let Some(master) = self.master.as_mut().filter(|_| history.is_some()) {
             master.told = Some(now);
         }
+    }
+
+    /// The position that a snapshot would record now. A log has its own entries for that.
+    fn snapshot_position(&self, persist: &Persistence) -> Option<Vec<u8>> {
+        (IS_HERE && self.backlog.is_some() && !persist.log.is_on()).then(|| {
+            let (history, offset) = (self.history(), self.written());
+            format!("{} {offset} {}", String::from_utf8_lossy(&history), self.database).into()
+        })
+    }
+
+    /// Counts a position that differs from the stored one as a change, so that the final snapshot is not skipped.
+    /// Heartbeats and promotions move the position without changing a key.
+    pub(in crate::engine) fn count_unsaved_position(&self, persist: &mut Persistence) {
+        if self.snapshot_position(persist).is_some_and(|position| persist.snapshots.saved_position() != Some(&position))
+        {
+            persist.changes += 1;
+        }
+    }
+
+    fn fail_command(&mut self, config: &Config, metrics: &mut Metrics, name: &[u8], error: &[u8], now: i64) {
+        metrics.stats.unexpected_errors += 1;
+        self.report_failed_command(config, name, error, now);
     }
 }
 
@@ -164,7 +186,7 @@ impl Engine {
             let (offset, database) = (self.replication.offset.to_string(), self.replication.database.to_string());
             let words = [b"REPLCONF", POSITION, &history, offset.as_bytes(), database.as_bytes()];
             self.keyspace.changes.effect(0, &words);
-            self.record(0, None);
+            self.record(0, None, false);
         }
     }
 
@@ -179,26 +201,10 @@ impl Engine {
 
     /// Runs an action that may start a snapshot, which then records the position in the stream for use after a restart.
     pub(in crate::engine) fn with_position<T>(&mut self, act: impl FnOnce(&mut Persistence, &mut Keyspace) -> T) -> T {
-        self.persist.position = self.snapshot_position();
+        self.persist.position = self.replication.snapshot_position(&self.persist);
         let done = act(&mut self.persist, &mut self.keyspace);
         self.persist.position = None;
         done
-    }
-
-    /// The position that a snapshot would record now. A log has its own entries for that.
-    fn snapshot_position(&self) -> Option<Vec<u8>> {
-        (IS_HERE && self.replication.backlog.is_some() && !self.persist.log.is_on()).then(|| {
-            let (history, offset) = (self.replication.history(), self.replication.written());
-            format!("{} {offset} {}", String::from_utf8_lossy(&history), self.replication.database).into()
-        })
-    }
-
-    /// Counts a position that differs from the stored one as a change, so that the final snapshot is not skipped.
-    /// Heartbeats and promotions move the position without changing a key.
-    pub(in crate::engine) fn count_unsaved_position(&mut self) {
-        if self.snapshot_position().is_some_and(|position| self.persist.snapshots.saved_position() != Some(&position)) {
-            self.persist.changes += 1;
-        }
     }
 
     /// A store was read: the place in a stream is known that its snapshot tells.
@@ -289,7 +295,13 @@ impl Engine {
         if let Some(applied) = self.apply_slot_command(args) {
             match applied {
                 Err(fault) if fault.code() == "OOM" => return Err(no_memory_for(args.at(0))),
-                Err(fault) => self.fail_command(args.at(0), &fault.bytes()),
+                Err(fault) => self.replication.fail_command(
+                    &self.config,
+                    &mut self.metrics,
+                    args.at(0),
+                    &fault.bytes(),
+                    self.keyspace.now(),
+                ),
                 Ok(()) => {}
             }
             return Ok(());
@@ -299,7 +311,13 @@ impl Engine {
             Err(fault) => {
                 // The rest of this error quotes the arguments, which do not belong in the log.
                 let (error, unknown) = (fault.bytes(), &b"ERR unknown command"[..]);
-                self.fail_command(args.at(0), if error.starts_with(unknown) { unknown } else { &error });
+                self.replication.fail_command(
+                    &self.config,
+                    &mut self.metrics,
+                    args.at(0),
+                    if error.starts_with(unknown) { unknown } else { &error },
+                    self.keyspace.now(),
+                );
                 return Ok(());
             }
         };
@@ -326,13 +344,14 @@ impl Engine {
     fn run_replicated(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> bool {
         let replayed = self.replay_effect(id, command, args, out, OnWait::Leave);
         if let Replayed::Failed(error) = replayed {
-            self.fail_command(command.spec.name.as_bytes(), error);
+            self.replication.fail_command(
+                &self.config,
+                &mut self.metrics,
+                command.spec.name.as_bytes(),
+                error,
+                self.keyspace.now(),
+            );
         }
         replayed != Replayed::NoMemory
-    }
-
-    fn fail_command(&mut self, name: &[u8], error: &[u8]) {
-        self.metrics.stats.unexpected_errors += 1;
-        self.replication.report_failed_command(&self.config, name, error, self.keyspace.now());
     }
 }

@@ -36,6 +36,7 @@ use super::{Call, Engine, PowerHandler, SessionId, Sessions};
 use crate::bytes::{hash_bytes, Rng};
 use crate::cluster::Facts;
 use crate::commands::{Handled, Outcome};
+use crate::keyspace::Keyspace;
 use crate::resp::Fault;
 use backlog::Backlog;
 use replica::Master;
@@ -420,6 +421,12 @@ impl Replication {
     pub fn uses_tls(&self, link: &Session) -> bool {
         self.settings.is_secured && matches!(link.purpose(), Some(Purpose::Master | Purpose::Sentinel(..)))
     }
+
+    /// Sets `replica-read-only`.
+    pub(super) fn set_read_only(&mut self, keyspace: &mut Keyspace, is_read_only: bool) {
+        self.settings.is_read_only = is_read_only;
+        keyspace.set_writable_replica(self.is_replica() && !is_read_only);
+    }
 }
 
 fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
@@ -448,12 +455,6 @@ fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl Engine {
-    /// Sets `replica-read-only`.
-    pub(super) fn set_replica_read_only(&mut self, is_read_only: bool) {
-        self.replication.settings.is_read_only = is_read_only;
-        self.keyspace.set_writable_replica(self.replication.is_replica() && !is_read_only);
-    }
-
     /// Does what time asks of replication.
     pub(super) fn tick_replication(&mut self) {
         if !IS_HERE {

@@ -352,7 +352,7 @@ impl Engine {
         }
         self.config.host().role_changed(self.replication.is_replica());
         self.keyspace.hides_expired = self.replication.master.is_some();
-        self.set_replica_read_only(self.replication.settings.is_read_only);
+        self.replication.set_read_only(&mut self.keyspace, self.replication.settings.is_read_only);
         self.refresh_listeners();
         self.sessions.next_epoch();
         if self.replication.master.is_some() {

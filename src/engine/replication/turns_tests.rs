@@ -69,12 +69,12 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     net.ask(0, "SET b 1");
     assert_eq!(net.digest(0), net.digest(1));
     assert_eq!(net.servers[1].replication.next_tick(net.servers[1].keyspace.now()), None, "time wakes nobody");
-    let kept = net.servers[1].remember(session).unwrap();
+    let kept = net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session).unwrap();
     // Half a command is nothing that can be kept.
     net.servers[1].receive(session, b"*1\r\n$4\r\n");
-    assert_eq!(net.servers[1].remember(session), None);
+    assert_eq!(net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session), None);
     net.servers[1].receive(session, b"PING\r\n");
-    let later = net.servers[1].remember(session).unwrap();
+    let later = net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session).unwrap();
     assert_ne!(kept, later);
     // It wakes, and goes on; where the data is from another moment it does not.
     let again = net.servers[1].open(false);

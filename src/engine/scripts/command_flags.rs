@@ -3,6 +3,8 @@
 use super::cache::shebang;
 use super::{Script, Scripts};
 use crate::commands::spec::{flags, marks, Spec};
+use crate::engine::may_write::{visit_request, RequestFlags};
+use crate::engine::{Command, SessionId, Sessions};
 use crate::resp::Args;
 
 impl Scripts {
@@ -39,5 +41,63 @@ impl Scripts {
         } else {
             self.interpreter.as_ref()?.functions.find(script).map(|function| function.flags)
         }
+    }
+
+    /// Returns the flags of a request, including those of its script or its queued commands.
+    pub(in crate::engine) fn request_flags(
+        &self,
+        sessions: &Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+    ) -> RequestFlags {
+        let (mut any, mut all) = (0, u32::MAX);
+        visit_request(sessions.get(id), command, args, &mut |spec, args| {
+            let flags = self.command_flags(spec, args);
+            any |= flags;
+            all &= flags;
+        });
+        RequestFlags(any & !flags::STALE | all & flags::STALE)
+    }
+
+    /// Whether all writes of a request only delete whole keys.
+    pub(in crate::engine) fn only_deletes(
+        &self,
+        sessions: &Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+    ) -> bool {
+        let mut all = true;
+        visit_request(sessions.get(id), command, args, &mut |spec, args| {
+            all &= spec.is_marked(marks::DELETES_KEYS) || !RequestFlags(self.command_flags(spec, args)).writes();
+        });
+        all
+    }
+
+    /// Whether a request may write a key that `matches`, or, with `or_reads`, names such a key at all.
+    ///
+    /// Scripts can write keys that they do not declare, and so can keyless writes such as FLUSHALL. Both count as
+    /// writing every key, because stopping a script at the first such key would leave it half done.
+    pub(in crate::engine) fn may_write_key(
+        &self,
+        sessions: &Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        or_reads: bool,
+        matches: &dyn Fn(&[u8]) -> bool,
+    ) -> bool {
+        let mut found = false;
+        visit_request(sessions.get(id), command, args, &mut |spec, args| {
+            let may_write = RequestFlags(self.command_flags(spec, args)).may_write() && !spec.has(flags::PUBSUB);
+            let mut has_keys = false;
+            spec.visit_keys(args, &mut |at, _| {
+                has_keys = true;
+                found |= (may_write || or_reads) && matches(args.at(at));
+            });
+            found |= may_write && (!has_keys || spec.runs_script());
+        });
+        found
     }
 }

@@ -5,6 +5,8 @@
 
 use super::{Engine, Interpreter, Run};
 use crate::commands::spec::Spec;
+use crate::engine::Scripts;
+use crate::keyspace::Keyspace;
 use crate::memory::{Need, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 
@@ -65,15 +67,17 @@ impl KeysInUse {
     }
 }
 
-impl Engine {
+impl Scripts {
     /// Protects a command's keys from eviction until the script ends.
     #[cold]
-    pub(super) fn spare_for_script(&mut self, spec: &Spec, args: Args) {
+    pub(super) fn spare_keys(&mut self, keyspace: &Keyspace, spec: &Spec, args: Args) {
         spec.visit_keys(args, &mut |index, _| {
-            self.scripts.keys_in_use.add(self.keyspace.hash_of(args.get(index).unwrap_or_default()));
+            self.keys_in_use.add(keyspace.hash_of(args.get(index).unwrap_or_default()));
         });
     }
+}
 
+impl Engine {
     /// Makes room for the next steps of a script. Nothing may borrow from its machine.
     #[cold]
     pub(super) fn keep_headroom(&mut self, Interpreter { machine, cache, .. }: &mut Interpreter, run: &mut Run) {

@@ -9,7 +9,7 @@ use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::may_write::RequestFlags;
 use crate::engine::table::{Command, Run as Runs, Table};
-use crate::engine::Engine;
+use crate::engine::{Acl, Config, Engine, Metrics, Sessions};
 use crate::lua::{excerpt, Machine, Value};
 use crate::resp::{Args, Fault, Span};
 
@@ -135,12 +135,109 @@ pub(super) fn argument_size(machine: &Machine) -> usize {
 
 const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
 
+/// The functions that run no command.
+#[inline(never)]
+fn serve_utility(
+    sessions: &Sessions,
+    config: &Config,
+    acl: &Acl,
+    table: &Table,
+    machine: &mut Machine,
+    run: &mut Run,
+    words: &mut Words,
+    number: u32,
+) {
+    let name = FUNCTIONS.get(number as usize).copied().unwrap_or_default();
+    let given = machine.arguments().len();
+    let first = machine.arguments().first().copied().unwrap_or(Value::NIL);
+    let answer: Raised = match name {
+        "error_reply" | "status_reply" if given != 1 || !first.is_string() => {
+            Ok(error(machine, b"ERR wrong number or type of arguments", false))
+        }
+        "error_reply" if !machine.require(argument_size(machine)) => Err(NO_MEMORY),
+        "error_reply" => {
+            let text = machine.bytes(first);
+            let text = text.strip_prefix(b"-").unwrap_or(text).to_vec();
+            let text = if text.is_empty() { b"ERR ".to_vec() } else { text };
+            Ok(error(machine, &text, false))
+        }
+        "status_reply" => {
+            let table = machine.table(0, 1);
+            machine.set_field(table, b"ok", first);
+            Ok(table)
+        }
+        "sha1hex" if given != 1 => Err("ERR wrong number of arguments"),
+        "sha1hex" => {
+            machine.charge(machine.bytes(first).len());
+            let hash = if first.is_number() { sha1_hex(&machine.text(first)) } else { sha1_hex(machine.bytes(first)) };
+            Ok(machine.string(&hash))
+        }
+        "log" => log_line(machine).map(|(level, text)| {
+            config.log(level, &text);
+            Value::NIL
+        }),
+        "register_function" => Err("ERR redis.register_function can only be called on FUNCTION LOAD command"),
+        "setresp" if given != 1 => Err("ERR redis.setresp() requires one argument."),
+        "setresp" => match first.as_number() {
+            Some(version) if version == 2.0 || version == 3.0 => {
+                run.resp3 = version == 3.0;
+                Ok(Value::NIL)
+            }
+            _ => Err("ERR RESP version must be 2 or 3."),
+        },
+        "set_repl" if given != 1 => Err("ERR redis.set_repl() requires one argument."),
+        "set_repl" => match first.as_number() {
+            Some(flags) if (0.0..=3.0).contains(&flags) => {
+                run.deaf = !(flags as u8) & (LOG | REPLICAS);
+                Ok(Value::NIL)
+            }
+            _ => Err("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."),
+        },
+        "replicate_commands" => Ok(Value::TRUE),
+        "acl_check_cmd" => match gather(machine, words) {
+            Err(text) => Err(text),
+            Ok(()) => match find_command(table, words.args()) {
+                Err(_) => Err("ERR Invalid command passed to redis.acl_check_cmd()"),
+                Ok(command) => Ok(Value::boolean(acl.is_permitted(sessions, run.session, command, words.args()))),
+            },
+        },
+        "breakpoint" => Ok(Value::FALSE),
+        _ => Ok(Value::NIL),
+    };
+    match answer {
+        Ok(Value::NIL) if name != "breakpoint" => machine.answer(&[]),
+        Ok(value) => machine.answer(&[value]),
+        Err(text) => {
+            let error = error(machine, text.as_bytes(), false);
+            machine.raise(error);
+        }
+    }
+}
+
+/// Counts a command that a script was not allowed to run, even if the script catches the error.
+fn count_rejection(metrics: &mut Metrics, table: &Table, words: &Words, fault: Fault) -> (Fault, bool) {
+    if let Ok(command) = find_command(table, words.args()) {
+        metrics.count_rejected(command);
+    }
+    metrics.count_error(fault.code());
+    (fault, true)
+}
+
 impl Engine {
     /// Does what a script called.
     pub(super) fn serve_script(&mut self, scripts: &mut Interpreter, run: &mut Run, number: u32) {
         match number {
             CALL | PCALL => self.serve_call(scripts, run, number == CALL),
-            _ => self.serve_utility(&mut scripts.machine, run, &mut scripts.words, number),
+            _ => serve_utility(
+                &self.sessions,
+                &self.config,
+                &self.acl,
+                &self.table,
+                &mut scripts.machine,
+                run,
+                &mut scripts.words,
+                number,
+            ),
         }
         scripts.words.trim();
     }
@@ -156,7 +253,7 @@ impl Engine {
         let answer = match gather(machine, words) {
             Ok(()) => self
                 .lending(machine, cache, |engine| engine.call_from_script(run, words))
-                .map_err(|fault| self.count_rejection(words, fault)),
+                .map_err(|fault| count_rejection(&mut self.metrics, &self.table, words, fault)),
             Err(text) => Err((Fault::Text(text), false)),
         };
         if answer.is_ok() && words.reply.len() > RETAINED {
@@ -164,7 +261,7 @@ impl Engine {
             // The buffer may have doubled for its last bytes.
             words.reply.shrink_to_fit();
             if let Ok(command) = find_command(&self.table, words.args()) {
-                self.spare_for_script(command.spec, words.args());
+                self.scripts.spare_keys(&self.keyspace, command.spec, words.args());
             }
             self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, longest, size));
         }
@@ -180,88 +277,6 @@ impl Engine {
             false => machine.answer(&[value]),
         }
         machine.charge(words.reply.len() / 16);
-    }
-
-    /// The functions that run no command.
-    #[inline(never)]
-    fn serve_utility(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, number: u32) {
-        let name = FUNCTIONS.get(number as usize).copied().unwrap_or_default();
-        let given = machine.arguments().len();
-        let first = machine.arguments().first().copied().unwrap_or(Value::NIL);
-        let answer: Raised = match name {
-            "error_reply" | "status_reply" if given != 1 || !first.is_string() => {
-                Ok(error(machine, b"ERR wrong number or type of arguments", false))
-            }
-            "error_reply" if !machine.require(argument_size(machine)) => Err(NO_MEMORY),
-            "error_reply" => {
-                let text = machine.bytes(first);
-                let text = text.strip_prefix(b"-").unwrap_or(text).to_vec();
-                let text = if text.is_empty() { b"ERR ".to_vec() } else { text };
-                Ok(error(machine, &text, false))
-            }
-            "status_reply" => {
-                let table = machine.table(0, 1);
-                machine.set_field(table, b"ok", first);
-                Ok(table)
-            }
-            "sha1hex" if given != 1 => Err("ERR wrong number of arguments"),
-            "sha1hex" => {
-                machine.charge(machine.bytes(first).len());
-                let hash =
-                    if first.is_number() { sha1_hex(&machine.text(first)) } else { sha1_hex(machine.bytes(first)) };
-                Ok(machine.string(&hash))
-            }
-            "log" => log_line(machine).map(|(level, text)| {
-                self.config.log(level, &text);
-                Value::NIL
-            }),
-            "register_function" => Err("ERR redis.register_function can only be called on FUNCTION LOAD command"),
-            "setresp" if given != 1 => Err("ERR redis.setresp() requires one argument."),
-            "setresp" => match first.as_number() {
-                Some(version) if version == 2.0 || version == 3.0 => {
-                    run.resp3 = version == 3.0;
-                    Ok(Value::NIL)
-                }
-                _ => Err("ERR RESP version must be 2 or 3."),
-            },
-            "set_repl" if given != 1 => Err("ERR redis.set_repl() requires one argument."),
-            "set_repl" => match first.as_number() {
-                Some(flags) if (0.0..=3.0).contains(&flags) => {
-                    run.deaf = !(flags as u8) & (LOG | REPLICAS);
-                    Ok(Value::NIL)
-                }
-                _ => Err("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."),
-            },
-            "replicate_commands" => Ok(Value::TRUE),
-            "acl_check_cmd" => match gather(machine, words) {
-                Err(text) => Err(text),
-                Ok(()) => match find_command(&self.table, words.args()) {
-                    Err(_) => Err("ERR Invalid command passed to redis.acl_check_cmd()"),
-                    Ok(command) => {
-                        Ok(Value::boolean(self.acl.is_permitted(&self.sessions, run.session, command, words.args())))
-                    }
-                },
-            },
-            "breakpoint" => Ok(Value::FALSE),
-            _ => Ok(Value::NIL),
-        };
-        match answer {
-            Ok(Value::NIL) if name != "breakpoint" => machine.answer(&[]),
-            Ok(value) => machine.answer(&[value]),
-            Err(text) => {
-                let error = error(machine, text.as_bytes(), false);
-                machine.raise(error);
-            }
-        }
-    }
-
-    /// Counts a command that a script was not allowed to run, even if the script catches the error.
-    fn count_rejection(&mut self, words: &Words, fault: Fault) -> (Fault, bool) {
-        if let Ok(command) = find_command(&self.table, words.args()) {
-            self.metrics.count_rejected(command);
-        }
-        self.metrics.count_error(fault.code());
-        (fault, true)
     }
 
     /// Runs a command for a script: gates, reply, and all that it sets off for others.

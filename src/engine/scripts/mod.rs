@@ -484,7 +484,7 @@ impl Engine {
         machine.start(machine.pinned(function), if is_function { &given } else { &[] });
 
         if self.memory.usage().is_some_and(|usage| usage.is_tight()) {
-            self.spare_for_script(call.spec, call.args);
+            self.scripts.spare_keys(&self.keyspace, call.spec, call.args);
         }
         self.effects.begin_unit();
         let mut left = self.scripts.step_limit;

@@ -6,7 +6,7 @@ mod shown;
 pub use commands::TABLE;
 
 use super::session::Purpose;
-use super::{Engine, Host, HostError, SessionId, Table};
+use super::{ClusterNode, Engine, Host, HostError, SessionId, Table};
 use crate::bytes::constant::{compare, find};
 use crate::resp::{Ending, Reply};
 use crate::sentinel::{Request, Sentinel};
@@ -114,16 +114,16 @@ impl SentinelMode {
     }
 }
 
-impl Engine {
-    /// What clients are told that this is.
-    pub(super) fn mode(&self) -> &'static str {
-        match (self.sentinel.is_enabled(), self.cluster.is_enabled()) {
-            (true, _) => "sentinel",
-            (_, true) => "cluster",
-            _ => "standalone",
-        }
+/// What clients are told that this is.
+pub(super) fn mode(cluster: &ClusterNode, sentinel: &SentinelMode) -> &'static str {
+    match (sentinel.is_enabled(), cluster.is_enabled()) {
+        (true, _) => "sentinel",
+        (_, true) => "cluster",
+        _ => "standalone",
     }
+}
 
+impl Engine {
     pub(super) fn tick_sentinel(&mut self) {
         if self.sentinel.is_enabled() {
             self.advance_sentinel();

@@ -15,9 +15,9 @@ fn engine() -> Engine {
 /// Reads a file in pieces of `size` bytes; whether it was sound.
 fn import(engine: &mut Engine, file: &[u8], size: usize, replaces: bool) -> bool {
     let session = engine.open(true);
-    engine.begin_import(session, replaces);
+    engine.loading.begin_import(&mut engine.keyspace, &engine.shared, session, replaces);
     if size % 2 == 1 {
-        engine.skip_unsupported_keys();
+        engine.loading.skip_unsupported_keys();
     }
     let mut ended = false;
     let mut sound = true;

@@ -133,7 +133,11 @@ pub(in crate::engine::cluster) fn getslotmigrations(engine: &mut Engine, call: C
     reply.array(moves.len());
     for one in moves.iter().rev() {
         let ranges = one.slots.to_string();
-        let left = if one.is_export && !one.stage.is_over() { engine.left_to_export(one.transfer) } else { 0 };
+        let left = if one.is_export && !one.stage.is_over() {
+            engine.cluster.left_to_export(&engine.keyspace, &engine.scripts, one.transfer)
+        } else {
+            0
+        };
         let texts: [(&str, &[u8]); 5] = [
             ("name", &one.name),
             ("operation", if one.is_export { b"EXPORT" } else { b"IMPORT" }),
