@@ -218,17 +218,6 @@ impl Engine {
             )
     }
 
-    /// Whether a GET that has succeeded for a session would succeed again, with nobody to observe it.
-    pub(super) fn admits_repeated_reads(&self, session: &Session) -> bool {
-        // These rules accepted the first read, and do not treat a second one differently.
-        let is_settled = |rule| matches!(rule, Rule::Routing | Rule::Memory | Rule::Store | Rule::Role);
-        is_unobserved(self, session)
-            && Rule::all(
-                #[inline(always)]
-                |rule| is_settled(rule) || !rule.applies(self, session),
-            )
-    }
-
     /// Decides whether a command runs or waits, or returns the error of the first rule that rejects it.
     #[inline]
     pub(super) fn admit(&mut self, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
@@ -236,5 +225,21 @@ impl Engine {
             return Ok(Admission::Run);
         }
         Rule::evaluate(self, id, command, args)
+    }
+
+    /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read
+    /// does more than a second one in the same second would have to.
+    pub fn copies_for(&self, id: SessionId) -> Option<usize> {
+        let session = self.sessions.get(id)?;
+        // These rules accepted the first read, and do not treat a second one differently.
+        let is_settled = |rule| matches!(rule, Rule::Routing | Rule::Memory | Rule::Store | Rule::Role);
+        let is_admitted = is_unobserved(self, session)
+            && Rule::all(
+                #[inline(always)]
+                |rule| is_settled(rule) || !rule.applies(self, session),
+            );
+        let is_plain = is_admitted && !session.holds_input() && !session.no_touch;
+        let is_counted = self.metrics.times_everybody() || self.keyspace.counts_uses();
+        (is_plain && !is_counted).then_some(session.db)
     }
 }

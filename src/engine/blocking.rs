@@ -3,12 +3,13 @@
 //! A waiting command is kept whole and run again when one of its keys was written. Clients are served per key in
 //! the order in which they began to wait; keys in the order in which they were written.
 
-use super::call::OnWait;
-use super::session::{Blocked, KeptArgs, Session, Sessions};
+mod serve;
+
+use super::session::{Blocked, KeptArgs, Session, Sessions, ASKED};
 use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
 use crate::memory::Need;
-use crate::resp::{join, Args, Fault, Reply};
+use crate::resp::{Args, Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use std::collections::VecDeque;
 
@@ -32,7 +33,7 @@ pub(super) struct StoreWait {
 
 /// The blocked sessions, indexed by what unblocks them.
 #[derive(Default)]
-pub(crate) struct Waits {
+pub struct Waits {
     queues: OrderedMap<(usize, Box<[u8]>), VecDeque<SessionId>>,
     deadlines: OrderedSet<(i64, SessionId)>,
     /// Keys that were written and that somebody waits for, in order.
@@ -224,6 +225,11 @@ impl Waits {
         self.set_retry(id, session, None);
         true
     }
+
+    /// When a blocked client must be served or timed out, in milliseconds since 1970.
+    pub fn next_due(&self) -> Option<i64> {
+        self.has_ready().then_some(0).or(self.next_deadline())
+    }
 }
 
 impl crate::memory::Relocate for Waits {
@@ -277,165 +283,12 @@ impl Engine {
     pub(super) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
         let blocked = self.sessions.get_mut(id)?.blocked.take()?;
         self.waits.remove(id, &blocked);
-        self.forget_question(id, &blocked);
-        self.leave_script(id, &blocked);
+        if blocked.wait.kind == ASKED {
+            self.sessions.disconnect_links_of(id);
+            self.cluster.cancel_moves_of(&mut self.keyspace, &mut self.sessions, &self.config, id);
+        }
+        self.scripts.leave(&mut self.sessions, &mut self.metrics, id, &blocked, self.keyspace.now());
         self.refresh_listeners();
         Some(blocked)
-    }
-
-    /// Unblocks a session with a reply, and schedules its buffered input.
-    pub(super) fn unblock_with(&mut self, id: SessionId, write: impl FnOnce(&mut Reply)) {
-        let blocked = self.unblock(id);
-        self.finish_blocked(id, blocked, write);
-        self.sessions.resume(id);
-    }
-
-    /// Ends a wait with what its time-out answers, and goes on with the session's input later.
-    pub(super) fn time_out(&mut self, id: SessionId) {
-        self.shared.save_session(&self.sessions, &self.memory, id);
-        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
-        let on_timeout = blocked.wait.on_timeout;
-        let ack = self.waits.acks.iter().find(|ack| ack.session == id);
-        let counts = ack.map(|ack| ack.count(&self.persist, &self.replication, &self.sessions));
-        self.unblock_with(id, |reply| match counts {
-            Some(counts) => counts.write(reply),
-            None => on_timeout.write(reply),
-        });
-    }
-
-    /// Ends all waits, and the connections that wait: what they wait for does not come here any more.
-    pub(super) fn send_waiting_away(&mut self) {
-        for id in self.sessions.select(&|session| session.blocked.is_some()) {
-            self.unblock_with(id, |reply| {
-                reply.error(&Fault::Text(
-                    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)",
-                ));
-            });
-            if let Some(session) = self.sessions.get_mut(id) {
-                session.closing |= !session.internal;
-            }
-        }
-    }
-
-    /// Ends the waits whose time is up.
-    pub(super) fn time_out_waits(&mut self) {
-        while let Some(&(deadline, id)) = self.waits.deadlines.first() {
-            if deadline > self.keyspace.now() || self.waits.awaits_turn(id) {
-                break;
-            }
-            if !(cfg!(feature = "streams") && self.waits.retry_soon(&mut self.sessions, id, deadline)) {
-                self.time_out(id);
-            }
-        }
-    }
-
-    /// Runs the waiting commands of written keys again, until no key is left that could serve somebody.
-    #[inline(always)]
-    pub(super) fn serve_waits(&mut self) {
-        if !self.waits.ready.is_empty() {
-            self.serve_ready();
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn serve_ready(&mut self) {
-        // Blocked clients must not see the intermediate state of an import or a script.
-        if self.keyspace.holds_expiry || self.scripts.is_running() || self.shared.is_passive() {
-            return;
-        }
-        let buffered = self.sessions.buffer_bytes();
-        while let Some((db, key)) = self.waits.ready.pop_front() {
-            let Some(queue) = self.waits.queues.get(&(db, key.clone())) else { continue };
-            for id in queue.clone() {
-                let replies = self.sessions.buffer_bytes().saturating_sub(buffered);
-                if !self.shared.is_enabled() && self.memory.should_send_first(replies) {
-                    self.waits.deferred.insert((db, key));
-                    self.waits.has_yielded = true;
-                    break;
-                }
-                if self.sessions.get(id).is_some_and(|session| !session.asks) {
-                    self.retry_for(id, db, &key);
-                }
-            }
-        }
-    }
-
-    /// Runs a session's waiting command again if `key` is what it waits for.
-    fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
-        let Some(session) = self.sessions.get(id) else { return };
-        let Some(blocked) = &session.blocked else { return };
-        if self.scripts.is_running() {
-            return;
-        }
-        let request = || self.scripts.request_flags(&self.sessions, id, blocked.command, blocked.args.args());
-        if self.pauses.is_active() && self.pauses.applies_to(session, blocked.command, request()) {
-            self.waits.deferred.insert((db, key.into()));
-            return;
-        }
-        let (kind, any_change) = (blocked.wait.kind, blocked.wait.any_change);
-        let fits = self.keyspace.keys(db).peek(key).is_some_and(|entry| entry.value().type_name() == kind);
-        if fits || any_change {
-            self.retry(id);
-            self.settle_changes();
-        }
-    }
-
-    /// A session's host is there: it gets what it waits for, if that has come, or is told that its time is up.
-    pub fn ask_again(&mut self, id: SessionId) {
-        let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
-        let (db, deadline) = (blocked.db, blocked.wait.deadline);
-        for at in 0..blocked.wait.keys.len() {
-            let blocked = self.sessions.get(id).and_then(|session| session.blocked.as_ref());
-            let Some(key) = blocked.and_then(|blocked| blocked.wait.keys.get(at)).cloned() else { break };
-            self.retry_for(id, db, &key);
-        }
-        self.serve_store_waits(Some(id));
-        if deadline.is_some_and(|deadline| deadline <= self.keyspace.now()) {
-            self.time_out(id);
-        }
-        self.serve_waits();
-        self.finish();
-    }
-
-    fn retry(&mut self, id: SessionId) {
-        self.shared.save_session(&self.sessions, &self.memory, id);
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        let Some(blocked) = session.blocked.take() else { return };
-        let mut out = session.take_output();
-        let db = std::mem::replace(&mut session.db, blocked.db);
-        // Permissions may have changed while it waited.
-        let permitted = match self.sessions.get(id).is_some_and(|session| !session.unrestricted) {
-            true => self.acl.check_permission(
-                &mut self.sessions,
-                id,
-                blocked.command,
-                blocked.args.args(),
-                self.keyspace.now(),
-            ),
-            false => Ok(()),
-        };
-        let permitted = permitted.and_then(|()| self.check_room(id, blocked.command, blocked.args.args()));
-        let served = match permitted {
-            Ok(()) => self.run_inside(id, blocked.command, blocked.args.args(), &mut out, OnWait::Leave),
-            Err(fault) => {
-                self.metrics.count_rejected(blocked.command);
-                self.refuse(id, &fault, &mut out);
-                true
-            }
-        };
-        if let Some(session) = self.sessions.get_mut(id) {
-            session.db = db;
-            join(&mut out, &mut session.out);
-            session.out = out;
-            session.blocked = Some(blocked);
-            if served {
-                self.unblock(id);
-                self.sessions.list(id);
-                self.sessions.resume(id);
-            } else if cfg!(feature = "streams") {
-                self.waits.set_retry(id, session, self.waits.next_retry);
-            }
-        }
     }
 }

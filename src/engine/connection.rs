@@ -170,7 +170,7 @@ fn hello(engine: &mut Engine, call: Call) -> Handled {
     // The reply is in the protocol that was just chosen.
     let (resp3, id) = (session.resp3, session.client_id);
     let role = if engine.replication.is_replica() { "replica" } else { "master" };
-    let (mode, is_sentinel) = (super::sentinel::mode(&engine.cluster, &engine.sentinel), engine.sentinel.is_enabled());
+    let (mode, is_sentinel) = (engine.sentinel.mode(&engine.cluster), engine.sentinel.is_enabled());
     let mut reply = Reply::new(call.out, resp3);
     reply.map(7 - is_sentinel as usize);
     for (key, value) in [("server", "redis"), ("version", REDIS_VERSION)] {

@@ -31,15 +31,6 @@ impl Metrics {
 }
 
 impl Engine {
-    /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read
-    /// does more than a second one in the same second would have to.
-    pub fn copies_for(&self, id: SessionId) -> Option<usize> {
-        let session = self.sessions.get(id)?;
-        let is_plain = self.admits_repeated_reads(session) && !session.holds_input() && !session.no_touch;
-        let is_counted = self.metrics.times_everybody() || self.keyspace.counts_uses();
-        (is_plain && !is_counted).then_some(session.db)
-    }
-
     /// [`Engine::call`] of a command whose index in the table is known; its name stands among `args` all the same.
     #[inline]
     pub fn call_known(&mut self, id: SessionId, index: usize, args: Args, out: &mut Vec<u8>) {

@@ -150,7 +150,14 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             }
             let port = parse_i64(args.at(3)).and_then(|port| u16::try_from(port).ok()).filter(|&port| port > 0);
             let port = port.ok_or(Fault::Text("ERR Invalid TCP port specified"))?;
-            return Ok(engine.ask_elsewhere(call.session, args.at(2), port, args.skip(4)));
+            return Ok(engine.sessions.ask_elsewhere(
+                &mut engine.metrics,
+                call.session,
+                args.at(2),
+                port,
+                args.skip(4),
+                engine.keyspace.now(),
+            ));
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;

@@ -8,6 +8,8 @@
 //! - in the background while the database is busy, so that they do not pile up;
 //! - otherwise all at once, [`DELAY_MS`] after the first of them expired.
 
+mod loaded;
+
 use super::table::Command;
 use super::{Engine, Memory, Metrics};
 use crate::commands::spec::marks;
@@ -91,7 +93,9 @@ impl Engine {
     fn expire_for_one_write(&mut self) -> bool {
         let logged = self.persist.log.waiting_bytes();
         for _ in 0..SLICES_PER_TICK {
-            if !self.expire_slice() {
+            let has_more = self.expiry.run_slice(&mut self.keyspace, &mut self.metrics);
+            self.settle_changes();
+            if !has_more {
                 return false;
             }
             if self.persist.log.waiting_bytes() > logged + LOG_BYTES_PER_TICK {
@@ -99,13 +103,6 @@ impl Engine {
             }
         }
         true
-    }
-
-    /// Runs one slice and passes its effects on. Returns whether more keys may be due.
-    fn expire_slice(&mut self) -> bool {
-        let has_more = self.expiry.run_slice(&mut self.keyspace, &mut self.metrics);
-        self.settle_changes();
-        has_more
     }
 
     /// Removes the expired data that would change a command's result. Its keys have been loaded.
@@ -130,24 +127,6 @@ impl Engine {
                     }
                 }
             });
-        }
-    }
-
-    /// Removes expired keys from memory for as long as `is_needed`. It loads nothing.
-    #[cold]
-    pub(super) fn remove_loaded_expired(&mut self, is_needed: &dyn Fn(&mut Engine) -> bool) {
-        let now = self.keyspace.now();
-        if !self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses)
-            || self.expiry.deferral.as_ref().is_some_and(|deferral| deferral.clean_at == now)
-        {
-            return;
-        }
-        let mut has_more = self.keyspace.next_expiry().is_some_and(|at| at <= now);
-        while has_more && is_needed(self) && self.can_record_evictions(true) {
-            has_more = self.expire_slice();
-        }
-        if let Some(deferral) = self.expiry.deferral.as_mut().filter(|_| !has_more && self.memory.unloaded == 0) {
-            deferral.clean_at = now;
         }
     }
 

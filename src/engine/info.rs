@@ -111,7 +111,7 @@ fn server(engine: &Engine, text: &mut Section) {
     let id: String = (0..5).map(|_| format!("{:08x}", rng.next_u64() as u32)).collect();
     text.line("redis_version", REDIS_VERSION);
     text.line("cachelet_version", env!("CARGO_PKG_VERSION"));
-    text.line("redis_mode", super::sentinel::mode(&engine.cluster, &engine.sentinel));
+    text.line("redis_mode", engine.sentinel.mode(&engine.cluster));
     // Clients turn features off where it is 32, and integers have 64 bits here, too.
     text.line("arch_bits", 64);
     text.line("run_id", id);

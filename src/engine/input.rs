@@ -1,10 +1,10 @@
 //! Turns a session's input into commands, and buffers the input that cannot run yet.
 
 use super::cluster::HELD;
-use super::memory::has_room_for_reply;
+use super::memory::{has_room_for_reply, Spilled};
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
-use crate::memory::{leaving, reserve_urgently, RESERVE};
+use crate::memory::{has_piece, leaving, reserve_urgently, RESERVE};
 use crate::resp::{join, Args, Fault, Parsed, Reply};
 
 const WRITES_PAUSED: Fault =
@@ -29,48 +29,15 @@ fn prefetch(keyspace: &mut crate::keyspace::Keyspace, db: usize, input: &[u8]) -
 }
 
 impl Engine {
-    /// Hands in bytes that a session's client sent. Whole requests are run, the rest is kept.
-    pub fn receive(&mut self, id: SessionId, input: &[u8]) {
-        let now = self.keyspace.now();
-        self.metrics.stats.turns[0] += 1;
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        session.active = now;
-        session.traffic.0 += input.len() as u64;
-        if session.closing || session.killed {
-            return;
-        }
-        if session.link.is_some() {
-            self.receive_from_link(id, input);
-            return self.finish();
-        }
-        // Requests that wait for their turn run now if they hold much memory, which the new input may need.
-        let usage = if session.yields { self.memory.usage() } else { None };
-        let hoarded = usage.map_or(usize::MAX, |usage| usage.free() / 4);
-        let is_hoarding = |session: &&mut Session| session.yields && session.pending.capacity() > hoarded;
-        while let Some(session) = self.sessions.get_mut(id).filter(is_hoarding) {
-            session.yields = false;
-            self.go_on(id);
-        }
-        self.accept(id, input);
-        self.metrics.stats.bytes_in += input.len() as u64;
-        self.sessions.watch_idle(id);
-        self.finish();
-    }
-
     /// Runs or keeps a client's input.
     pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
         let Some(session) = self.sessions.get(id) else { return };
         if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
-            self.take_in(id, input);
+            let taken = self.process(id, input, usize::MAX);
+            self.keep(id, &input[taken..]);
         } else if self.keep(id, input) {
             self.go_on(id);
         }
-    }
-
-    /// Runs what is whole of `input`, before which nothing is kept, and keeps the rest.
-    fn take_in(&mut self, id: SessionId, input: &[u8]) {
-        let taken = self.process(id, input, usize::MAX);
-        self.keep(id, &input[taken..]);
     }
 
     /// Keeps input for later; false when there is nothing to go on with: it is too much and the session is closed for it, or there is no
@@ -94,8 +61,14 @@ impl Engine {
         let skips_steps = more > RESERVE.max(rest.len()) && more / 4 > held;
         let least = if skips_steps { more } else { rest.len() };
         let may_spill = !session.overflow.is_empty() || cfg!(feature = "server") && self.pauses.is_active();
-        if may_spill && self.spill_input(id, rest) {
-            return false;
+        match if may_spill { self.memory.spill_input(&mut self.sessions, &self.pauses, id, rest) } else { Spilled::No }
+        {
+            Spilled::No => {}
+            Spilled::Yes => return false,
+            Spilled::Full => {
+                self.close_for_input(id);
+                return false;
+            }
         }
         let grow = |engine: &mut Self| {
             let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
@@ -144,7 +117,8 @@ impl Engine {
         let held = session.unprocessed();
         if !waits && session.parser.as_mut().is_some_and(|parser| parser.refuse(held)) {
             (session.pending, session.processed) = (Vec::new(), 0);
-            self.take_in(id, rest);
+            let taken = self.process(id, rest, usize::MAX);
+            self.keep(id, &rest[taken..]);
         } else if let Some(parsed) =
             session.parser.as_mut().filter(|_| !waits).and_then(|parser| parser.refuse_after_parsed())
         {
@@ -257,7 +231,9 @@ impl Engine {
                         // The output cannot move while the command runs, and could divide the place for its value.
                         out = Vec::new();
                     }
-                    self.make_room_for_reply(&mut out);
+                    if !has_room_for_reply(&mut out) {
+                        self.grow_output(&mut out);
+                    }
                     self.memory.output_in_use = out.capacity();
                     if !self.run(id, args, &mut out) {
                         break;
@@ -363,5 +339,36 @@ impl Engine {
             self.metrics.count_rejected(command);
         }
         self.refuse(id, &fault, out);
+    }
+
+    /// Refuses the requests of the sessions that hold the most unprocessed input, while all together hold too much. Closes those
+    /// that hold more than one request. It visits all sessions, so it is called only when one of them holds a lot.
+    #[cold]
+    pub(in crate::engine) fn bound_sessions(&mut self) {
+        let input = self.sessions.limits.all_input;
+        // `pass_over` can call this function again. Without a limit, that call cannot recurse once for each session.
+        self.sessions.limits.all_input = usize::MAX;
+        while let Some(id) = self.sessions.largest(input, Session::unprocessed) {
+            self.pass_over(id, &[]);
+        }
+        self.sessions.limits.all_input = input;
+    }
+
+    /// Takes spilled input back for as long as the session can run it.
+    #[cold]
+    pub(in crate::engine) fn resume_spilled_input(&mut self, id: SessionId) {
+        let Some(mut waiting) = self.sessions.get_mut(id).map(|session| std::mem::take(&mut session.overflow)) else {
+            return;
+        };
+        while let Some(session) = self.sessions.get_mut(id) {
+            let Some(bytes) = waiting.next_len().filter(|_| !session.holds_input() && !session.stalled) else {
+                return session.overflow.append(waiting);
+            };
+            let has_reserve = |engine: &Self| engine.memory.usage().is_some_and(|usage| !usage.exhausted);
+            if !(has_piece(bytes) || self.make_piece(bytes) || has_reserve(self)) {
+                return self.close_for_input(id);
+            }
+            self.accept(id, &waiting.pop());
+        }
     }
 }

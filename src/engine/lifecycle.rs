@@ -1,7 +1,35 @@
-//! Opens and closes sessions, and releases what other parts of the engine hold for them.
+//! Opens and closes sessions, including the links to other servers.
 
-use super::{Engine, SessionId};
+use super::session::{Purpose, NOBODY};
+use super::{Engine, Metrics, SessionId, Sessions};
 use crate::resp::Fault;
+
+const LOST: Fault = Fault::Text("IOERR error or timeout talking to the other server");
+
+impl Sessions {
+    /// Opens an in-process session, which is never refused and has all permissions.
+    pub(super) fn open_internal(&mut self, metrics: &mut Metrics, now: i64) -> SessionId {
+        let (id, session) = self.insert(true, true, now);
+        session.set_user(NOBODY, true);
+        session.authenticated = true;
+        metrics.stats.sessions += 1;
+        id
+    }
+
+    /// Opens a link to another server, which the host must connect.
+    pub(super) fn open_link(
+        &mut self,
+        metrics: &mut Metrics,
+        host: String,
+        port: u16,
+        purpose: Purpose,
+        now: i64,
+    ) -> SessionId {
+        let id = self.open_internal(metrics, now);
+        self.dial(id, host, port, purpose);
+        id
+    }
+}
 
 impl Engine {
     /// Opens a session. An `internal` one is an in-process client: it need not authenticate, and it uses RESP3.
@@ -39,7 +67,9 @@ impl Engine {
         }
         self.end_link(id, None);
         self.lose_move(id);
-        self.drop_snapshot(id);
+        if self.sessions.drop_snapshot(&mut self.keyspace, id) {
+            self.update_snapshot_pause();
+        }
         if self.replication.remove_follower(id, self.keyspace.now()) {
             self.begin_snapshots();
         }
@@ -50,28 +80,22 @@ impl Engine {
         self.finish();
     }
 
-    /// Asks the host to close a session immediately. Nothing reaches the session from now on.
-    pub(super) fn kill(&mut self, id: SessionId) {
-        self.sessions.next_epoch();
-        self.unblock(id);
-        self.stop_listening(id);
-        self.drop_snapshot(id);
-        if let Some(session) = self.sessions.get_mut(id) {
-            session.killed = true;
-            session.pending = Vec::new();
-            session.processed = 0;
-            session.transaction = None;
+    /// Ends a link. Answers who asked, unless that is done: with the other side's reply, or that there is none.
+    pub(super) fn end_link(&mut self, id: SessionId, reply: Option<&[u8]>) {
+        let Some(link) = self.sessions.get_mut(id).and_then(|session| session.link.take()) else { return };
+        let asker = match link.purpose {
+            Purpose::Question(asker, _) => asker,
+            Purpose::Master => return self.replication.lose_master(&self.config, id, self.keyspace.now()),
+            Purpose::Bus => return self.cluster.lose_node(id),
+            Purpose::Migration(asker) => return self.end_migration(id, asker),
+            Purpose::Slots(_) => return self.lose_move(id),
+            Purpose::Sentinel(number, _) => return self.sentinel.link_closed(number, self.keyspace.now()),
+        };
+        if self.sessions.waits_for_link(asker) {
+            self.unblock_with(asker.session, |out| match reply {
+                Some(reply) => out.raw(reply),
+                None => out.error(&LOST),
+            });
         }
-        self.sessions.list(id);
-    }
-
-    /// Ends a session's WATCH, subscriptions, tracking and MONITOR.
-    pub(super) fn stop_listening(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        self.watches.remove_session(id, session);
-        self.subscriptions.remove_session(id, session);
-        self.tracking.remove_session(id, session);
-        self.monitors.remove_session(id, session);
-        self.refresh_listeners();
     }
 }

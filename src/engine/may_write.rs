@@ -1,7 +1,7 @@
 //! The one definition of "this request may write".
 //!
 //! A command's declaration is not enough to decide it: a script can declare its own flags, and EXEC stands for the
-//! queued commands. [`Scripts::request_flags`] resolves both. As in Redis, there are two levels:
+//! queued commands. `Scripts::request_flags` resolves both. As in Redis, there are two levels:
 //!
 //! - [`RequestFlags::may_write`]: the request might add to the replication stream. Everything that *delays* writes
 //!   uses this level: CLIENT PAUSE, failover, shutdown and migration.

@@ -12,6 +12,7 @@ mod admission;
 mod backup;
 mod blocking;
 mod call;
+mod changes;
 mod client;
 mod cluster;
 mod config;
@@ -22,6 +23,7 @@ mod deferred_expiry;
 mod digest;
 mod dispatch;
 mod effects;
+mod execute;
 mod expiry;
 mod hibernation;
 mod host;
@@ -39,6 +41,7 @@ mod output;
 mod persistence;
 mod pubsub;
 mod quota;
+mod release;
 mod replay;
 mod replication;
 mod scripts;
@@ -52,9 +55,12 @@ mod table;
 mod tick;
 mod tracking;
 mod transactions;
+mod transport;
+
 mod wait;
 
 pub use acl::{Acl, Entropy};
+pub use blocking::Waits;
 pub use call::Call;
 pub use cluster::{ClusterNode, Rebuild};
 pub use config::{read_directives, Config, Directive};
@@ -76,7 +82,7 @@ pub use table::{Command, List as CommandList, Table};
 use crate::commands::Handled;
 use crate::keyspace::Keyspace;
 use crate::persist::Persistence;
-use blocking::Waits;
+
 use call::help;
 use client::pause::{PauseReason, Pauses};
 
@@ -136,6 +142,8 @@ pub struct Engine {
     pub keyspace: Keyspace,
     /// Connections, in-process clients and links to other servers.
     pub sessions: Sessions,
+    /// Blocked commands.
+    pub waits: Waits,
     /// Parameter values, and the host's services.
     pub config: Config,
     /// Users and their permissions.
@@ -164,7 +172,7 @@ pub struct Engine {
     pub shutdown: Shutdown,
     /// The commands and their names.
     pub table: Table,
-    waits: Waits,
+
     watches: Watches,
     subscriptions: Subscriptions,
     tracking: TrackingTable,

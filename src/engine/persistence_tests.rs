@@ -371,7 +371,9 @@ fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, ma
     let mut next = self::engine();
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();
-    next.set_master(master);
+    if !master.is_empty() {
+        next.configure("replicaof", &[master]).unwrap();
+    }
     let mut recovery = next.begin_recovery(STORE, store.keys().cloned().collect(), Mode::Refuse);
     next.recover_from(&mut recovery, &mut |_, name| store.get(name).cloned()).unwrap();
     next.end_recovery(recovery, 1_000_000_000);

@@ -3,6 +3,8 @@
 //! Every table here is ordered, so that the same subscriptions are served in the same order in every run.
 //! Publishing costs one look-up in the channels, one match for each distinct pattern, and a copy for each receiver.
 
+mod delivery;
+
 #[cfg(feature = "subkey-events")]
 mod subkeys;
 
@@ -149,7 +151,7 @@ pub(crate) struct Subscriptions {
     patterns: Listeners,
     shard_channels: Listeners,
     /// `notify-keyspace-events`: the classes of events, and the kinds of channels that they go to.
-    notify: u32,
+    pub(super) notify: u32,
     /// The sum of [`registration_bytes`] over all subscriptions.
     bytes: usize,
 }
@@ -389,7 +391,10 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // There the bus brings it to all.
-        true => engine.tell_cluster(false, call.args.at(1), call.args.at(2)),
+        true => {
+            engine.cluster.publish(false, call.args.at(1), call.args.at(2));
+            engine.settle_cluster();
+        }
         false => engine.replication.tell_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
     }
     call.reply().count(receivers);
@@ -401,7 +406,10 @@ fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
     let (channel, message) = (call.args.at(1), call.args.at(2));
     let receivers = engine.publish_to_shard(channel, message);
     match engine.cluster.is_enabled() {
-        true => engine.tell_cluster(true, channel, message),
+        true => {
+            engine.cluster.publish(true, channel, message);
+            engine.settle_cluster();
+        }
         false => engine.replication.tell_followers(&[b"SPUBLISH", channel, message]),
     }
     call.reply().count(receivers);
@@ -458,91 +466,17 @@ fn pubsub_numpat(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    /// Sends a message to everybody who listens to `channel`, by name or by pattern; how many received it.
-    pub(super) fn publish(&mut self, channel: &[u8], message: &[u8]) -> usize {
-        if self.shared.is_enabled() {
-            self.effects.record_message([b"PUBLISH", channel, message]);
-        }
-        if self.subscriptions.is_empty() {
-            return 0;
-        }
-        let mut receivers = self.deliver(Kind::Channel, channel, &[b"message", channel, message]);
-        // A delivery can close a session, which removes its patterns.
-        let mut previous = None;
-        loop {
-            let matches = |pattern: &[u8]| glob::matches(pattern, channel, false);
-            let next = self.subscriptions.patterns.keys_after(previous.as_ref()).find(|pattern| matches(pattern));
-            let Some(pattern) = next.cloned() else { return receivers };
-            receivers += self.deliver(Kind::Pattern, &pattern, &[b"pmessage", &pattern, channel, message]);
-            previous = Some(pattern);
-        }
+/// Calls `publish` with each channel and message that `notify-keyspace-events` asks for about an event.
+pub(super) fn for_each_notification(event: &Event, notify: u32, publish: &mut impl FnMut(&[u8], &[u8])) {
+    let db = event.db;
+    if notify & NOTIFY_KEYSPACE != 0 {
+        publish(&[format!("__keyspace@{db}__:").as_bytes(), &event.key].concat(), event.name.as_bytes());
     }
-
-    /// Sends a message to everybody who listens to a shard channel; how many received it.
-    pub(super) fn publish_to_shard(&mut self, channel: &[u8], message: &[u8]) -> usize {
-        if self.shared.is_enabled() {
-            self.effects.record_message([b"SPUBLISH", channel, message]);
-        }
-        self.deliver(Kind::Shard, channel, &[b"smessage", channel, message])
+    if notify & NOTIFY_KEYEVENT != 0 {
+        publish(format!("__keyevent@{db}__:{}", event.name).as_bytes(), &event.key);
     }
-
-    /// Ends all subscriptions to a shard channel, and tells who had them.
-    pub(super) fn end_shard_channel(&mut self, name: &[u8]) {
-        let listeners = self.subscriptions.shard_channels.get(name);
-        let listeners: Vec<SessionId> = listeners.map(|ids| ids.iter().copied().collect()).unwrap_or_default();
-        for id in listeners {
-            self.subscriptions.remove(Kind::Shard, name, id);
-            let Some(session) = self.sessions.get_mut(id) else { continue };
-            if session.shard_channels.remove(name) {
-                session.subscribed_bytes -= registration_bytes(name);
-            }
-            let left = session.shard_channels.len();
-            self.write_to(id, |reply| {
-                reply.push(3);
-                reply.bulk(Kind::Shard.words().1);
-                reply.bulk(name);
-                reply.count(left);
-            });
-        }
-        self.refresh_listeners();
-    }
-
-    /// Writes a push to everybody who listens to `name`.
-    fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
-        let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
-        let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
-        let may_receive =
-            |&id: &SessionId| self.sessions.get(id).is_some_and(|one| one.may_receive(channel, by_pattern));
-        let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
-        let size = parts.iter().map(|part| part.len()).sum();
-        for &id in &listeners {
-            self.make_room_for_push(id, size);
-            self.write_to(id, |reply| {
-                reply.push(parts.len());
-                parts.iter().for_each(|part| reply.bulk(part));
-            });
-        }
-        listeners.len()
-    }
-
-    /// Publishes what happened to keys, as far as `notify-keyspace-events` asks for it.
-    pub(super) fn publish_events(&mut self, events: Vec<Event>) {
-        for event in events {
-            let db = event.db;
-            if self.subscriptions.notify & NOTIFY_KEYSPACE != 0 {
-                let channel = [format!("__keyspace@{db}__:").as_bytes(), &event.key].concat();
-                self.publish(&channel, event.name.as_bytes());
-            }
-            if self.subscriptions.notify & NOTIFY_KEYEVENT != 0 {
-                self.publish(format!("__keyevent@{db}__:{}", event.name).as_bytes(), &event.key);
-            }
-            #[cfg(feature = "subkey-events")]
-            subkeys::for_each_message(&event, self.subscriptions.notify, &mut |channel, message| {
-                self.publish(channel, message);
-            });
-        }
-    }
+    #[cfg(feature = "subkey-events")]
+    subkeys::for_each_message(event, notify, publish);
 }
 
 /// Bit of `notify-keyspace-events` for `__keyspace@…` channels, beside the classes of [`crate::keyspace::Class`].

@@ -1,8 +1,9 @@
-//! Runs an effect that was recorded elsewhere: in a log, by a master, or by the source of a slot migration.
+//! Runs commands that no client sent: those of the engine itself, and effects from a log, a master or a slot migration.
 //!
 //! Nobody reads the reply, but the caller must know whether the data now has the change. Any command can run out of memory.
 
 use super::call::OnWait;
+use super::session::KeptArgs;
 use super::{Command, Engine, SessionId};
 use crate::commands::spec::flags;
 use crate::resp::{lost, Args, Fault};
@@ -52,5 +53,14 @@ impl Engine {
             Some(error) if error.starts_with(b"OOM") || is_lua_memory(error) => Replayed::NoMemory,
             Some(error) => Replayed::Failed(error),
         }
+    }
+
+    /// Runs a command of the engine's own, without admission checks.
+    pub(super) fn run_here(&mut self, words: &[&[u8]]) {
+        let kept = KeptArgs::of(words.iter().copied());
+        let Ok(command) = self.find(kept.args()) else { return };
+        let id = self.open(true);
+        self.run_inside(id, command, kept.args(), &mut Vec::new(), OnWait::Refuse);
+        self.close(id);
     }
 }

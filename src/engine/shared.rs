@@ -294,9 +294,4 @@ impl Engine {
         }
         Err(Fault::NO_MEMORY)
     }
-
-    /// When a draft is needed to serve or time out a blocked client, in milliseconds since 1970.
-    pub fn next_wait_due(&self) -> Option<i64> {
-        self.waits.has_ready().then_some(0).or(self.waits.next_deadline())
-    }
 }

@@ -3,7 +3,7 @@
 //! A server first waits for its replicas to catch up, for at most `shutdown-timeout`.
 
 use super::session::ClientRef;
-use super::{Call, Engine, PauseReason};
+use super::{Call, Config, Engine, PauseReason, Replication, Scripts, Sessions};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::persist::Persistence;
@@ -65,6 +65,34 @@ impl Shutdown {
         let saves = (given("save") || given("nosave")).then(|| given("save"));
         self.request = Some(Request { client, saves, is_forced: given("force"), is_immediate: given("now") });
     }
+
+    /// Whether the shutdown must wait for a replica to catch up.
+    fn waits_for_replicas(
+        &mut self,
+        sessions: &Sessions,
+        config: &Config,
+        replication: &Replication,
+        scripts: &Scripts,
+        request: Request,
+        now: i64,
+    ) -> bool {
+        // A running script's writes reach the stream only when it ends. NOSAVE is the way to abandon a script.
+        let awaits_script = scripts.is_running() && request.saves != Some(false);
+        let lags = awaits_script || replication.has_lagging_follower(sessions);
+
+        let deadline = *self.deadline.get_or_insert_with(|| {
+            let seconds = config.parameter("shutdown-timeout").and_then(|text| parse_i64(&text)).unwrap_or(0);
+            if lags && seconds > 0 {
+                config.notice("Waiting for replicas before shutting down.");
+            }
+            now + seconds * 1000
+        });
+        if lags && now < deadline {
+            return true;
+        }
+        replication.log_final_offsets(sessions, config);
+        false
+    }
 }
 
 pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
@@ -112,35 +140,24 @@ impl Engine {
             self.resume_after_shutdown();
             return None;
         };
-        if !request.is_immediate && self.replication.has_followers() && self.waits_for_replicas(request) {
-            return Some(false);
+        if !request.is_immediate && self.replication.has_followers() {
+            // Pause even if no replica lags: the host keeps serving clients while it finishes writing to storage.
+            self.pauses.start(PauseReason::Shutdown, i64::MAX, &mut self.keyspace, &mut self.sessions);
+            self.replication.suspend(&mut self.sessions, self.keyspace.now());
+            self.feed_followers();
+            if self.shutdown.waits_for_replicas(
+                &self.sessions,
+                &self.config,
+                &self.replication,
+                &self.scripts,
+                request,
+                self.keyspace.now(),
+            ) {
+                return Some(false);
+            }
         }
         self.replication.count_unsaved_position(&mut self.persist);
         Some(true)
-    }
-
-    /// Stops the replication stream from growing, and returns whether the shutdown must wait for a replica to catch up.
-    fn waits_for_replicas(&mut self, request: Request) -> bool {
-        // Pause even if no replica lags: the host keeps serving clients while it finishes writing to storage.
-        self.pauses.start(PauseReason::Shutdown, i64::MAX, &mut self.keyspace, &mut self.sessions);
-        self.suspend_replication();
-        self.feed_followers();
-        // A running script's writes reach the stream only when it ends. NOSAVE is the way to abandon a script.
-        let awaits_script = self.scripts.is_running() && request.saves != Some(false);
-        let lags = awaits_script || self.replication.has_lagging_follower(&self.sessions);
-        let now = self.keyspace.now();
-        let deadline = *self.shutdown.deadline.get_or_insert_with(|| {
-            let seconds = self.config.parameter("shutdown-timeout").and_then(|text| parse_i64(&text)).unwrap_or(0);
-            if lags && seconds > 0 {
-                self.config.notice("Waiting for replicas before shutting down.");
-            }
-            now + seconds * 1000
-        });
-        if lags && now < deadline {
-            return true;
-        }
-        self.replication.log_final_offsets(&self.sessions, &self.config);
-        false
     }
 
     /// Reports that saving before the shutdown failed. Withdraws the request, tells its client and returns true, unless

@@ -41,7 +41,10 @@ impl Engine {
         self.tick_replication();
         self.tick_cluster();
         self.tick_moves();
-        self.tick_sentinel();
+        if self.sentinel.is_enabled() {
+            self.sentinel.tick(&self.config, &self.replication, self.keyspace.now());
+            self.serve_sentinel();
+        }
         // An abandoned failover releases the blocked clients that its pause had deferred.
         self.serve_waits();
         self.finish();

@@ -256,6 +256,21 @@ impl TrackingTable {
             }
         });
     }
+
+    /// Records a changed key for the prefixes that it begins with. `by` is the client that changed it.
+    pub(super) fn record_change(&mut self, memory: &Memory, key: &[u8], by: Option<ClientRef>) {
+        for (prefix, state) in self.prefixes.iter_mut() {
+            if key.starts_with(prefix) && !self.has_overflowed {
+                if state.changed.len() >= MAX_CHANGED || !has_room_for(key, memory.usage()) {
+                    self.has_overflowed = true;
+                    state.changed.clear();
+                } else {
+                    state.changed.insert(key.into(), by);
+                    self.changed = true;
+                }
+            }
+        }
+    }
 }
 
 /// What a message names.
@@ -286,24 +301,8 @@ fn live(sessions: &Sessions, client: ClientRef) -> Option<&Session> {
 }
 
 impl Engine {
-    /// Tells those who read `key` that it has changed, and notes it for prefixes that it begins with.
-    pub(super) fn invalidate(&mut self, key: &[u8]) {
-        let by = self.sessions.current();
-        for (prefix, state) in self.tracking.prefixes.iter_mut() {
-            if key.starts_with(prefix) && !self.tracking.has_overflowed {
-                if state.changed.len() >= MAX_CHANGED || !has_room_for(key, self.memory.usage()) {
-                    self.tracking.has_overflowed = true;
-                    state.changed.clear();
-                } else {
-                    state.changed.insert(key.into(), by);
-                    self.tracking.changed = true;
-                }
-            }
-        }
-        self.tell_holders(key, by);
-    }
-
-    fn tell_holders(&mut self, key: &[u8], by: Option<ClientRef>) {
+    /// Sends an invalidation to the clients that have read `key`. `by` is the client that changed it.
+    pub(super) fn tell_holders(&mut self, key: &[u8], by: Option<ClientRef>) {
         let Some(entry) = self.tracking.keys.remove(key) else { return };
         self.tracking.holders -= entry.holders.len();
         self.tracking.name_bytes -= key.len();
@@ -389,7 +388,18 @@ impl Engine {
         let redirect = tracks.redirect;
         let target = redirect.unwrap_or(holder);
         let Some(session) = live(&self.sessions, target) else {
-            self.redirect_is_broken(holder, target.client);
+            if let Some(tracks) =
+                self.sessions.get_mut(holder.session).and_then(|session| session.tracks.as_deref_mut())
+            {
+                tracks.broken = true;
+            }
+            self.write_to(holder.session, |reply| {
+                if reply.resp3() {
+                    reply.push(2);
+                    reply.bulk(b"tracking-redir-broken");
+                    reply.int(target.client);
+                }
+            });
             return;
         };
         if !(session.resp3 || redirect.is_some() && session.subscriptions() > 0) {
@@ -405,19 +415,6 @@ impl Engine {
                 reply.bulk(CHANNEL);
             }
             write_named(reply, &named);
-        });
-    }
-
-    fn redirect_is_broken(&mut self, holder: ClientRef, target: i64) {
-        if let Some(tracks) = self.sessions.get_mut(holder.session).and_then(|session| session.tracks.as_deref_mut()) {
-            tracks.broken = true;
-        }
-        self.write_to(holder.session, |reply| {
-            if reply.resp3() {
-                reply.push(2);
-                reply.bulk(b"tracking-redir-broken");
-                reply.int(target);
-            }
         });
     }
 }

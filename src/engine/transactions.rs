@@ -1,6 +1,7 @@
 //! MULTI, EXEC, DISCARD, WATCH, UNWATCH.
 
 use super::call::OnWait;
+use super::memory::has_room_for_reply;
 use super::session::{registration_bytes, Session, Sessions, Transaction};
 use super::{Call, Engine, PowerHandler, SessionId};
 use crate::commands::{Handled, Outcome};
@@ -130,7 +131,9 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
     for (command, args) in &transaction.queue {
-        engine.make_room_for_reply(call.out);
+        if !has_room_for_reply(call.out) {
+            engine.grow_output(call.out);
+        }
         let checked =
             engine.acl.check_queued(&mut engine.sessions, call.session, *command, args.args(), engine.keyspace.now());
         if let Err(fault) = checked.and_then(|()| engine.check_room(call.session, *command, args.args())) {
@@ -277,14 +280,5 @@ impl Watches {
                 session.watch_broken = true;
             }
         }
-    }
-}
-
-impl Engine {
-    /// Unwatches all keys of a session.
-    pub(super) fn unwatch_all(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        self.watches.remove_session(id, session);
-        self.refresh_listeners();
     }
 }

@@ -2,7 +2,7 @@
 //! durable.
 
 use super::blocking::AckWait;
-use super::{Call, Engine, PowerHandler, Replication, SessionId, Sessions};
+use super::{Call, Engine, PowerHandler, Replication, Sessions};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::persist::{Erase, Persistence};
@@ -128,7 +128,7 @@ impl AckWait {
 }
 
 impl Acks {
-    fn satisfy(&self, wait: &AckWait) -> bool {
+    pub(super) fn satisfy(&self, wait: &AckWait) -> bool {
         let needs_local = wait.logs.is_some_and(|(wanted, _)| wanted);
         self.replicas >= wait.replicas && (self.local == Some(true) || !needs_local)
     }
@@ -139,21 +139,6 @@ impl Acks {
             reply.int(local as i64);
         }
         reply.int(self.replicas);
-    }
-}
-
-impl Engine {
-    /// Ends the waits for what has been acknowledged; of those who ask by themselves only that of `asking`.
-    pub(super) fn serve_acknowledged(&mut self, asking: Option<SessionId>) {
-        for awaited in self.waits.ack_waits() {
-            let id = awaited.session;
-            let asks = self.sessions.get(id).is_some_and(|session| session.asks);
-            if (!asks || asking == Some(id))
-                && awaited.count(&self.persist, &self.replication, &self.sessions).satisfy(&awaited)
-            {
-                self.time_out(id);
-            }
-        }
     }
 }
 

@@ -71,7 +71,7 @@ impl Door {
 
     /// When a draft is needed for a blocked client, or infinity.
     pub fn next_wait_due(&self) -> f64 {
-        self.inner.engine.next_wait_due().map_or(f64::INFINITY, |at| at as f64)
+        self.inner.engine.waits.next_due().map_or(f64::INFINITY, |at| at as f64)
     }
 
     /// Starts a snapshot.

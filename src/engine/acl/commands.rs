@@ -158,7 +158,12 @@ fn deluser(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let existing = names.clone().filter(|name| engine.acl.id_of(name).is_some());
     engine.config.store_changes(&existing.map(|name| directive::change(name, None)).collect::<Vec<_>>())?;
-    let removed = names.filter(|name| engine.remove_user(call.session, name)).count();
+    let mut removed = 0;
+    for name in names {
+        let Some(cut_off) = engine.acl.remove_user(&engine.sessions, name) else { continue };
+        engine.log_out(Some(call.session), cut_off);
+        removed += 1;
+    }
     call.reply().count(removed);
     Ok(Outcome::Done)
 }
@@ -273,7 +278,8 @@ fn setuser(engine: &mut Engine, mut call: Call) -> Handled {
     engine.make_room_for_text(engine.acl.bytes_of(call.args.at(2)) + call.args.size())?;
     let user = engine.acl.with_rules(&engine.table, call.args.at(2), call.args.iter_from(3))?;
     engine.config.store_changes(&[directive::change(call.args.at(2), Some(&user))])?;
-    engine.put_user(Some(call.session), call.args.at(2), user);
+    let cut_off = engine.acl.put_user(&mut engine.sessions, call.args.at(2), user);
+    engine.log_out(Some(call.session), cut_off);
     call.reply().ok();
     Ok(Outcome::Done)
 }

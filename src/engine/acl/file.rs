@@ -3,7 +3,7 @@
 use super::rules::{merge_brackets, RuleFault, User};
 use super::{Acl, DEFAULT_NAME};
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, HostError, SessionId, Table};
+use crate::engine::{Call, Engine, HostError, SessionId, Sessions, Table};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 
@@ -42,7 +42,8 @@ pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
             "ERR {errors}WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
         ))
     })?;
-    engine.replace_users(call.session, users);
+    let cut_off = engine.acl.replace_users(&mut engine.sessions, &engine.table, users);
+    engine.log_out(Some(call.session), cut_off);
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -95,20 +96,20 @@ impl Acl {
         }
         Ok(user)
     }
-}
 
-impl Engine {
-    /// Makes these the users, all at once. Sessions of those that are gone are closed.
-    fn replace_users(&mut self, caller: SessionId, mut users: Users) {
+    /// Replaces all users at once. Returns the sessions that must be logged out.
+    fn replace_users(&mut self, sessions: &mut Sessions, table: &Table, mut users: Users) -> Vec<SessionId> {
         if !users.contains_key(DEFAULT_NAME) {
-            users.insert(DEFAULT_NAME.into(), User::open(&self.table));
+            users.insert(DEFAULT_NAME.into(), User::open(table));
         }
-        let gone: Vec<Box<[u8]>> = self.acl.names.keys().filter(|name| !users.contains_key(*name)).cloned().collect();
+        let gone: Vec<Box<[u8]>> = self.names.keys().filter(|name| !users.contains_key(*name)).cloned().collect();
+        let mut cut_off = Vec::new();
         for name in gone {
-            self.remove_user(caller, &name);
+            cut_off.append(&mut self.remove_user(sessions, &name).unwrap_or_default());
         }
         for (name, user) in users {
-            self.put_user(Some(caller), &name, user);
+            cut_off.append(&mut self.put_user(sessions, &name, user));
         }
+        cut_off
     }
 }

@@ -399,68 +399,55 @@ impl Acl {
         }
         Ok(user)
     }
-}
 
-impl Engine {
-    /// A `user` line of a configuration file: a name and its rules, which for the default user replace all it had.
-    pub(super) fn configure_user(&mut self, args: &[&[u8]]) -> Result<(), String> {
-        if cfg!(not(feature = "acl")) {
-            return Err("ACL users require the full build of Cachelet".into());
-        }
-        let [name, rules @ ..] = args else { return Err("Bad directive or wrong number of arguments".into()) };
-        let is_default = *name == DEFAULT_NAME;
-        if !is_default && self.acl.id_of(name).is_some() {
-            return Err(format!("Duplicate user '{}' found", String::from_utf8_lossy(name)));
-        }
-        let reset = is_default.then_some(&b"reset"[..]);
-        let user = self.acl.with_rules(&self.table, name, reset.into_iter().chain(rules.iter().copied()));
-        let set = user.map(|user| self.put_user(None, name, user));
-        set.map_err(|fault| String::from_utf8_lossy(fault.text().as_bytes()).trim_start_matches("ERR ").to_owned())
-    }
-
-    /// Stores a user and updates its sessions. Closes those that subscribe to channels which it may no longer use;
-    /// `caller` stays connected until it has its reply.
-    fn put_user(&mut self, caller: Option<SessionId>, name: &[u8], user: User) {
-        let heard = self.acl.find(name).and_then(|(_, before)| lost_channels(before, &user));
-        let id = self.acl.put(name, user);
-        if let Some(heard) = heard {
+    /// Stores a user and updates its sessions. Returns those that subscribe to channels which it may no longer use.
+    /// They must be logged out.
+    fn put_user(&mut self, sessions: &mut Sessions, name: &[u8], user: User) -> Vec<SessionId> {
+        let heard = self.find(name).and_then(|(_, before)| lost_channels(before, &user));
+        let id = self.put(name, user);
+        let cut_off = heard.map_or(Vec::new(), |heard| {
             let is_cut_off = |session: &Session| {
                 session.user == id
                     && (session.patterns.iter().any(|pattern| !allows_channel(&heard, pattern, true))
                         || session.channels.iter().any(|name| !allows_channel(&heard, name, false))
                         || session.shard_channels.iter().any(|name| !allows_channel(&heard, name, false)))
             };
-            self.sessions.select(&is_cut_off).into_iter().for_each(|id| self.deauthenticate_and_close(caller, id));
-        }
-        let unrestricted = self.acl.is_unrestricted(id);
-        for session in self.sessions.iter_mut().filter(|session| session.user == id) {
+            sessions.select(&is_cut_off)
+        });
+        let unrestricted = self.is_unrestricted(id);
+        for session in sessions.iter_mut().filter(|session| session.user == id) {
             session.set_user(id, unrestricted);
         }
+        cut_off
     }
 
-    fn deauthenticate_and_close(&mut self, caller: Option<SessionId>, id: SessionId) {
-        let unrestricted = self.acl.is_unrestricted(DEFAULT);
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        session.set_user(DEFAULT, unrestricted);
-        session.authenticated = false;
-        if session.internal {
-            // It has no connection that could be cut; RESET makes it what it was.
-            self.subscriptions.remove_session(id, session);
-            self.refresh_listeners();
-        } else if caller == Some(id) {
-            session.closing = true;
-        } else {
-            self.kill(id);
+    /// Removes a user, if it exists. Returns its sessions, which must be logged out.
+    fn remove_user(&mut self, sessions: &Sessions, name: &[u8]) -> Option<Vec<SessionId>> {
+        let user = self.names.remove(name)?;
+        self.replace(user, name, None);
+        Some(sessions.select(&|session| session.user == user))
+    }
+
+    /// Applies a `user` line of a configuration file. The default user's rules replace all that it had.
+    /// Returns the sessions that must be logged out.
+    pub(super) fn configure_user(
+        &mut self,
+        sessions: &mut Sessions,
+        table: &Table,
+        args: &[&[u8]],
+    ) -> Result<Vec<SessionId>, String> {
+        if cfg!(not(feature = "acl")) {
+            return Err("ACL users require the full build of Cachelet".into());
         }
-    }
-
-    /// Removes a user and closes its sessions; whether there was one.
-    fn remove_user(&mut self, caller: SessionId, name: &[u8]) -> bool {
-        let Some(user) = self.acl.names.remove(name) else { return false };
-        self.acl.replace(user, name, None);
-        let gone = self.sessions.select(&|session| session.user == user);
-        gone.into_iter().for_each(|id| self.deauthenticate_and_close(Some(caller), id));
-        true
+        let [name, rules @ ..] = args else { return Err("Bad directive or wrong number of arguments".into()) };
+        let is_default = *name == DEFAULT_NAME;
+        if !is_default && self.id_of(name).is_some() {
+            return Err(format!("Duplicate user '{}' found", String::from_utf8_lossy(name)));
+        }
+        let reset = is_default.then_some(&b"reset"[..]);
+        let user = self.with_rules(table, name, reset.into_iter().chain(rules.iter().copied()));
+        let set = user.map(|user| self.put_user(sessions, name, user));
+        set.map_err(|fault| String::from_utf8_lossy(fault.text().as_bytes()).trim_start_matches("ERR ").to_owned())
     }
 }
 
@@ -487,6 +474,27 @@ fn lost_channels(before: &User, after: &User) -> Option<Vec<Box<[u8]>>> {
         .iter()
         .all(|selector| !selector.all_channels && selector.channels.iter().all(|name| heard.contains(name)));
     (!keeps).then_some(heard)
+}
+
+impl Engine {
+    /// Deauthenticates and closes sessions whose user has lost access. `caller` stays connected until it has its reply.
+    pub(super) fn log_out(&mut self, caller: Option<SessionId>, sessions: Vec<SessionId>) {
+        let unrestricted = self.acl.is_unrestricted(DEFAULT);
+        for id in sessions {
+            let Some(session) = self.sessions.get_mut(id) else { continue };
+            session.set_user(DEFAULT, unrestricted);
+            session.authenticated = false;
+            if session.internal {
+                // It has no connection to close. RESET restores its permissions.
+                self.subscriptions.remove_session(id, session);
+                self.refresh_listeners();
+            } else if caller == Some(id) {
+                session.closing = true;
+            } else {
+                self.kill(id);
+            }
+        }
+    }
 }
 
 #[cfg(test)]

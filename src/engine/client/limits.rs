@@ -1,21 +1,8 @@
 //! Closes sessions that exceed their limits. In-process clients are exempt, because they have no connection to close.
 
-use crate::engine::{Engine, Session, SessionId};
+use crate::engine::{Engine, SessionId};
 
 impl Engine {
-    /// Refuses the requests of the sessions that hold the most unprocessed input, while all together hold too much. Closes those
-    /// that hold more than one request. It visits all sessions, so it is called only when one of them holds a lot.
-    #[cold]
-    pub(in crate::engine) fn bound_sessions(&mut self) {
-        let input = self.sessions.limits.all_input;
-        // `pass_over` can call this function again. Without a limit, that call cannot recurse once for each session.
-        self.sessions.limits.all_input = usize::MAX;
-        while let Some(id) = self.sessions.largest(input, Session::unprocessed) {
-            self.pass_over(id, &[]);
-        }
-        self.sessions.limits.all_input = input;
-    }
-
     /// Closes a session that has too much pending output.
     pub(in crate::engine) fn check_output_limit(&mut self, id: SessionId) {
         if self.sessions.exceeds_output_limit(id, self.replication.settings.backlog_size, self.keyspace.now()) {

@@ -109,6 +109,11 @@ impl Pauses {
         let only_queues = session.transaction.is_some() && command.spec.name != "exec";
         request.may_write() && !only_queues && (session.is_request || self.applies_to_all())
     }
+
+    /// Whether there is a pause for this reason whose deadline has passed.
+    pub(in crate::engine) fn has_timed_out(&self, reason: PauseReason, now: i64) -> bool {
+        self.deadlines[reason as usize].is_some_and(|deadline| deadline <= now)
+    }
 }
 
 impl Engine {
@@ -122,17 +127,6 @@ impl Engine {
         // After a failover, one more byte in the stream would force this server into a full synchronization.
         if self.waits.has_ack_waits() && !matches!(reason, PauseReason::Failover) && !self.pauses.is_active {
             self.replication.request_acks();
-        }
-    }
-
-    /// Ends the pauses that have timed out.
-    #[cold]
-    pub(in crate::engine) fn expire_pauses(&mut self) {
-        for reason in [PauseReason::Client, PauseReason::Failover, PauseReason::Shutdown, PauseReason::Snapshot] {
-            if self.pauses.deadlines[reason as usize].is_some_and(|deadline| deadline <= self.keyspace.now()) {
-                self.unpause(reason);
-                self.serve_waits();
-            }
         }
     }
 }

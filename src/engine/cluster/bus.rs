@@ -6,7 +6,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::{key_slot, SlotSet};
 use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::session::{Link, Purpose};
-use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId};
+use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId, Sessions};
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 
 /// An address without its port.
@@ -82,6 +82,24 @@ impl ClusterNode {
         if wanted {
             keyspace.databases.resize_with(1, Default::default);
             config.note_parameter("databases", b"1".to_vec());
+        }
+    }
+
+    /// Sends a packet on the bus, or closes the link if its unsent packets exceed `cluster-link-sendbuf-limit`.
+    fn send_to_node(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId, packet: &[u8]) {
+        let limit = self.settings.send_limit;
+        if limit > 0 && sessions.get(id).is_some_and(|session| !session.killed && session.unsent() > limit) {
+            config.warn("Closing a cluster link whose send buffer exceeds cluster-link-sendbuf-limit");
+            self.overflowed_links += 1;
+            return sessions.disconnect(id);
+        }
+        sessions.send_bytes(id, packet);
+    }
+
+    /// Queues a message for the subscribers of other nodes. [`Engine::settle_cluster`] sends it.
+    pub(in crate::engine) fn publish(&mut self, is_sharded: bool, channel: &[u8], message: &[u8]) {
+        if let Some(cluster) = &mut self.state {
+            cluster.publish(is_sharded, channel, message);
         }
     }
 }
@@ -187,27 +205,8 @@ impl Engine {
         }
     }
 
-    /// Has the other nodes tell their listeners of a message.
-    pub(in crate::engine) fn tell_cluster(&mut self, is_sharded: bool, channel: &[u8], message: &[u8]) {
-        if let Some(cluster) = &mut self.cluster.state {
-            cluster.publish(is_sharded, channel, message);
-        }
-        self.settle_cluster();
-    }
-
-    /// Sends a packet on the bus, or closes the link if its unsent packets exceed `cluster-link-sendbuf-limit`.
-    fn send_to_node(&mut self, id: SessionId, packet: &[u8]) {
-        let limit = self.cluster.settings.send_limit;
-        if limit > 0 && self.sessions.get(id).is_some_and(|session| !session.killed && session.unsent() > limit) {
-            self.config.warn("Closing a cluster link whose send buffer exceeds cluster-link-sendbuf-limit");
-            self.cluster.overflowed_links += 1;
-            return self.kill(id);
-        }
-        self.sessions.send_bytes(id, packet);
-    }
-
     /// Does what the state machine wants. What it has to remember is written first: others may rely on it.
-    pub(super) fn settle_cluster(&mut self) {
+    pub(in crate::engine) fn settle_cluster(&mut self) {
         if !self.cluster.has_joined() {
             return;
         }
@@ -217,13 +216,13 @@ impl Engine {
         while let Some(action) = self.cluster.state.as_mut().and_then(|cluster| cluster.next_action()) {
             match action {
                 Action::Dial(key, host, port, packet) => {
-                    let id = self.open_link(host, port, Purpose::Bus);
+                    let id = self.sessions.open_link(&mut self.metrics, host, port, Purpose::Bus, self.keyspace.now());
                     self.sessions.send_bytes(id, &packet);
                     if let Some(cluster) = &mut self.cluster.state {
                         cluster.linked(key, id);
                     }
                 }
-                Action::Send(id, packet) => self.send_to_node(id, &packet),
+                Action::Send(id, packet) => self.cluster.send_to_node(&mut self.sessions, &self.config, id, &packet),
                 Action::ChangeShard => self.replication.mark_unsynchronized(),
                 Action::Hangup(id) => self.kill(id),
                 Action::Follow(host, port) => {
@@ -248,8 +247,12 @@ impl Engine {
         }
         if self.cluster.state.as_mut().is_some_and(|cluster| cluster.take_changed()) {
             self.sessions.next_epoch();
-            self.keep_slots();
-            self.review_moves();
+            self.cluster.returned_slots().into_iter().for_each(|slot| self.take_slot_back(slot));
+            for at in 0..self.cluster.moves.len() {
+                if let Some((stage, message)) = self.cluster.review_move(at) {
+                    self.end_move(at, stage, message);
+                }
+            }
             self.redirect_waiting();
         }
     }

@@ -72,7 +72,7 @@ pub(super) fn delslotsrange(engine: &mut Engine, call: Call) -> Handled {
 
 pub(super) fn flushslots(engine: &mut Engine, call: Call) -> Handled {
     require(engine)?;
-    engine.finish_dropping();
+    while engine.drop_some() {}
     if !engine.keyspace.database(0).is_empty() {
         return Err(Fault::Text("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
     }
@@ -150,7 +150,7 @@ pub(super) fn forget(engine: &mut Engine, call: Call) -> Handled {
 pub(super) fn replicate(engine: &mut Engine, call: Call) -> Handled {
     require(engine)?;
     engine.inform_cluster();
-    engine.finish_dropping();
+    while engine.drop_some() {}
     let is_empty = engine.keyspace.database(0).is_empty();
     require_mut(engine)?.replicate(call.args.at(2), is_empty)?;
     done(engine, call)
@@ -176,7 +176,7 @@ pub(super) fn saveconfig(engine: &mut Engine, call: Call) -> Handled {
 }
 
 pub(super) fn reset(engine: &mut Engine, call: Call) -> Handled {
-    engine.finish_dropping();
+    while engine.drop_some() {}
     let cluster = require(engine)?;
     let hard = call.args.is(2, "hard");
     if call.args.len() > 3 || call.args.len() == 3 && !hard && !call.args.is(2, "soft") {

@@ -216,6 +216,16 @@ impl ClusterNode {
         let rest = cursor.filter(|_| keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
         (keyspace.left_to_export(id) + rest).max(scripts.is_running() as usize)
     }
+
+    /// The dropped slots that belong to this node again or receive keys. Their old keys must be deleted at once.
+    pub(super) fn returned_slots(&self) -> Vec<u16> {
+        let Some((cluster, dropped)) = self.state.as_deref().zip(self.handover.dropped.as_ref()) else {
+            return Vec::new();
+        };
+        let is_back =
+            |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key == ME) || cluster.moves(*slot).1.is_some();
+        dropped.iter().filter(is_back).collect()
+    }
 }
 
 impl Engine {
@@ -238,7 +248,7 @@ impl Engine {
         };
         cluster.take_map(map)?;
         cluster.take_changed();
-        self.keep_slots();
+        self.cluster.returned_slots().into_iter().for_each(|slot| self.take_slot_back(slot));
         self.sessions.next_epoch();
         self.redirect_waiting();
         self.finish();
@@ -298,22 +308,6 @@ impl Engine {
     pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
         self.cluster.set_held(&mut self.sessions, slots, holds);
         self.finish();
-    }
-
-    /// Deletes at once what is left in dropped slots that belong to this node again, or get keys.
-    pub(super) fn keep_slots(&mut self) {
-        let Some((cluster, dropped)) = self.cluster.state.as_deref().zip(self.cluster.handover.dropped.as_ref()) else {
-            return;
-        };
-        let is_back =
-            |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key == ME) || cluster.moves(*slot).1.is_some();
-        let back: Vec<u16> = dropped.iter().filter(is_back).collect();
-        back.into_iter().for_each(|slot| self.take_slot_back(slot));
-    }
-
-    /// Deletes at once what is left in all dropped slots.
-    pub(super) fn finish_dropping(&mut self) {
-        while self.drop_some() {}
     }
 
     /// Deletes some keys of dropped slots; true while others are left.

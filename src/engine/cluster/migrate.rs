@@ -13,7 +13,7 @@ use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::call::OnWait;
 use crate::engine::session::KeptArgs;
 use crate::engine::session::{ClientRef, Purpose, ASKED};
-use crate::engine::{Call, Engine, SessionId};
+use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
 use crate::rdb::try_dump;
@@ -137,7 +137,13 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         migration.send_key(&mut engine.keyspace, &mut out, key, options.replaces)?;
     }
     let client = engine.sessions.caller(call.session).client_id;
-    let link = engine.open_link(host, port, Purpose::Migration(ClientRef { session: call.session, client }));
+    let link = engine.sessions.open_link(
+        &mut engine.metrics,
+        host,
+        port,
+        Purpose::Migration(ClientRef { session: call.session, client }),
+        engine.keyspace.now(),
+    );
     migration.link = link;
     if let Some(session) = engine.sessions.get_mut(link) {
         session.out = out;
@@ -226,17 +232,20 @@ impl ClusterNode {
         self.refresh_routing();
         Some(migration)
     }
-}
 
-impl Engine {
-    /// Takes replies of the server that keys go to.
-    pub(in crate::engine) fn receive_from_target(&mut self, id: SessionId) {
+    /// Reads the replies of the target of a MIGRATE. Returns whether the link is finished.
+    pub(in crate::engine) fn receive_from_target(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        id: SessionId,
+    ) -> bool {
         if !super::IS_HERE {
-            return;
+            return false;
         }
-        let Some(session) = self.sessions.get_mut(id) else { return };
+        let Some(session) = sessions.get_mut(id) else { return false };
         let mut pending = std::mem::take(&mut session.pending);
-        let Some(migration) = self.cluster.migrations.iter_mut().find(|migration| migration.link == id) else { return };
+        let Some(migration) = self.migrations.iter_mut().find(|migration| migration.link == id) else { return false };
         let mut is_sound = true;
         while migration.read < migration.awaited.len() {
             let length = match migration.ending.find(&pending) {
@@ -261,27 +270,26 @@ impl Engine {
             }
             if migration.read == migration.awaited.len() && !migration.copies {
                 let mut out = Vec::new();
-                migration.send_changes(&mut self.keyspace, &mut out);
-                if let Some(session) = self.sessions.get_mut(id).filter(|_| !out.is_empty()) {
+                migration.send_changes(keyspace, &mut out);
+                if let Some(session) = sessions.get_mut(id).filter(|_| !out.is_empty()) {
                     // Every command has been answered, so there is normally no output to copy a large value behind.
                     match session.out.is_empty() {
                         true => session.out = out,
                         false => session.out.extend_from_slice(&out),
                     }
-                    self.sessions.list(id);
+                    sessions.list(id);
                 }
             }
         }
         let is_done = migration.read == migration.awaited.len();
-        if let Some(session) = self.sessions.get_mut(id) {
+        if let Some(session) = sessions.get_mut(id) {
             session.pending = pending;
         }
-        if is_done || !is_sound {
-            self.end_link(id, None);
-            self.kill(id);
-        }
+        is_done || !is_sound
     }
+}
 
+impl Engine {
     /// Deletes what has arrived at the other server, and answers who asked.
     pub(in crate::engine) fn end_migration(&mut self, id: SessionId, client: ClientRef) {
         if !super::IS_HERE {
@@ -295,7 +303,7 @@ impl Engine {
         if !arrived.is_empty() && !migration.copies {
             let words = std::iter::once(&b"DEL"[..]).chain(arrived.iter().map(|(key, _)| &**key));
             let kept = KeptArgs::of(words.collect::<Vec<_>>().into_iter());
-            let own = if waits { asker } else { self.open(true) };
+            let own = if waits { asker } else { self.sessions.open_internal(&mut self.metrics, self.keyspace.now()) };
             let db = self.sessions.get_mut(own).map(|session| std::mem::replace(&mut session.db, migration.db));
             if let Ok(command) = self.find(kept.args()) {
                 self.run_inside(own, command, kept.args(), &mut Vec::new(), OnWait::Refuse);

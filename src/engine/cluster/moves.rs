@@ -15,6 +15,7 @@
 //! of it took the slots either, the owner takes them back in a newer epoch.
 
 mod commands;
+mod ending;
 
 pub(super) use commands::{cancelslotmigrations, getslotmigrations, migrateslots};
 
@@ -26,7 +27,7 @@ use crate::bytes::SlotSet;
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome};
 use crate::engine::session::{ClientRef, Purpose};
-use crate::engine::{Call, Engine, SessionId};
+use crate::engine::{Call, Config, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::resp::{lost, Ending, Fault};
 
@@ -49,7 +50,7 @@ const AGAIN: i64 = 500;
 const KEPT: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+pub(super) enum Stage {
     Connecting,
     Copying,
     Holding,
@@ -105,6 +106,16 @@ pub(super) struct Move {
     logs_in: bool,
     /// The client that requested it, until it has started.
     asker: Option<ClientRef>,
+}
+
+/// The meaning of a reply from the target.
+enum Progress {
+    /// Nothing needs to be done.
+    None,
+    /// The target is ready for a batch. The client, if any, is waiting to hear that its moves have begun.
+    Ready(Option<ClientRef>),
+    /// The target has taken the slots in this epoch.
+    Committed(u64),
 }
 
 fn id_of(text: &[u8]) -> Option<NodeId> {
@@ -217,17 +228,81 @@ impl ClusterNode {
         });
         Ok(())
     }
-}
 
-impl Engine {
+    /// Ends a move, on either side. Returns the client that requested it, if that has had no reply yet.
+    fn stop_move(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        config: &Config,
+        at: usize,
+        stage: Stage,
+        message: &str,
+    ) -> Option<ClientRef> {
+        let now = keyspace.now();
+        let one = &mut self.moves[at];
+        if !super::IS_HERE || one.stage.is_over() {
+            return None;
+        }
+        (one.stage, one.updated, one.message) = (stage, now, message.into());
+        let (is_export, transfer, link, slots) = (one.is_export, one.transfer, one.link.take(), one.slots.clone());
+        let (asker, name) = (one.asker.take(), String::from_utf8_lossy(&one.name).into_owned());
+        config.log(2, format!("Slot migration {name}: {} {message}", stage.name()).trim_end().as_bytes());
+        if is_export {
+            self.end_export(keyspace, transfer);
+            self.set_held(sessions, &slots, false);
+            if let Some(id) = link {
+                sessions.disconnect(id);
+            }
+        } else {
+            self.end_import(transfer);
+            if stage != Stage::Done {
+                self.drop_foreign(&slots);
+            }
+        }
+        // Moves that were requested together fail together.
+        while let Some(other) = self.moves.iter().position(|one| asker.is_some() && one.asker == asker) {
+            self.moves[other].asker = None;
+            self.stop_move(
+                keyspace,
+                sessions,
+                config,
+                other,
+                Stage::Cancelled,
+                "Another migration started by the same command failed",
+            );
+        }
+        asker
+    }
+
+    /// Cancels the moves of a client that has stopped waiting for them.
+    pub(in crate::engine) fn cancel_moves_of(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        config: &Config,
+        asker: SessionId,
+    ) {
+        while let Some(at) = self.moves.iter().position(|one| one.asker.is_some_and(|client| client.session == asker)) {
+            self.moves[at].asker = None;
+            self.stop_move(keyspace, sessions, config, at, Stage::Cancelled, "The requesting client stopped waiting");
+        }
+    }
+
     /// Connects to the node that is to take the slots: to begin, or to find out how it ended.
-    fn call_target(&mut self, at: usize) {
-        let (login, mut out) = (self.replication.login(), Vec::new());
-        let one = &mut self.cluster.moves[at];
-        let node = self.cluster.state.as_ref().and_then(|cluster| cluster.find(&one.target));
-        let Some((host, port)) = node.map(|node| (node.ip.clone(), node.port)) else {
-            return self.end_move(at, Stage::Failed, "The target is no longer in the cluster");
-        };
+    fn call_target(
+        &mut self,
+        sessions: &mut Sessions,
+        metrics: &mut Metrics,
+        replication: &Replication,
+        at: usize,
+        now: i64,
+    ) -> Result<(), &'static str> {
+        let (login, mut out) = (replication.login(), Vec::new());
+        let one = &mut self.moves[at];
+        let node = self.state.as_ref().and_then(|cluster| cluster.find(&one.target));
+        let (host, port) =
+            node.map(|node| (node.ip.clone(), node.port)).ok_or("The target is no longer in the cluster")?;
         one.logs_in = !login.is_empty();
         if one.logs_in {
             let words: Vec<&[u8]> = std::iter::once(&b"AUTH"[..]).chain(login.iter().map(|word| &**word)).collect();
@@ -236,27 +311,98 @@ impl Engine {
         let word: &[u8] = if one.stage == Stage::Committing { b"STATE" } else { b"BEGIN" };
         let slots = one.slots.to_string();
         tell(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
-        one.updated = self.keyspace.now();
-        let id = self.open_link(host, port, Purpose::Slots(Ending::default()));
-        self.cluster.moves[at].link = Some(id);
-        if let Some(session) = self.sessions.get_mut(id) {
+        one.updated = now;
+        let id = sessions.open_link(metrics, host, port, Purpose::Slots(Ending::default()), now);
+        self.moves[at].link = Some(id);
+        if let Some(session) = sessions.get_mut(id) {
             session.out = out;
         }
+        Ok(())
     }
 
-    fn tell_target(&mut self, at: usize, words: &[&[u8]]) {
-        let one = &self.cluster.moves[at];
-        let (Some(id), name) = (one.link, one.name) else { return };
+    fn tell_target(&self, sessions: &mut Sessions, at: usize, words: &[&[u8]]) -> Result<(), String> {
+        let one = &self.moves[at];
+        let (Some(id), name) = (one.link, one.name) else { return Ok(()) };
         let words = [&[&b"CLUSTER"[..], b"SYNCSLOTS", words[0], &name], &words[1..]].concat();
-        if let Some(session) = self.sessions.get_mut(id) {
+        if let Some(session) = sessions.get_mut(id) {
             tell(&mut session.out, &words);
         }
         if lost() {
-            return self.end_move(at, Stage::Failed, "Not enough memory to send a batch of keys");
+            return Err("Not enough memory to send a batch of keys".into());
         }
-        self.sessions.list(id);
+        sessions.list(id);
+        Ok(())
     }
 
+    /// Takes one reply of the target. An error ends the move.
+    fn take_answer(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        at: usize,
+        reply: &[u8],
+    ) -> Result<Progress, String> {
+        let now = keyspace.now();
+        let one = &mut self.moves[at];
+        one.heard = now;
+        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.logs_in));
+        if let Some(text) = reply.strip_prefix(b"-") {
+            let text = String::from_utf8_lossy(text).into_owned();
+            let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
+            if stage == Stage::Committing && !is_told {
+                // It cannot say yet: it loads its data, or its map changes.
+                let link = self.moves[at].link;
+                link.into_iter().for_each(|id| sessions.disconnect(id));
+                return Ok(Progress::None);
+            }
+            return Err(match stage {
+                Stage::Connecting if text.contains("unknown subcommand") => {
+                    "The target is not a Cachelet node. Use redis-cli --cluster reshard to migrate key by key".into()
+                }
+                _ if logged_in => format!("Failed to AUTH to target node: {text}"),
+                _ => format!("The target replied: {text}"),
+            });
+        }
+        if logged_in {
+            return Ok(Progress::None);
+        }
+        match stage {
+            Stage::Connecting => {
+                let slots = self.moves[at].slots.clone();
+                let Ok(transfer) = self.begin_export(keyspace, slots) else { return Ok(Progress::None) };
+                let one = &mut self.moves[at];
+                (one.transfer, one.stage, one.updated) = (transfer, Stage::Copying, now);
+                // The client gets its reply when all of its moves have begun.
+                let asker = one.asker.take().filter(|&asker| self.moves.iter().all(|one| one.asker != Some(asker)));
+                Ok(Progress::Ready(asker))
+            }
+            Stage::Committing => {
+                let epoch = reply.strip_prefix(b":").and_then(parse_i64).and_then(|epoch| u64::try_from(epoch).ok());
+                epoch.map(Progress::Committed).ok_or_else(|| "Unexpected reply from the target".into())
+            }
+            _ => {
+                self.moves[at].arrived += 1;
+                Ok(Progress::Ready(None))
+            }
+        }
+    }
+
+    /// How a move ends after a change of the slot map, or `None` if it is not affected.
+    pub(super) fn review_move(&self, at: usize) -> Option<(Stage, &'static str)> {
+        let one = &self.moves[at];
+        let cluster = self.state.as_deref().filter(|_| !one.stage.is_over())?;
+        let is_owner = |id| one.slots.iter().all(|slot| cluster.owner(slot).is_some_and(|node| node.id == id));
+        if is_owner(one.source) {
+            None
+        } else if one.stage == Stage::Committing && is_owner(one.target) {
+            Some((Stage::Done, ""))
+        } else {
+            Some((Stage::Failed, "The slots have another owner now"))
+        }
+    }
+}
+
+impl Engine {
     /// Takes replies of the node that takes slots.
     pub(in crate::engine) fn receive_from_new_owner(&mut self, id: SessionId) {
         if !super::IS_HERE {
@@ -275,68 +421,36 @@ impl Engine {
             let Some(at) = self.cluster.moves.iter().position(|one| one.link == Some(id)) else {
                 return self.kill(id);
             };
-            self.take_answer(at, reply.trim_ascii_end());
-        }
-    }
-
-    fn take_answer(&mut self, at: usize, reply: &[u8]) {
-        let now = self.keyspace.now();
-        let one = &mut self.cluster.moves[at];
-        one.heard = now;
-        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.logs_in));
-        if let Some(text) = reply.strip_prefix(b"-") {
-            let text = String::from_utf8_lossy(text).into_owned();
-            let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
-            if stage == Stage::Committing && !is_told {
-                // It cannot say yet: it loads its data, or its map changes.
-                let link = self.cluster.moves[at].link;
-                return link.into_iter().for_each(|id| self.kill(id));
-            }
-            let text = match stage {
-                Stage::Connecting if text.contains("unknown subcommand") => {
-                    "The target is not a Cachelet node. Use redis-cli --cluster reshard to migrate key by key".into()
-                }
-                _ if logged_in => format!("Failed to AUTH to target node: {text}"),
-                _ => format!("The target replied: {text}"),
-            };
-            return self.end_move(at, Stage::Failed, &text);
-        }
-        if logged_in {
-            return;
-        }
-        match stage {
-            Stage::Connecting => {
-                let slots = self.cluster.moves[at].slots.clone();
-                let Ok(transfer) = self.cluster.begin_export(&mut self.keyspace, slots) else { return };
-                let one = &mut self.cluster.moves[at];
-                (one.transfer, one.stage, one.updated) = (transfer, Stage::Copying, now);
-                self.answer_asker(at);
-            }
-            Stage::Committing => {
-                let epoch = reply.strip_prefix(b":").and_then(parse_i64).and_then(|epoch| u64::try_from(epoch).ok());
-                return match epoch {
-                    Some(epoch) => self.give_slots(at, epoch),
-                    None => self.end_move(at, Stage::Failed, "Unexpected reply from the target"),
+            let result =
+                match self.cluster.take_answer(&mut self.keyspace, &mut self.sessions, at, reply.trim_ascii_end()) {
+                    Ok(Progress::None) => Ok(()),
+                    Ok(Progress::Ready(asker)) => {
+                        if let Some(asker) = asker.filter(|&asker| self.sessions.waits_for_link(asker)) {
+                            self.unblock_with(asker.session, |reply| reply.ok());
+                        }
+                        self.send_batch(at)
+                    }
+                    Ok(Progress::Committed(epoch)) => {
+                        let one = &self.cluster.moves[at];
+                        let (target, slots) = (one.target, one.slots.clone());
+                        self.inform_cluster();
+                        if let Some(cluster) = &mut self.cluster.state {
+                            cluster.lose_slots(&target, epoch, &slots);
+                        }
+                        self.settle_cluster();
+                        self.end_move(at, Stage::Done, "");
+                        Ok(())
+                    }
+                    Err(reason) => Err(reason),
                 };
+            if let Err(reason) = result {
+                self.end_move(at, Stage::Failed, &reason);
             }
-            _ => self.cluster.moves[at].arrived += 1,
-        }
-        self.send_batch(at);
-    }
-
-    /// Tells who asked for moves that they have begun, when all have.
-    fn answer_asker(&mut self, at: usize) {
-        let Some(asker) = self.cluster.moves[at].asker.take() else { return };
-        if self.cluster.moves.iter().any(|one| one.asker == Some(asker)) {
-            return;
-        }
-        if self.sessions.waits_for_link(asker) {
-            self.unblock_with(asker.session, |reply| reply.ok());
         }
     }
 
-    /// Sends what is there to be sent; where that is nothing, asks the other node to take over.
-    fn send_batch(&mut self, at: usize) {
+    /// Sends the next batch, or asks the target to take over if nothing is left. An error ends the move.
+    fn send_batch(&mut self, at: usize) -> Result<(), String> {
         loop {
             let one = &self.cluster.moves[at];
             let (transfer, arrived, stage) = (one.transfer, one.arrived, one.stage);
@@ -352,15 +466,15 @@ impl Engine {
             }
             let mut batch = Vec::new();
             if let Err(fault) = self.export_keys(transfer, arrived, BATCH, &mut batch) {
-                return self.end_move(at, Stage::Failed, &fault.text());
+                return Err(fault.text().into());
             }
             if !batch.is_empty() {
-                return self.tell_target(at, &[b"KEYS", &batch]);
+                return self.cluster.tell_target(&mut self.sessions, at, &[b"KEYS", &batch]);
             }
             // An empty batch needs no journey.
             self.cluster.moves[at].arrived += 1;
             if self.scripts.is_running() {
-                return;
+                return Ok(());
             }
             if self.cluster.left_to_export(&self.keyspace, &self.scripts, transfer) == 0
                 && self.cluster.moves[at].stage == Stage::Holding
@@ -371,79 +485,7 @@ impl Engine {
         let epoch = self.cluster.state.as_ref().map_or(0, |cluster| cluster.epoch()).to_string();
         let one = &mut self.cluster.moves[at];
         (one.stage, one.updated) = (Stage::Committing, self.keyspace.now());
-        self.tell_target(at, &[b"COMMIT", epoch.as_bytes()]);
-    }
-
-    /// The other node has the slots.
-    fn give_slots(&mut self, at: usize, epoch: u64) {
-        let one = &self.cluster.moves[at];
-        let (target, slots) = (one.target, one.slots.clone());
-        self.inform_cluster();
-        if let Some(cluster) = &mut self.cluster.state {
-            cluster.lose_slots(&target, epoch, &slots);
-        }
-        self.settle_cluster();
-        self.end_move(at, Stage::Done, "");
-    }
-
-    /// Ends a move, on either side.
-    fn end_move(&mut self, at: usize, stage: Stage, message: &str) {
-        let now = self.keyspace.now();
-        let one = &mut self.cluster.moves[at];
-        if !super::IS_HERE || one.stage.is_over() {
-            return;
-        }
-        (one.stage, one.updated, one.message) = (stage, now, message.into());
-        let (is_export, transfer, link, slots) = (one.is_export, one.transfer, one.link.take(), one.slots.clone());
-        let (asker, name) = (one.asker.take(), String::from_utf8_lossy(&one.name).into_owned());
-        self.config.log(2, format!("Slot migration {name}: {} {message}", stage.name()).trim_end().as_bytes());
-        if is_export {
-            self.cluster.end_export(&mut self.keyspace, transfer);
-            self.cluster.set_held(&mut self.sessions, &slots, false);
-            if let Some(id) = link {
-                self.kill(id);
-            }
-        } else {
-            self.cluster.end_import(transfer);
-            if stage != Stage::Done {
-                self.cluster.drop_foreign(&slots);
-            }
-        }
-        if let Some(asker) = asker {
-            // Of moves that were asked for together none goes on alone.
-            while let Some(other) = self.cluster.moves.iter().position(|one| one.asker == Some(asker)) {
-                self.cluster.moves[other].asker = None;
-                self.end_move(other, Stage::Cancelled, "Another migration started by the same command failed");
-            }
-            if self.sessions.waits_for_link(asker) {
-                let fault = Fault::made(format!("ERR {message}"));
-                self.unblock_with(asker.session, |reply| reply.error(&fault));
-            }
-        }
-    }
-
-    /// The other side of a move is gone.
-    pub(in crate::engine) fn lose_move(&mut self, id: SessionId) {
-        let Some(at) = self.cluster.moves.iter().position(|one| super::IS_HERE && one.link == Some(id)) else {
-            return;
-        };
-        let one = &mut self.cluster.moves[at];
-        one.link = None;
-        match one.stage {
-            Stage::Committing => one.updated = self.keyspace.now(),
-            Stage::Connecting => self.end_move(at, Stage::Failed, "The target cannot be reached"),
-            _ => self.end_move(at, Stage::Failed, "The connection to the other node was lost"),
-        }
-    }
-
-    /// Ends the moves that were asked for by who does not wait for them any more.
-    pub(in crate::engine) fn forget_moves(&mut self, asker: SessionId) {
-        while let Some(at) =
-            self.cluster.moves.iter().position(|one| one.asker.is_some_and(|client| client.session == asker))
-        {
-            self.cluster.moves[at].asker = None;
-            self.end_move(at, Stage::Cancelled, "The requesting client stopped waiting");
-        }
+        self.cluster.tell_target(&mut self.sessions, at, &[b"COMMIT", epoch.as_bytes()])
     }
 
     pub(in crate::engine) fn tick_moves(&mut self) {
@@ -488,23 +530,10 @@ impl Engine {
             self.settle_cluster();
             return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");
         }
-        self.call_target(at);
-    }
-
-    /// Looks what a change of the map means for moves.
-    pub(super) fn review_moves(&mut self) {
-        for at in 0..self.cluster.moves.len() {
-            let one = &self.cluster.moves[at];
-            let Some(cluster) = self.cluster.state.as_deref().filter(|_| !one.stage.is_over()) else { continue };
-            let owner = |slot| cluster.owner(slot).map(|node| node.id);
-            if one.slots.iter().all(|slot| owner(slot) == Some(one.source)) {
-                continue;
-            }
-            let is_there = one.slots.iter().all(|slot| owner(slot) == Some(one.target));
-            match is_there && one.stage == Stage::Committing {
-                true => self.end_move(at, Stage::Done, ""),
-                false => self.end_move(at, Stage::Failed, "The slots have another owner now"),
-            }
+        if let Err(reason) =
+            self.cluster.call_target(&mut self.sessions, &mut self.metrics, &self.replication, at, self.keyspace.now())
+        {
+            self.end_move(at, Stage::Failed, reason);
         }
     }
 

@@ -287,7 +287,10 @@ impl Engine {
     pub fn configure(&mut self, name: &str, args: &[&[u8]]) -> Result<(), String> {
         self.sessions.next_epoch();
         if name.eq_ignore_ascii_case("user") {
-            return self.configure_user(args);
+            return self
+                .acl
+                .configure_user(&mut self.sessions, &self.table, args)
+                .map(|cut_off| self.log_out(None, cut_off));
         }
         if name.eq_ignore_ascii_case("sentinel") {
             return self.sentinel.configure(args, self.keyspace.now());

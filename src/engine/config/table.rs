@@ -463,9 +463,12 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.replication.settings.skips_unsupported = value.is_yes();
     }),
     #[cfg(feature = "replication")]
-    parameter("replicaof", Kind::Address, "", |engine, value| engine.set_master(&value.bytes()))
-        .alias("slaveof")
-        .at_start(),
+    parameter("replicaof", Kind::Address, "", |engine, value| match parse_address(&value.bytes()) {
+        Some((host, port)) => drop(engine.follow(host, port)),
+        None => engine.follow_nobody(),
+    })
+    .alias("slaveof")
+    .at_start(),
     parameter("requirepass", Kind::Text, "", |engine, value| {
         if let Value::Text(password) = value {
             engine.acl.set_default_password(password);
@@ -591,4 +594,11 @@ pub(crate) fn find(name: &[u8]) -> Option<(usize, &'static Parameter)> {
         let is = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);
         is(parameter.name) || parameter.alias.is_some_and(is)
     })
+}
+
+/// Parses "host port".
+#[cfg(feature = "replication")]
+fn parse_address(address: &[u8]) -> Option<(&[u8], u16)> {
+    let mut words = address.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+    Some((words.next()?, u16::try_from(crate::bytes::number::parse_i64(words.next()?)?).ok()?))
 }

@@ -48,7 +48,12 @@ impl Engine {
         let (offset, replaces) = (import.reader.offset(), import.replaces);
         let libraries = std::mem::take(&mut import.reader.libraries);
         if std::mem::take(&mut import.reader.has_omitted_effect) {
-            self.break_effect_stream();
+            // The log and the replication stream lack a key, so both continue from a snapshot.
+            self.suspend_log_for_import();
+            if self.replication.writes() {
+                self.replication.renew_history(self.keyspace.now_us());
+                self.cut_followers();
+            }
         }
         for code in libraries {
             if cfg!(not(feature = "scripts")) {
@@ -92,16 +97,6 @@ impl Engine {
         import.has_stopped_log = true;
         self.set_append_log(false);
         true
-    }
-
-    /// Ends the log and the replication stream, which lack a key. Both continue from a snapshot.
-    #[cold]
-    fn break_effect_stream(&mut self) {
-        self.suspend_log_for_import();
-        if self.replication.writes() {
-            self.replication.renew_history(self.keyspace.now_us());
-            self.cut_followers();
-        }
     }
 
     /// Ends the import, and with it what is due by now. Nothing happens when none is under way.

@@ -1,12 +1,16 @@
-//! Files effects in a journal by segment: for a database that loads on demand, and for a recovery with early reads.
+//! Files effects in a journal by segment, for loading on demand and for early reads, and replays them during recovery.
 
+use crate::commands::left_out;
 use crate::commands::spec::marks;
+use crate::engine::call::OnWait;
+use crate::engine::replay::Replayed;
+use crate::engine::replication::ErrorBehavior;
 use crate::engine::table::Run;
 use crate::engine::{Engine, Loading, Table};
 use crate::keyspace::{position_of, Effect, Keyspace, Words};
 use crate::memory::room_for;
 use crate::persist::{Failure, Note, Persistence};
-use crate::resp::{Args, Span};
+use crate::resp::{Args, Fault, Span};
 use std::ops::Range;
 
 /// The most bytes of an effect that is copied in order to be filed.
@@ -166,7 +170,9 @@ impl Engine {
     /// Takes an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
         self.persist.count_filed_effect(args.size(), time);
-        self.load_all_near_limit(args);
+        if self.memory.would_near_limit(&self.persist, args) {
+            _ = self.load_all();
+        }
         let may_defer = has_notes && self.memory.unloaded > 0;
         let pieces = may_defer.then(|| self.persist.file_effect(&self.keyspace, &self.table, time, db, args)).flatten();
         if let Err(failure) = self.repeat_where_loaded(db, args, pieces.as_deref().unwrap_or_default()) {
@@ -191,5 +197,35 @@ impl Engine {
             _ => drop(self.keyspace.take_measured()),
         }
         Ok(())
+    }
+
+    /// Repeats one effect.
+    pub(super) fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
+        let name = || String::from_utf8_lossy(args.at(0)).into_owned();
+        let id = self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now());
+        if let Some(session) = self.sessions.get_mut(id) {
+            session.db = db;
+        }
+        let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
+            Some(family) => Failure::Lacks(family),
+            None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
+        })?;
+        self.load_for(db, command, args).map_err(|fault| match fault.code().as_str() {
+            "OOM" => Failure::NoMemory(self.memory.unloaded),
+            _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
+        })?;
+        self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
+        crate::memory::waive_margin(true);
+        match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
+            Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed()))),
+            Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),
+            // MOVE, COPY and SWAPDB name a second database.
+            Replayed::Failed(error) if error.starts_with(&Fault::DbIndex.bytes()) => Err(Failure::Databases),
+            Replayed::Failed(_) if self.replication.settings.on_error == ErrorBehavior::Panic => {
+                Err(Failure::Corrupt(format!("'{}' in the log failed (propagation-error-behavior)", name())))
+            }
+            // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
+            Replayed::Failed(_) | Replayed::Applied => Ok(()),
+        }
     }
 }

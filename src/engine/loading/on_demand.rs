@@ -108,6 +108,29 @@ impl Loading {
     pub(in crate::engine) fn first_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
         keyspace.next_expiry().into_iter().chain(self.next_unloaded_expiry(keyspace, persist)).min()
     }
+
+    /// Picks a chunk to load if the loaded keys are too few to evict `bytes` from.
+    ///
+    /// Keys are assigned to chunks by hash, so a chunk is a random sample of the keyspace. The first eviction always
+    /// adds one, because writes to a single key would otherwise keep evicting its neighbours.
+    pub(in crate::engine) fn chunk_for_eviction(
+        &mut self,
+        keyspace: &mut Keyspace,
+        memory: &Memory,
+        persist: &Persistence,
+        bytes: usize,
+    ) -> Option<usize> {
+        if !persist.on_demand.is_some() || memory.unloaded == 0 {
+            return None;
+        }
+        let mean_size = (memory.unloaded as u64 / keyspace.unloaded_totals().keys.max(1)).max(1);
+        let wanted = MIN_CANDIDATES + EVICTED_SHARE * (keyspace.stats.evicted + bytes as u64 / mean_size);
+        if std::mem::replace(&mut self.has_sample, true) && keyspace.eviction_candidates() as u64 >= wanted {
+            return None;
+        }
+        let volatile_only = keyspace.policy().volatile_only;
+        pick_unloaded(keyspace, persist, &|chunk| if volatile_only { chunk.volatile } else { chunk.keys })
+    }
 }
 
 impl Persistence {
@@ -158,10 +181,31 @@ impl Memory {
     pub(in crate::engine) fn count_unloaded(&mut self, persist: &Persistence) {
         self.unloaded = persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size());
     }
+
+    /// Whether a write would bring a partly loaded database near the memory limit. Everything should be loaded first.
+    /// If that fails, the write can still run as long as its own keys can be loaded.
+    pub(super) fn would_near_limit(&self, persist: &Persistence, args: Args) -> bool {
+        let unloaded = self.unloaded;
+        let excess = persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
+        let is_near_limit = |usage: Usage| {
+            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
+            size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
+        };
+        unloaded > 0 && self.usage().is_some_and(is_near_limit)
+    }
+}
+
+/// Picks a random unloaded chunk, each as likely as its weight. Returns `None` if all weights are 0.
+fn pick_unloaded(keyspace: &mut Keyspace, persist: &Persistence, weight: &dyn Fn(&Summary) -> u64) -> Option<usize> {
+    let (state, lot) = (persist.on_demand.as_ref()?, keyspace.rng.next_u64());
+    let chunks = || state.unloaded(keyspace).map(|(index, summary)| (index, weight(&summary)));
+    let mut left = lot.checked_rem(chunks().map(|(_, weight)| weight).sum())?;
+    let (index, _) = chunks().find(|&(_, weight)| left.checked_sub(weight).map(|rest| left = rest).is_none())?;
+    Some(index)
 }
 
 impl Engine {
-    fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
+    pub(in crate::engine) fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         for share in RETRY_SHARES {
@@ -205,20 +249,6 @@ impl Engine {
         }
     }
 
-    /// Loads everything if a write would bring the database near the memory limit.
-    pub(super) fn load_all_near_limit(&mut self, args: Args) {
-        let unloaded = self.memory.unloaded;
-        let excess = self.persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
-        let is_near_limit = |usage: Usage| {
-            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
-            size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
-        };
-        if unloaded > 0 && self.memory.usage().is_some_and(is_near_limit) {
-            // If this fails, the write can still run as long as its own keys can be loaded.
-            _ = self.load_all();
-        }
-    }
-
     /// Loads what a command can touch.
     pub(in crate::engine) fn load_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
@@ -228,8 +258,8 @@ impl Engine {
         if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE) {
             return self.load_all();
         }
-        if command.needs.keeps {
-            self.load_all_near_limit(args);
+        if command.needs.keeps && self.memory.would_near_limit(&self.persist, args) {
+            _ = self.load_all();
         }
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..self.keyspace.databases() } else { db..db + 1 };
         let mut result = Ok(());
@@ -243,39 +273,13 @@ impl Engine {
         result
     }
 
-    /// Loads a random unloaded chunk, each as likely as its weight. Returns `None` if all weights are 0.
-    fn load_random(&mut self, weight: &dyn Fn(&Summary) -> u64) -> Option<Result<(), Fault>> {
-        let (state, lot) = (self.persist.on_demand.as_ref()?, self.keyspace.rng.next_u64());
-        let chunks = || state.unloaded(&self.keyspace).map(|(index, summary)| (index, weight(&summary)));
-        let mut left = lot.checked_rem(chunks().map(|(_, weight)| weight).sum())?;
-        let (index, _) = chunks().find(|&(_, weight)| left.checked_sub(weight).map(|rest| left = rest).is_none())?;
-        Some(self.load_chunk(index))
-    }
-
-    /// Loads a chunk if the loaded keys are too few to evict `bytes` from. Returns whether it did.
-    ///
-    /// Keys are assigned to chunks by hash, so a chunk is a random sample of the keyspace. The first eviction always
-    /// adds one, because writes to a single key would otherwise keep evicting its neighbours.
-    pub(in crate::engine) fn load_eviction_candidates(&mut self, bytes: usize) -> bool {
-        if !self.persist.on_demand.is_some() || self.memory.unloaded == 0 {
-            return false;
-        }
-        let mean_size = (self.memory.unloaded as u64 / self.keyspace.unloaded_totals().keys.max(1)).max(1);
-        let wanted = MIN_CANDIDATES + EVICTED_SHARE * (self.keyspace.stats.evicted + bytes as u64 / mean_size);
-        if std::mem::replace(&mut self.loading.has_sample, true) && self.keyspace.eviction_candidates() as u64 >= wanted
-        {
-            return false;
-        }
-        let volatile_only = self.keyspace.policy().volatile_only;
-        self.load_random(&|chunk| if volatile_only { chunk.volatile } else { chunk.keys }) == Some(Ok(()))
-    }
-
     /// Loads one chunk in which something may have expired. Returns whether there are more.
     pub(in crate::engine) fn load_expired(&mut self) -> bool {
         let now = self.keyspace.now();
         let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now);
         if is_due(self.loading.next_unloaded_expiry(&self.keyspace, &self.persist)) {
-            if let Some(Err(fault)) = self.load_random(&|chunk| is_due(chunk.next_expiry) as u64) {
+            let chunk = pick_unloaded(&mut self.keyspace, &self.persist, &|chunk| is_due(chunk.next_expiry) as u64);
+            if let Some(Err(fault)) = chunk.map(|index| self.load_chunk(index)) {
                 self.config.log(3, &fault.bytes());
                 self.loading.expiry_retry_at = now + EXPIRY_RETRY_MS;
             }

@@ -1,11 +1,7 @@
 //! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
 
-use crate::commands::left_out;
-use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
-use crate::engine::replay::Replayed;
-use crate::engine::replication::ErrorBehavior;
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{Ground, Usage};
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
@@ -14,12 +10,21 @@ use crate::resp::{Args, Fault};
 
 const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
 
+impl Loading {
+    pub(super) fn replayer(&mut self, sessions: &mut Sessions, metrics: &mut Metrics, now: i64) -> SessionId {
+        let id = self.replayer.unwrap_or_else(|| sessions.open_internal(metrics, now));
+        self.replayer = Some(id);
+        sessions.hide(id);
+        id
+    }
+}
+
 impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
         crate::persist::track(&mut self.keyspace);
         self.memory.has_store = true;
-        self.loading.loader = Some(self.replayer());
+        self.loading.loader = Some(self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now()));
         self.persist.begin_on_demand(&mut self.keyspace, &self.replication, &self.cluster, store, mode);
         self.loading.begin_early_reads(&self.memory, &self.persist, &self.replication, mode);
         Recovery::new(store, listed, mode)
@@ -54,7 +59,15 @@ impl Engine {
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         self.metrics.reset_all(&mut self.keyspace, &mut self.acl, &mut self.replication);
         self.refresh_listeners();
-        self.settle_position(report.lost.is_empty());
+        self.replication.restore_from_snapshot(
+            &self.persist,
+            report.lost.is_empty(),
+            self.cluster.is_joining(),
+            self.keyspace.now(),
+        );
+        if !self.cluster.is_joining() {
+            self.settle_history();
+        }
         report
     }
 
@@ -77,7 +90,7 @@ impl Engine {
         let (counted, changes) = (self.metrics.checkpoint(), self.persist.changes);
         let deaf = self.effects.mute(LOG | REPLICAS);
         let (scripts, loader) = (self.scripts.detach(), self.loading.loader);
-        self.loading.loader = Some(self.replayer());
+        self.loading.loader = Some(self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now()));
         let mut get = |engine: &mut Engine, name: &str| engine.config.host().read_object(name);
         let on_demand = std::mem::take(&mut self.persist.on_demand);
         let read = self.recover_from(&mut recovery, &mut get);
@@ -96,43 +109,6 @@ impl Engine {
         self.scripts.reload_functions(&self.keyspace);
         self.config.log(2, b"Append Only File loaded by DEBUG LOADAOF");
         Ok(())
-    }
-
-    fn replayer(&mut self) -> SessionId {
-        let id = self.loading.replayer.unwrap_or_else(|| self.open(true));
-        self.loading.replayer = Some(id);
-        self.sessions.hide(id);
-        id
-    }
-
-    /// Repeats one effect.
-    pub(super) fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
-        let name = || String::from_utf8_lossy(args.at(0)).into_owned();
-        let id = self.replayer();
-        if let Some(session) = self.sessions.get_mut(id) {
-            session.db = db;
-        }
-        let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
-            Some(family) => Failure::Lacks(family),
-            None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
-        })?;
-        self.load_for(db, command, args).map_err(|fault| match fault.code().as_str() {
-            "OOM" => Failure::NoMemory(self.memory.unloaded),
-            _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
-        })?;
-        self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
-        crate::memory::waive_margin(true);
-        match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
-            Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed()))),
-            Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),
-            // MOVE, COPY and SWAPDB name a second database.
-            Replayed::Failed(error) if error.starts_with(&Fault::DbIndex.bytes()) => Err(Failure::Databases),
-            Replayed::Failed(_) if self.replication.settings.on_error == ErrorBehavior::Panic => {
-                Err(Failure::Corrupt(format!("'{}' in the log failed (propagation-error-behavior)", name())))
-            }
-            // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
-            Replayed::Failed(_) | Replayed::Applied => Ok(()),
-        }
     }
 }
 

@@ -1,12 +1,9 @@
 //! Makes room for allocations that no command's admission covers: requests, replies, the values of scripts, the log and
 //! the parts of snapshots. Each decides here whether it is worth evicting for, and `supply.rs` does the work.
 
-use super::piece::Effort;
 use super::room::copies_of_request;
 use super::supply::{Eviction, MANY_KEYS};
-use crate::commands::Size;
-use crate::engine::{Engine, Memory, Replication, Scripts, Sessions};
-use crate::keyspace::Words;
+use crate::engine::{Engine, Memory, Replication, Sessions};
 use crate::memory::{buffer_growth, grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
 use crate::persist::Persistence;
 use crate::rdb::UNIT;
@@ -42,14 +39,13 @@ impl Memory {
     /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
     pub(super) fn eviction_for_temporary<'a>(
         &self,
-        scripts: &Scripts,
+        script_bytes: usize,
         bytes: usize,
         eviction: Eviction<'a>,
     ) -> Eviction<'a> {
-        let values = scripts.running_bytes();
         // A script usually goes on to allocate more, and would fail after all.
-        let tenths = if values > 0 { 4 } else { 5 };
-        if self.usage().is_some_and(|usage| bytes.saturating_add(values) <= usage.limit / 10 * tenths) {
+        let tenths = if script_bytes > 0 { 4 } else { 5 };
+        if self.usage().is_some_and(|usage| bytes.saturating_add(script_bytes) <= usage.limit / 10 * tenths) {
             eviction
         } else {
             Eviction::None
@@ -127,50 +123,6 @@ impl Engine {
         }
     }
 
-    /// Makes room in the log and in the replication stream for the deletions of evicted and expired keys, and for the
-    /// effects that follow them. No admission has checked for these, and they cannot be refused.
-    pub(in crate::engine) fn make_room_for_removals(&mut self, own: Option<Words>) {
-        let changes = &self.keyspace.changes;
-        let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
-        let size: Size =
-            words.map(|word| &**word).chain(own.into_iter().flat_map(Words::iter)).map(<[u8]>::len).collect();
-        let mut need = Need::default();
-        need.effect_bytes = size.as_effects();
-        if self.supply().grow_buffers(need.effect_bytes) {
-            return;
-        }
-        if !self.effects.is_in_unit() {
-            self.persist.end_frame();
-        }
-        let all = self.supply().with_buffers(&need);
-        self.compact_for(&all);
-        if !self.supply().grow_buffers(need.effect_bytes) {
-            // The buffers cannot grow any more, so they are emptied. The rest of a long script becomes another unit.
-            self.effects.cut_unit(&mut self.persist, &mut self.replication);
-            self.persist.end_frame();
-            self.feed_followers();
-            self.supply().grow_buffers(need.effect_bytes);
-        }
-    }
-
-    /// Whether the deletions of another batch of evicted keys can be recorded. The effects of a script or a transaction
-    /// stay in one buffer until it ends, and a large buffer may have no room to grow. Keys that consist mostly of their
-    /// names free no memory until the log is written. `is_long` says that this eviction has already recorded a batch.
-    pub(in crate::engine) fn can_record_evictions(&mut self, is_long: bool) -> bool {
-        let mut need = Need::default();
-        need.effect_bytes = UNCHECKED;
-        if !self.effects.is_in_unit() && !is_long {
-            return true;
-        }
-        let all = self.supply().with_buffers(&need);
-        !is_long && all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
-            self.persist.end_frame();
-            let all = self.supply().with_buffers(&need);
-            self.compact_for(&all);
-            self.supply().grow_buffers(UNCHECKED)
-        }
-    }
-
     /// Keeps room for the next writes in the output of each replica, which would otherwise be disconnected by a burst in a
     /// full cache. A replica that does not read at all causes only a bounded eviction.
     pub(super) fn make_room_for_replica_output(&mut self, eviction: Eviction) {
@@ -190,25 +142,15 @@ impl Engine {
         }
     }
 
-    /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
-    pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
-        if need.pieces().next().is_some_and(|largest| largest <= self.memory.free_bytes()) {
-            self.with_owners(|memory, owners| memory.compact_for(need, owners, Effort::MergeHoles));
-        }
-    }
-
     /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
-    #[inline]
-    pub(in crate::engine) fn make_room_for_reply(&mut self, out: &mut Vec<u8>) {
-        if !has_room_for_reply(out) {
-            self.grow_output(out);
-        }
-    }
-
     #[cold]
-    fn grow_output(&mut self, out: &mut Vec<u8>) {
+    pub(in crate::engine) fn grow_output(&mut self, out: &mut Vec<u8>) {
         let more = OUTPUT_STEP;
-        let eviction = self.memory.eviction_for_temporary(&self.scripts, out.len().saturating_mul(2), Eviction::Any);
+        let eviction = self.memory.eviction_for_temporary(
+            self.scripts.running_bytes(),
+            out.len().saturating_mul(2),
+            Eviction::Any,
+        );
         _ = self.provide(Need::default().piece(out.len() + more + RESERVE / 2), eviction) && grow_buffer(out, more)
             || reserve_urgently(out, more);
     }
@@ -269,7 +211,11 @@ impl Engine {
         if !self.supply().has(&need) {
             self.provide(
                 &need,
-                self.memory.eviction_for_temporary(&self.scripts, need.total().saturating_add(reply), Eviction::Any),
+                self.memory.eviction_for_temporary(
+                    self.scripts.running_bytes(),
+                    need.total().saturating_add(reply),
+                    Eviction::Any,
+                ),
             );
         }
     }
@@ -278,7 +224,7 @@ impl Engine {
     pub(in crate::engine) fn make_room_for_text(&mut self, bytes: usize) -> Result<(), Fault> {
         let mut need = Need::default();
         need.text(bytes);
-        let eviction = self.memory.eviction_for_temporary(&self.scripts, need.total(), Eviction::Any);
+        let eviction = self.memory.eviction_for_temporary(self.scripts.running_bytes(), need.total(), Eviction::Any);
         let fits = self.supply().has(&need) || self.provide(&need, eviction) && self.supply().has(&need);
         fits.then_some(()).ok_or(Fault::NO_MEMORY)
     }

@@ -8,7 +8,7 @@ use super::supply::Eviction;
 use super::Memory;
 use crate::commands::spec::{flags, Spec};
 use crate::engine::{Engine, Session, SessionId, Sessions};
-use crate::memory::{buffer_growth, grow_buffer, list_growth, Need, Usage, RESERVE, UNCHECKED};
+use crate::memory::{list_growth, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::{Fault, Parser};
 
 /// Keys are evicted for the state of clients, or for their messages, up to this part of the memory limit.
@@ -108,28 +108,5 @@ impl Engine {
         let goes_ahead =
             self.provide(&need, eviction) || buffered > bytes.saturating_mul(count) || self.keyspace.is_repeated();
         goes_ahead.then_some(()).ok_or(Fault::Text("OOM no memory to copy the message for all subscribers"))
-    }
-
-    /// Closes the subscriber or tracking client with the largest output, and frees that at once.
-    #[cold]
-    pub(super) fn close_largest_receiver(&mut self) {
-        let receivers = self.sessions.iter().filter(|(_, one)| one.subscribed_bytes > 0 || one.tracks.is_some());
-        let Some((id, _)) = receivers.max_by_key(|(_, session)| session.out.capacity()) else { return };
-        self.metrics.stats.output_limit_closed += 1;
-        self.kill(id);
-        self.sessions.get_mut(id).into_iter().for_each(|session| drop(session.take_output()));
-        self.sessions.note_buffers(id);
-    }
-
-    /// Makes room in a session's output for a push with `bytes` of content. It only compacts, because events are
-    /// published while changes are passed on.
-    pub(in crate::engine) fn make_room_for_push(&mut self, id: SessionId, bytes: usize) {
-        let Some(session) = self.sessions.get_mut(id) else { return };
-        let more = bytes.saturating_add(SHORT_REPLY / 4);
-        let size = buffer_growth(&session.out, more);
-        if size > 0 && !session.killed && !grow_buffer(&mut session.out, more) {
-            self.compact_for(Need::default().piece(size).piece(RESERVE / 2));
-            self.sessions.get_mut(id).map(|session| grow_buffer(&mut session.out, more));
-        }
     }
 }

@@ -18,7 +18,7 @@ use super::room::{is_large, LARGE};
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, Metrics, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::{Ground, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
@@ -299,6 +299,16 @@ impl Memory {
         persist.usage = source;
         self.startup = self.usage().map_or(0, |usage| usage.used);
     }
+
+    /// Prepares for a write of `size` bytes, which will add to the excess. Returns how many keys to evict in bulk.
+    #[cold]
+    fn prepare_large_write(&mut self, metrics: &Metrics, size: usize) -> usize {
+        // Where large commands are rare, the slices of the commands between them keep up.
+        let gap = metrics.stats.commands.saturating_sub(self.last_large);
+        let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.slice / 2);
+        self.left_over = self.left_over.min((self.limit / LENT).saturating_sub(size));
+        (size / BYTES_PER_EVICTION).saturating_sub(in_slices)
+    }
 }
 
 impl Engine {
@@ -337,7 +347,7 @@ impl Engine {
 
     /// By how much memory would be over its limit with `incoming` more bytes of data.
     fn excess_after(&mut self, incoming: usize) -> usize {
-        if self.memory.excess(0, incoming) == 0 || self.leaves_eviction() {
+        if self.memory.excess(0, incoming) == 0 || self.replication.leaves_eviction() || self.shared.is_passive() {
             return 0;
         }
         self.memory.excess(self.not_counted(), incoming)
@@ -355,16 +365,6 @@ impl Engine {
         }
         self.keyspace.spare(Vec::new());
         self.may_evict() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded))
-    }
-
-    /// Whether the policy has keys that may go, and it is not the master who chooses them.
-    pub(in crate::engine) fn may_evict(&self) -> bool {
-        self.keyspace.policy().order.is_some() && !self.leaves_eviction()
-    }
-
-    /// Whether another engine chooses the keys to evict.
-    fn leaves_eviction(&self) -> bool {
-        self.replication.leaves_eviction() || self.shared.is_passive()
     }
 
     /// `maxmemory`, in bytes.
@@ -420,7 +420,10 @@ impl Engine {
         }
         let is_large_write = grows && incoming > MANY && !is_queued;
         let room = match self.excess() > 0 && !self.loading.is_recovering() {
-            true if is_large_write => self.make_room_for_large(incoming),
+            true if is_large_write => {
+                let bulk_keys = self.memory.prepare_large_write(&self.metrics, incoming);
+                self.make_room(bulk_keys)
+            }
             true => self.make_room(0),
             false => Room::Enough,
         };
@@ -452,16 +455,6 @@ impl Engine {
         if self.excess_after(incoming) > 0 {
             self.remove_expired(&lacks_room);
         }
-    }
-
-    /// [`Engine::make_room`] before a write of `size` bytes, which will add to the excess.
-    #[cold]
-    fn make_room_for_large(&mut self, size: usize) -> Room {
-        // Where large commands are rare, the slices of the commands between them keep up.
-        let gap = self.metrics.stats.commands.saturating_sub(self.memory.last_large);
-        let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.memory.slice / 2);
-        self.memory.left_over = self.memory.left_over.min((self.memory.limit / LENT).saturating_sub(size));
-        self.make_room((size / BYTES_PER_EVICTION).saturating_sub(in_slices))
     }
 
     /// Evicts until memory is within its limit, at most one slice and `bulk_keys` further keys while it is not far above it.
@@ -496,7 +489,11 @@ impl Engine {
             {
                 // The rest follows once the log has been written.
                 break Room::Soon;
-            } else if !self.load_eviction_candidates(excess) {
+            } else if self
+                .loading
+                .chunk_for_eviction(&mut self.keyspace, &self.memory, &self.persist, excess)
+                .is_none_or(|index| self.load_chunk(index).is_err())
+            {
                 // Sampling chooses better, and suffices if the values are large. Bulk eviction is faster for small ones.
                 if steps >= self.memory.slice.min(DEFAULT_SLICE) {
                     let (bytes, max_keys) = if bulk_keys > 0 { (excess, bulk_keys) } else { (urgent, usize::MAX) };

@@ -3,10 +3,13 @@
 
 mod buffers;
 mod clients;
+mod compaction;
 mod figures;
 mod limit;
 mod paused_input;
 mod piece;
+mod policy;
+mod removals;
 mod retry;
 mod room;
 mod supply;
@@ -14,6 +17,7 @@ mod supply;
 pub(super) use buffers::has_room_for_reply;
 pub(super) use figures::info;
 pub use limit::Memory;
+pub(super) use paused_input::Spilled;
 pub(super) use room::reply_bounds;
 pub(super) use supply::Supply;
 

@@ -34,6 +34,20 @@ fn has_run_short(keyspace: &Keyspace, command: Command, handled: &Handled) -> bo
     }
 }
 
+/// Prepares for passing on the records of the expired keys that a failed attempt has removed. That takes memory, so
+/// the output gives up its unused bytes first. Returns their number.
+fn trim_attempt(keyspace: &mut Keyspace, out: &mut Vec<u8>) -> usize {
+    let (changes, capacity) = (&mut keyspace.changes, out.capacity());
+    // The next attempt reports its misses again.
+    changes.events.retain(|event| event.class != Class::KEY_MISS);
+    changes.events.shrink_to_fit();
+    if changes.record_count() > 0 {
+        out.shrink_to(out.len() + REPLY_SLACK);
+    }
+
+    capacity - out.capacity()
+}
+
 impl Engine {
     /// Makes room for a script's lost reply, which begins at `start`. Returns whether it can be written again.
     #[cold]
@@ -50,26 +64,12 @@ impl Engine {
         let eviction = if is_moderate {
             Eviction::Any
         } else {
-            self.memory.eviction_for_temporary(&self.scripts, size + start, Eviction::Any)
+            self.memory.eviction_for_temporary(self.scripts.running_bytes(), size + start, Eviction::Any)
         };
         if self.provide(Need::default().piece(size + RESERVE / 2), eviction) {
             _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
         }
         true
-    }
-
-    /// Passes on the records of the expired keys that a failed attempt has removed. That takes memory, so the output
-    /// gives up its unused bytes first. Returns their number.
-    fn settle_attempt(&mut self, out: &mut Vec<u8>) -> usize {
-        let (changes, capacity) = (&mut self.keyspace.changes, out.capacity());
-        // The next attempt reports its misses again.
-        changes.events.retain(|event| event.class != Class::KEY_MISS);
-        changes.events.shrink_to_fit();
-        if changes.record_count() > 0 {
-            out.shrink_to(out.len() + REPLY_SLACK);
-        }
-        self.settle_changes();
-        capacity - out.capacity()
     }
 
     /// Returns the final result of a command that has failed or lost its reply, which begins at `start` in `out`.
@@ -96,7 +96,8 @@ impl Engine {
             // This comes before events are published, or a subscriber's output would count as the one that is incomplete.
             handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
             out.truncate(start);
-            let released = self.settle_attempt(out);
+            let released = trim_attempt(&mut self.keyspace, out);
+            self.settle_changes();
             let used = self.memory.usage().map_or(0, |usage| usage.used + released);
             let omits_reply = reply.is_none() && reserved_reply != usize::MAX && !is_shortage_stated();
             // Only the total of a command's own allocations is known. If that much was provided in vain, one must be large.

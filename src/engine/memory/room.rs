@@ -412,6 +412,9 @@ impl Engine {
 
     fn add_command(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args, is_tight: bool) {
         let (spec, keeps) = (command.spec, command.needs.keeps);
+        // The handler checks for the copies of a message that only this engine's subscribers get.
+        let is_passed_on = || self.cluster.is_enabled() || self.shared.is_enabled() || self.replication.writes();
+        let publishes_only_here = spec.has(flags::PUBSUB) && spec.has(flags::MAY_REPLICATE) && !is_passed_on();
         if keeps {
             self.memory.add_arguments(need, spec, args);
             need.stored = args.size().max(1);
@@ -420,7 +423,7 @@ impl Engine {
             if is_tight {
                 self.memory.add_growth_of_keys(&mut self.keyspace, &self.sessions, need, id, command, args);
             }
-        } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 && !self.publishes_only_here(spec) {
+        } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 && !publishes_only_here {
             need.piece(args.size()).piece(args.size()).blocks(2 * ELEMENT * args.len(), 0);
         }
         if args.size() > LARGE && takes_text(command) {
@@ -468,12 +471,6 @@ impl Engine {
         }
     }
 
-    /// Whether a command publishes a message that only subscribers get. Its handler checks for their copies.
-    fn publishes_only_here(&self, spec: &Spec) -> bool {
-        let is_passed_on = self.cluster.is_enabled() || self.shared.is_enabled() || self.replication.writes();
-        spec.has(flags::PUBSUB) && spec.has(flags::MAY_REPLICATE) && !is_passed_on
-    }
-
     /// Makes room for what a command has turned out to need, together with what its admission had secured, which
     /// eviction may have used up. `replies` is the size of the earlier replies in its output. Returns whether the
     /// command should run again.
@@ -490,8 +487,11 @@ impl Engine {
         self.add_command(&mut admitted, id, command, args, true);
         let mut eviction = Eviction::SparingKeys(command, args);
         if !command.spec.has(flags::WRITE) || need.stored == 0 {
-            eviction =
-                self.memory.eviction_for_temporary(&self.scripts, need.total().saturating_add(replies), eviction);
+            eviction = self.memory.eviction_for_temporary(
+                self.scripts.running_bytes(),
+                need.total().saturating_add(replies),
+                eviction,
+            );
         }
         if !command.spec.is_marked(marks::BUILDS) {
             // A handler that lacked working memory has not reached the check that adds these.

@@ -5,17 +5,17 @@
 
 use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, MANY, MAX_BULK};
-use super::piece::{needs_compaction, Effort, Owners, UNWIELDY};
+use super::piece::{needs_compaction, Effort, UNWIELDY};
 use super::room::LARGE;
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
 use crate::engine::table::Command;
-use crate::engine::{Engine, Sessions, Shared};
+use crate::engine::{Engine, Sessions};
 use crate::keyspace::{Class, Keyspace, SEGMENTS};
 use crate::memory::{
     after_probe, held_list, is_margin_waived, largest_element, longest_name, note_later_need, note_shortage, promise,
-    promised, reset_largest_element, Need, Relocate, Usage, NAME_COPIES, RESERVE, UNCHECKED,
+    promised, reset_largest_element, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
 use crate::resp::{Args, Fault};
@@ -267,11 +267,6 @@ impl Room for Supply<'_> {
     }
 }
 
-/// Whether a script or a transaction has not written yet. Evictions until then need not be part of it.
-fn precedes_unit(effects: &EffectStream, shared: &Shared) -> bool {
-    effects.is_between_effects() && !shared.is_enabled()
-}
-
 /// Whether a large need comes on top of the large requests and replies of other clients. Each of them may be
 /// reasonable, but evicting for them all would empty the database.
 fn is_crowded(sessions: &Sessions, need: &Need, usage: Usage) -> bool {
@@ -282,18 +277,6 @@ fn is_crowded(sessions: &Sessions, need: &Need, usage: Usage) -> bool {
 }
 
 impl Engine {
-    pub(super) fn supply(&mut self) -> Supply<'_> {
-        Supply {
-            memory: &self.memory,
-            persist: &mut self.persist,
-            replication: &mut self.replication,
-            effects: &self.effects,
-            is_repeated: false,
-            has_policy: false,
-            is_measuring: false,
-        }
-    }
-
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
     pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
@@ -425,7 +408,7 @@ impl Engine {
         if need.pieces().next().is_none_or(|piece| piece <= unwieldy) || !self.can_record_evictions(false) {
             return false;
         }
-        let precedes_unit = precedes_unit(&self.effects, &self.shared);
+        let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         // A snapshot would copy the key.
         self.keyspace.give_up_cuts();
         let has_evicted = self.keyspace.evict_large(unwieldy);
@@ -433,30 +416,12 @@ impl Engine {
         has_evicted
     }
 
+    /// `precedes_unit` says that a script or a transaction has not written yet, so the evictions need not be part of it.
     fn pass_on_evictions(&mut self, precedes_unit: bool) {
         self.settle_changes();
         if precedes_unit {
             self.effects.cut_unit(&mut self.persist, &mut self.replication);
         }
-    }
-
-    pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
-        self.memory.release_aside();
-        let others: [&mut dyn Relocate; 12] = [
-            &mut self.persist,
-            &mut self.replication,
-            &mut self.sessions,
-            &mut self.metrics,
-            &mut self.tracking,
-            &mut self.scripts,
-            &mut self.subscriptions,
-            &mut self.watches,
-            &mut self.waits,
-            &mut self.acl,
-            &mut self.loading,
-            &mut self.shared,
-        ];
-        work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
 
     /// Whether a need would fit after all evictable keys are gone.
@@ -524,16 +489,6 @@ impl Engine {
         !checks_layout || fits(self) || self.keyspace.give_up_cuts() && fits(self)
     }
 
-    /// Whether keys may be evicted now. Recovery has its own, optional eviction.
-    pub(super) fn evicts(&self) -> bool {
-        self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
-    }
-
-    /// Whether only a pause that also applies to in-process clients keeps keys from being evicted.
-    pub fn is_eviction_paused(&self) -> bool {
-        self.may_evict() && self.pauses.applies_to_all()
-    }
-
     /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
@@ -541,7 +496,7 @@ impl Engine {
             pending_effect_bytes(&self.sessions, &self.persist, &self.replication),
             self.memory.lacking(&self.keyspace, need, extra),
         );
-        let precedes_unit = precedes_unit(&self.effects, &self.shared);
+        let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         let (was_written, mut was_output) =
             (effect_length(&self.persist, &self.replication), self.sessions.buffer_bytes());
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
@@ -573,8 +528,11 @@ impl Engine {
             if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
                 self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
             }
-            if evicts && self.effects.is_between_effects() {
-                self.feed_backlog(self.memory.free_bytes());
+            if evicts
+                && self.effects.is_between_effects()
+                && self.replication.only_feeds_backlog(&self.sessions, self.memory.free_bytes())
+            {
+                self.feed_followers();
             }
             if !goes_on {
                 return false;
@@ -589,5 +547,16 @@ impl Engine {
             }
         }
         true
+    }
+
+    /// Closes the subscriber or tracking client with the largest output, and frees that at once.
+    #[cold]
+    fn close_largest_receiver(&mut self) {
+        let receivers = self.sessions.iter().filter(|(_, one)| one.subscribed_bytes > 0 || one.tracks.is_some());
+        let Some((id, _)) = receivers.max_by_key(|(_, session)| session.out.capacity()) else { return };
+        self.metrics.stats.output_limit_closed += 1;
+        self.kill(id);
+        self.sessions.get_mut(id).into_iter().for_each(|session| drop(session.take_output()));
+        self.sessions.note_buffers(id);
     }
 }

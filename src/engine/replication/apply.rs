@@ -8,6 +8,7 @@
 //! and is discarded before any client, replica or store can see it.
 
 use super::errors::printable;
+use super::slots::parse_slot_command;
 use super::{Backlog, HistoryId, Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::engine::call::OnWait;
@@ -85,13 +86,37 @@ impl Replication {
         metrics.stats.unexpected_errors += 1;
         self.report_failed_command(config, name, error, now);
     }
+
+    /// Restores the position in the stream from the store's snapshot, after a recovery.
+    pub(in crate::engine) fn restore_from_snapshot(
+        &mut self,
+        persist: &Persistence,
+        is_complete: bool,
+        is_joining: bool,
+        now: i64,
+    ) {
+        self.noted = persist.snapshots.number;
+        let saved = persist.snapshots.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
+        if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
+            let number = |text: &str| text.parse().unwrap_or_default();
+            self.take_position(history.as_bytes(), number(offset), number(database) as usize, now);
+        }
+        if !is_complete {
+            // Data was dropped while loading, so only a full synchronization can bring the two sides together.
+            (self.id, self.backlog, self.offset) = (None, None, 0);
+        }
+        if is_joining {
+            // Whom it follows is known when it has joined.
+            self.alone_since = now;
+        }
+    }
 }
 
 impl Engine {
     /// Applies what is whole of the stream.
     pub(super) fn apply_stream(&mut self, id: SessionId, input: &[u8]) {
         if self.replication.waits_for_store(&self.config, &self.persist, self.keyspace.now()) {
-            return self.drop_link(id);
+            return self.replication.drop_link(&mut self.sessions, &self.config, id, self.keyspace.now());
         }
         let Some(session) = self.sessions.get(id).filter(|session| !session.killed) else { return };
         let length = session.pending.len() + input.len();
@@ -103,7 +128,13 @@ impl Engine {
                 return input.chunks(SLICE).for_each(|slice| self.apply_stream(id, slice));
             }
             if !(self.make_piece(length + length / 4) && grow(self)) {
-                return self.give_up_link(id, NO_BUFFER);
+                return self.replication.give_up_link(
+                    &mut self.sessions,
+                    &self.config,
+                    id,
+                    NO_BUFFER,
+                    self.keyspace.now(),
+                );
             }
         }
         let Some(session) = self.sessions.get_mut(id) else { return };
@@ -173,7 +204,7 @@ impl Engine {
         }
         self.effects.end_unit(&mut self.persist, &mut self.replication);
         if let Some(reason) = failure {
-            self.give_up_link(id, &reason);
+            self.replication.give_up_link(&mut self.sessions, &self.config, id, &reason, self.keyspace.now());
         } else if let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) {
             (session.pending, session.parser) = (pending, Some(parser));
         }
@@ -205,31 +236,6 @@ impl Engine {
         let done = act(&mut self.persist, &mut self.keyspace);
         self.persist.position = None;
         done
-    }
-
-    /// A store was read: the place in a stream is known that its snapshot tells.
-    pub(in crate::engine) fn settle_position(&mut self, is_complete: bool) {
-        self.replication.noted = self.persist.snapshots.number;
-        let saved = self.persist.snapshots.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
-        if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
-            let number = |text: &str| text.parse().unwrap_or_default();
-            self.replication.take_position(
-                history.as_bytes(),
-                number(offset),
-                number(database) as usize,
-                self.keyspace.now(),
-            );
-        }
-        if !is_complete {
-            // Data was dropped while loading, so only a full synchronization can bring the two sides together.
-            (self.replication.id, self.replication.backlog, self.replication.offset) = (None, None, 0);
-        }
-        if self.cluster.is_joining() {
-            // Whom it follows is known when it has joined.
-            self.replication.alone_since = self.keyspace.now();
-        } else {
-            self.settle_history();
-        }
     }
 
     /// Who follows nobody begins a history of its own.
@@ -292,8 +298,8 @@ impl Engine {
             }
             return Ok(());
         }
-        if let Some(applied) = self.apply_slot_command(args) {
-            match applied {
+        if let Some(slots) = parse_slot_command(args) {
+            match slots.and_then(|slots| slots.map_or(Ok(()), |slots| self.delete_slots(&slots))) {
                 Err(fault) if fault.code() == "OOM" => return Err(no_memory_for(args.at(0))),
                 Err(fault) => self.replication.fail_command(
                     &self.config,
@@ -323,21 +329,15 @@ impl Engine {
         };
         let changes = self.persist.changes;
         let is_done = self.check_room(id, command, args).is_ok() && self.run_replicated(id, command, args, out)
-            || must_finish
-                && self.persist.changes == changes
-                && self.has_last_room(id, command, args)
-                && self.run_replicated(id, command, args, out);
+            || must_finish && self.persist.changes == changes && {
+                // Giving up snapshots, and the memory that writes normally leave free, costs less than discarding the data.
+                self.keyspace.give_up_cuts();
+                crate::memory::waive_margin(true);
+                self.persist.is_room_in_log(args.size() + 16 * args.len())
+                    && self.check_replay_memory(id, command, args).is_ok()
+                    && self.run_replicated(id, command, args, out)
+            };
         is_done.then_some(()).ok_or_else(|| no_memory_for(command.spec.name.as_bytes()))
-    }
-
-    /// Whether a command fits once snapshots have been given up, and without the memory that writes normally leave free.
-    /// Both cost less than discarding the data.
-    #[cold]
-    fn has_last_room(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        self.keyspace.give_up_cuts();
-        crate::memory::waive_margin(true);
-        self.persist.is_room_in_log(args.size() + 16 * args.len())
-            && self.check_replay_memory(id, command, args).is_ok()
     }
 
     /// Runs a command from the master. Returns false if memory ran out.

@@ -156,11 +156,4 @@ impl Engine {
         }
         self.follow(host.as_bytes(), port);
     }
-
-    /// The replica that was asked goes on with the stream: it is the master now.
-    pub(super) fn end_failover(&mut self) {
-        if self.replication.failover.take().is_some() {
-            self.unpause(PauseReason::Failover);
-        }
-    }
 }

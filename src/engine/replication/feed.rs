@@ -4,7 +4,7 @@
 
 use super::Replication;
 use crate::engine::session::{Link, Purpose};
-use crate::engine::{Engine, SessionId, Sessions};
+use crate::engine::{Config, SessionId, Sessions};
 use crate::resp::Fault;
 
 impl Replication {
@@ -48,22 +48,24 @@ impl Replication {
         }
         true
     }
-}
 
-impl Engine {
-    /// Follows whoever is at the other end of a session.
-    pub(super) fn take_feed(&mut self, id: SessionId) -> Result<(), Fault> {
-        if !self.replication.master.as_ref().is_some_and(|master| master.calls) {
+    /// Makes a session the link to the master. Returns false if it is too early after a failure.
+    pub(super) fn take_feed(
+        &mut self,
+        sessions: &mut Sessions,
+        config: &Config,
+        id: SessionId,
+        now: i64,
+    ) -> Result<bool, Fault> {
+        if !self.master.as_ref().is_some_and(|master| master.calls) {
             return Err(Fault::Text("ERR This server does not accept a feed. Run REPLICAOF feed 0 first"));
         }
-        if self.replication.master.as_ref().is_some_and(|master| master.backoff.until > self.keyspace.now()) {
-            // A feed exits at an error reply, but connects again with growing delays if it is disconnected.
-            self.kill(id);
-            return Ok(());
+        if self.master.as_ref().is_some_and(|master| master.backoff.until > now) {
+            return Ok(false);
         }
-        self.hang_up();
-        self.replication.become_link(&mut self.sessions, id, self.keyspace.now());
-        self.replication.introduce(&mut self.sessions, &self.config, id);
-        Ok(())
+        self.hang_up(sessions);
+        self.become_link(sessions, id, now);
+        self.introduce(sessions, config, id);
+        Ok(true)
     }
 }

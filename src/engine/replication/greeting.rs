@@ -5,7 +5,8 @@ use super::replica::Stage;
 use super::HistoryId;
 use super::Replication;
 use crate::bytes::number::parse_i64;
-use crate::engine::{Config, Engine, SessionId, Sessions};
+use crate::engine::{Config, Engine, PauseReason, SessionId, Sessions};
+use crate::keyspace::Keyspace;
 
 /// Describes a reply that ends the handshake.
 fn refusal(command: &str, reply: &[u8]) -> String {
@@ -62,18 +63,24 @@ impl Replication {
             (master.stage, master.is_old) = (Stage::Asking, false);
         }
     }
-}
 
-impl Engine {
-    /// Takes a line of the handshake. An error says why the handshake cannot continue.
-    pub(super) fn read_line(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
+    /// Takes a line of the handshake. Returns true if it is the reply to PSYNC, which [`Engine::read_answer`] must take.
+    /// An error says why the handshake cannot continue.
+    pub(super) fn read_line(
+        &mut self,
+        keyspace: &Keyspace,
+        sessions: &mut Sessions,
+        config: &Config,
+        id: SessionId,
+        line: &[u8],
+    ) -> Result<bool, String> {
         // Empty lines are heartbeats.
-        let Some(master) = self.replication.master.as_mut().filter(|_| !line.is_empty()) else { return Ok(()) };
+        let Some(master) = self.master.as_mut().filter(|_| !line.is_empty()) else { return Ok(false) };
         if matches!(master.stage, Stage::Introducing { .. }) && !b"+-$".contains(&line[0]) {
             // A line of INFO.
             let offset = line.strip_prefix(b"master_repl_offset:").and_then(parse_i64);
             master.goal = offset.and_then(|offset| u64::try_from(offset).ok()).or(master.goal);
-            return Ok(());
+            return Ok(false);
         }
         match &mut master.stage {
             // Who wants a password says so, and is given one next.
@@ -82,8 +89,8 @@ impl Engine {
                 if !is_greeted {
                     return Err(refusal("PING", line));
                 }
-                self.replication.introduce(&mut self.sessions, &self.config, id);
-                Ok(())
+                self.introduce(sessions, config, id);
+                Ok(false)
             }
             Stage::Introducing { left, to_password } => {
                 if std::mem::take(to_password) && line.starts_with(b"-") {
@@ -92,19 +99,21 @@ impl Engine {
                 // What it does not know of the rest it need not.
                 *left -= 1;
                 if *left == 0 {
-                    self.replication.ask_to_continue(&mut self.sessions, id);
+                    self.ask_to_continue(sessions, id);
                 }
-                Ok(())
+                Ok(false)
             }
-            Stage::Asking => self.read_answer(id, line),
-            _ => match self.replication.begin_loading(&self.keyspace, line) {
-                true => Ok(()),
+            Stage::Asking => Ok(true),
+            _ => match self.begin_loading(keyspace, line) {
+                true => Ok(false),
                 false => Err(format!("The master sent '{}' instead of a snapshot", printable(line))),
             },
         }
     }
+}
 
-    fn read_answer(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
+impl Engine {
+    pub(super) fn read_answer(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
         let takes_over = line.starts_with(b"+CONTINUE") || line.starts_with(b"+FULLRESYNC");
         if self.replication.failover.is_some() && !takes_over {
             self.abort_failover("Failover target rejected psync request");
@@ -114,7 +123,9 @@ impl Engine {
         let history = words.get(1).and_then(|&word| HistoryId::try_from(word).ok());
         if words[0] == b"+FULLRESYNC" {
             // It took over by force, without all that was here.
-            self.end_failover();
+            if self.replication.failover.take().is_some() {
+                self.unpause(PauseReason::Failover);
+            }
             let offset = words.get(2).and_then(|word| parse_i64(word)).and_then(|offset| u64::try_from(offset).ok());
             let promised = history.zip(offset).ok_or_else(|| refusal("PSYNC", line))?;
             self.config.notice(&format!(
@@ -137,7 +148,9 @@ impl Engine {
             }
             self.config.notice("Successful partial resynchronization with master");
             self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, false);
-            self.end_failover();
+            if self.replication.failover.take().is_some() {
+                self.unpause(PauseReason::Failover);
+            }
             return Ok(());
         }
         if !line.starts_with(b"-ERR unknown command") {

@@ -109,16 +109,6 @@ impl Engine {
         }
     }
 
-    /// Refuses a snapshot that leaves too little memory to open this replica's own store within the same limit.
-    fn check_room_to_reopen(&mut self) -> Result<(), &'static str> {
-        while self.persist.store().is_some() && !self.memory.leaves_margin(&self.replication.loading()?.space) {
-            if !self.drop_old_data() {
-                return Err("Cannot load the master's snapshot: not enough memory to save it and load it again");
-            }
-        }
-        Ok(())
-    }
-
     /// Frees the data that the snapshot will replace. Returns false if there was none.
     fn drop_old_data(&mut self) -> bool {
         let had_garbage = self.keyspace.has_garbage();
@@ -174,7 +164,14 @@ impl Engine {
             let Some(behind) = behind else { return Ok(rest) };
             rest = [&behind, &input[own..]].concat();
             loading.mark = Some(if loading.length.is_some() { 0 } else { MARK });
-            self.check_room_to_reopen()?;
+            // This replica must be able to open its own store again within the same memory limit.
+            while self.persist.store().is_some() && !self.memory.leaves_margin(&self.replication.loading()?.space) {
+                if !self.drop_old_data() {
+                    return Err(
+                        "Cannot load the master's snapshot: not enough memory to save it and load it again".into()
+                    );
+                }
+            }
         } else {
             rest.extend_from_slice(input);
         }

@@ -2,12 +2,11 @@
 
 use super::apply::POSITION;
 use super::snapshot::confirm_snapshot;
-use super::{Backlog, Replication, IS_HERE};
+use super::{Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::session::{Follower, FollowerStage as Stage};
 use crate::engine::{Call, Config, Engine, SessionId, Sessions};
-use crate::memory::{leaving, Need, RESERVE};
 use crate::resp::{Fault, Reply};
 
 /// Milliseconds between two checks for replicas that have timed out.
@@ -26,7 +25,10 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
         return Ok(Outcome::Done);
     }
     if args.is(1, "feed") {
-        engine.take_feed(call.session)?;
+        if !engine.replication.take_feed(&mut engine.sessions, &engine.config, call.session, engine.keyspace.now())? {
+            // A feed exits at an error reply, but connects again with growing delays if it is disconnected.
+            engine.kill(call.session);
+        }
         return Ok(Outcome::Done);
     }
     let now = engine.keyspace.now();
@@ -268,7 +270,7 @@ impl Replication {
     }
 
     /// Nobody follows any more: what comes next is not counted, so it is another history.
-    fn drop_backlog(&mut self, now_us: i64) {
+    pub(super) fn drop_backlog(&mut self, now_us: i64) {
         let id = self.draw_history(now_us);
         (self.backlog, self.writer) = (None, None);
         (self.id, self.before) = (Some(id), None);
@@ -280,104 +282,18 @@ impl Replication {
             backlog.resize(size);
         }
     }
+
+    /// Whether the stream can be emptied into the backlog without taking memory: no replica is connected, and the
+    /// backlog would not be allocated from `free_bytes`.
+    pub(in crate::engine) fn only_feeds_backlog(&self, sessions: &Sessions, free_bytes: usize) -> bool {
+        let is_connected = |&id: &SessionId| sessions.get(id).is_some_and(|session| !session.killed);
+        let takes_nothing =
+            self.backlog.as_ref().is_some_and(|backlog| backlog.held() > 0 || backlog.size() > free_bytes);
+        IS_HERE && takes_nothing && !self.followers.iter().any(is_connected)
+    }
 }
 
 impl Engine {
-    /// Has what follows written for a follower.
-    pub(super) fn begin_writing(&mut self) {
-        if self.replication.backlog.is_none() {
-            let replication = &mut self.replication;
-            replication.backlog = Some(Backlog::new(replication.settings.backlog_size, replication.offset));
-            self.replication.id = Some(self.replication.history());
-        }
-        if self.replication.master.is_none() {
-            self.replication.writer.get_or_insert_default();
-            self.refresh_listeners();
-        }
-        self.feed_followers();
-        if let Some(writer) = self.replication.writer() {
-            writer.forget_database();
-        }
-    }
-
-    /// Closes the connections of all followers: they come back and ask again.
-    pub(in crate::engine) fn cut_followers(&mut self) {
-        for id in self.replication.followers.clone() {
-            self.kill(id);
-        }
-    }
-
-    /// Sends what was written to the stream.
-    #[inline]
-    pub(in crate::engine) fn feed_followers(&mut self) {
-        if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete) {
-            self.send_written();
-        }
-    }
-
-    /// Empties the stream if no replica is connected, unless the backlog would then be allocated from `free_bytes`.
-    pub(in crate::engine) fn feed_backlog(&mut self, free_bytes: usize) {
-        let is_connected = |&id: &SessionId| self.sessions.get(id).is_some_and(|session| !session.killed);
-        let takes_nothing =
-            self.replication.backlog.as_ref().is_some_and(|backlog| backlog.held() > 0 || backlog.size() > free_bytes);
-        if IS_HERE && takes_nothing && !self.replication.followers.iter().any(is_connected) {
-            self.feed_followers();
-        }
-    }
-
-    #[inline(never)]
-    fn send_written(&mut self) {
-        if self.replication.writer.as_ref().is_some_and(|writer| writer.is_incomplete) {
-            self.config.notice("Disconnecting all replicas: out of memory for the replication stream");
-            // WAIT may be waiting for this offset.
-            self.replication.offset = self.replication.written();
-            self.replication.drop_backlog(self.keyspace.now_us());
-            self.cut_followers();
-            return self.refresh_listeners();
-        }
-        // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
-        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.whole_len());
-        if whole > RESERVE {
-            let mut need = Need::default();
-            for session in self.replication.followers.iter().filter_map(|&id| self.sessions.get(id)) {
-                need.piece(whole + session.out.len() + RESERVE / 2);
-            }
-            self.compact_for(&need);
-        }
-        let Some(mut writer) = self.replication.writer.take() else { return };
-        writer.take_whole(|bytes| self.pass_on(bytes));
-        self.replication.writer = Some(writer);
-    }
-
-    /// Sends bytes of the stream to all who follow, and keeps them for who comes back.
-    pub(super) fn pass_on(&mut self, bytes: &[u8]) {
-        self.replication.advance(bytes);
-        for at in 0..self.replication.followers.len() {
-            let id = self.replication.followers[at];
-            let Some(session) = self.sessions.get_mut(id) else { continue };
-            let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
-            let is_online = follower.stage == Stage::Online;
-            let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
-            let fits = buffer.capacity() - buffer.len() >= bytes.len();
-            if !fits
-                && leaving(buffer.len() + bytes.len(), || {
-                    buffer.try_reserve(bytes.len()).or_else(|_| buffer.try_reserve_exact(bytes.len())).ok()
-                })
-                .is_none()
-            {
-                self.config.notice("Disconnecting a replica: out of memory for its output buffer");
-                self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
-                self.kill(id);
-                continue;
-            }
-            buffer.extend_from_slice(bytes);
-            if is_online {
-                self.sessions.list(id);
-            }
-            self.check_output_limit(id);
-        }
-    }
-
     #[inline(never)]
     pub(super) fn tick_master(&mut self) {
         let now = self.keyspace.now();

@@ -17,11 +17,13 @@ mod durability;
 mod errors;
 mod failover;
 mod feed;
+mod followers;
 mod greeting;
 mod info;
 mod loading;
 mod master;
 mod replica;
+mod role;
 mod slots;
 mod snapshot;
 mod stream;
@@ -454,24 +456,6 @@ fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    /// Does what time asks of replication.
-    pub(super) fn tick_replication(&mut self) {
-        if !IS_HERE {
-            return;
-        }
-        if self.replication.master.is_some() {
-            self.tick_replica();
-        }
-        if self.replication.backlog.is_some() {
-            self.tick_master();
-        }
-        if self.replication.failover.is_some() {
-            self.tick_failover();
-        }
-    }
-}
-
 #[cfg(test)]
 mod replica_tests;
 #[cfg(test)]
@@ -493,5 +477,29 @@ impl crate::memory::Relocate for Replication {
         }
         self.backlog.iter_mut().for_each(|backlog| backlog.relocate(mover));
         self.writer().into_iter().for_each(|writer| writer.relocate(mover));
+    }
+}
+
+impl Engine {
+    /// Runs the timers of replication.
+    pub(super) fn tick_replication(&mut self) {
+        if !IS_HERE {
+            return;
+        }
+        if self.replication.master.is_some() {
+            self.replication.tick_replica(
+                &mut self.sessions,
+                &self.config,
+                &mut self.metrics,
+                &self.persist,
+                self.keyspace.now(),
+            );
+        }
+        if self.replication.backlog.is_some() {
+            self.tick_master();
+        }
+        if self.replication.failover.is_some() {
+            self.tick_failover();
+        }
     }
 }

@@ -7,15 +7,14 @@
 //!   +-----------------------------------+------------------------------+   whenever the link ends; tried again later
 //! ```
 
-use super::apply::{NONE, NO_BUFFER};
+use super::apply::NO_BUFFER;
 use super::backoff::{Backoff, Failure, RETRY_MS};
 use super::durability::DurableOffset;
 use super::errors::printable;
 use super::loading::Loading;
 use super::{Contents, HistoryId, Replication, StreamWriter, IS_HERE};
-use crate::bytes::number::parse_i64;
 use crate::engine::session::Purpose;
-use crate::engine::{Config, Engine, SessionId, Sessions};
+use crate::engine::{Config, Engine, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::grow_buffer;
 use crate::persist::Persistence;
@@ -26,7 +25,7 @@ pub(super) const REPORT: i64 = 1000;
 /// Milliseconds until the second report after a full synchronization. The interval then doubles up to [`REPORT`].
 const FIRST_REPORT_INTERVAL: i64 = 10;
 
-/// Host and port of a master that is not called: it calls, see [`Engine::take_feed`].
+/// Host and port of a master that is not called: it calls, see [`Replication::take_feed`].
 const FEED: (&str, u16) = ("feed", 0);
 
 /// How far the link is.
@@ -85,7 +84,7 @@ pub(super) struct Master {
 }
 
 impl Master {
-    fn new(host: String, port: u16, now: i64) -> Self {
+    pub(super) fn new(host: String, port: u16, now: i64) -> Self {
         let calls = (host.as_str(), port) == FEED;
         Master {
             calls,
@@ -286,115 +285,73 @@ impl Replication {
         }
         self.report(sessions, persist, now);
     }
-}
 
-impl Engine {
-    /// Follows another server from now on; false when it did already.
-    pub(in crate::engine) fn follow(&mut self, host: &[u8], port: u16) -> bool {
-        let host = String::from_utf8_lossy(host).into_owned();
-        let now = self.keyspace.now();
-        if let Some(master) = &self.replication.master {
-            if master.host == host && master.port == port {
-                return false;
-            }
-        }
-        // Own replicas stay connected, unless the new master turns out to have another history.
-        self.feed_followers();
-        self.hang_up();
-        self.replication.set_master(Some(Master::new(host, port, now)));
-        // What this server writes is no part of the master's stream.
-        if let Some(writer) = self.replication.writer.take() {
-            self.replication.database = writer.database().unwrap_or(0);
-        }
-        self.change_role();
-        true
-    }
-
-    /// Follows the server at `address`, "host port"; nobody when there is none.
-    pub(in crate::engine) fn set_master(&mut self, address: &[u8]) {
-        let mut words = address.split(|byte| byte.is_ascii_whitespace()).filter(|word| !word.is_empty());
-        let port = |word: &[u8]| parse_i64(word).and_then(|port| u16::try_from(port).ok());
-        match (words.next(), words.next().and_then(port)) {
-            (Some(host), Some(port)) => drop(self.follow(host, port)),
-            _ => self.follow_nobody(),
-        }
-    }
-
-    /// Follows nobody from now on: what is there is a history of its own.
-    pub(in crate::engine) fn follow_nobody(&mut self) {
-        if self.replication.master.is_none() {
-            return;
-        }
-        self.cut_followers();
-        self.hang_up();
-        self.replication.set_master(None);
-        self.replication.is_unsynchronized = false;
-        if std::mem::take(&mut self.replication.contents) != Contents::Intact {
-            self.config.warn("== CRITICAL == This replica was promoted without data, because it had not synchronized");
-            // The log may still hold the data that was discarded.
-            self.restart_log();
-        }
-        self.log_position(NONE);
-        self.replication.begin_history(self.keyspace.now_us());
-        if self.replication.backlog.is_some() {
-            self.replication.start_writer(self.keyspace.now());
-        }
-        self.change_role();
-    }
-
-    /// What follows from being another's replica, or from being nobody's any more.
-    fn change_role(&mut self) {
-        let master = self.replication.master.as_ref();
-        let address = master.map_or(String::new(), |master| format!("{} {}", master.host, master.port));
-        // Whom a cluster's node follows stands in a file of its own.
-        if !self.keyspace.is_clustered {
-            self.config.note_parameter("replicaof", address.into());
-        }
-        self.config.host().role_changed(self.replication.is_replica());
-        self.keyspace.hides_expired = self.replication.master.is_some();
-        self.replication.set_read_only(&mut self.keyspace, self.replication.settings.is_read_only);
-        self.refresh_listeners();
-        self.sessions.next_epoch();
-        if self.replication.master.is_some() {
-            self.send_waiting_away();
-        }
-    }
-
-    pub(super) fn hang_up(&mut self) {
-        let link = self.replication.master.as_mut().and_then(|master| master.link.take());
+    pub(super) fn hang_up(&mut self, sessions: &mut Sessions) {
+        let link = self.master.as_mut().and_then(|master| master.link.take());
         if let Some(id) = link {
-            self.kill(id);
+            sessions.disconnect(id);
         }
     }
 
-    /// Makes a replica whose data was erased start again with a full synchronization.
-    pub(in crate::engine) fn resynchronize(&mut self) {
-        if !self.replication.is_replica() {
-            return;
+    /// Closes the connection to the master, and schedules the next one.
+    pub(super) fn drop_link(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId, now: i64) {
+        sessions.disconnect(id);
+        self.lose_master(config, id, now);
+    }
+
+    /// Disconnects from the master because of a failure.
+    pub(super) fn give_up_link(
+        &mut self,
+        sessions: &mut Sessions,
+        config: &Config,
+        id: SessionId,
+        reason: &str,
+        now: i64,
+    ) {
+        if let Some(master) = self.master.as_mut().filter(|master| master.link == Some(id)) {
+            let failure = match master.stage {
+                Stage::Stream => Failure::Stream,
+                _ if master.is_syncing() => Failure::Snapshot,
+                _ => Failure::Handshake,
+            };
+            master.fail(config, failure, reason, now);
         }
-        if let Some(id) = self.replication.master.as_ref().and_then(|master| master.link) {
-            self.drop_link(id);
+        self.drop_link(sessions, config, id, now);
+    }
+
+    /// Keeps what the master sends while a script runs: between two of its slices nothing may change.
+    fn hold_back(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId, input: &[u8], now: i64) {
+        let Some(master) = self.master.as_mut().filter(|master| master.link == Some(id)) else { return };
+        master.heard = now;
+        if !grow_buffer(&mut master.held, input.len()) {
+            return self.give_up_link(sessions, config, id, NO_BUFFER, now);
         }
-        self.forget_history();
+        master.held.extend_from_slice(input);
     }
 
     /// Disconnects from the master until [`Replication::retry_now`], so that the offset stands still.
-    pub(in crate::engine) fn suspend_replication(&mut self) {
-        self.hang_up();
-        if let Some(master) = &mut self.replication.master {
+    pub(in crate::engine) fn suspend(&mut self, sessions: &mut Sessions, now: i64) {
+        self.hang_up(sessions);
+        if let Some(master) = &mut self.master {
             if master.is_connected() {
-                master.down_since = self.keyspace.now();
+                master.down_since = now;
             }
             master.leave(i64::MAX);
         }
     }
 
     #[inline(never)]
-    pub(super) fn tick_replica(&mut self) {
-        let now = self.keyspace.now();
-        let timeout = self.replication.settings.timeout * 1000;
-        let waits_for_store = self.replication.waits_for_store(&self.config, &self.persist, now);
-        let Some(master) = &mut self.replication.master else { return };
+    pub(super) fn tick_replica(
+        &mut self,
+        sessions: &mut Sessions,
+        config: &Config,
+        metrics: &mut Metrics,
+        persist: &Persistence,
+        now: i64,
+    ) {
+        let timeout = self.settings.timeout * 1000;
+        let waits_for_store = self.waits_for_store(config, persist, now);
+        let Some(master) = &mut self.master else { return };
         master.next_look = now + RETRY_MS;
         match (master.link, &master.stage) {
             (None, _) if now >= master.retry_at && waits_for_store => master.retry_at = now + RETRY_MS,
@@ -402,50 +359,52 @@ impl Engine {
                 master.heard = now;
                 master.stage = Stage::Greeting;
                 let (host, port) = (master.host.clone(), master.port);
-                self.config.notice(&format!("Connecting to MASTER {host}:{port}"));
-                let id = self.open_link(host, port, Purpose::Master);
-                if let Some(master) = &mut self.replication.master {
+                config.notice(&format!("Connecting to MASTER {host}:{port}"));
+                let id = sessions.open_link(metrics, host, port, Purpose::Master, now);
+                if let Some(master) = &mut self.master {
                     (master.link, master.goal) = (Some(id), None);
                 }
-                match self.replication.pause {
-                    0 => self.sessions.send_command(id, &[b"PING"]),
+                match self.pause {
+                    0 => sessions.send_command(id, &[b"PING"]),
                     // What PING would tell is not worth the time that its reply takes.
-                    _ => self.replication.introduce(&mut self.sessions, &self.config, id),
+                    _ => self.introduce(sessions, config, id),
                 }
             }
             (Some(_), Stage::Stream) if master.is_fed => {}
             (Some(id), _) if now - master.heard > timeout => {
-                self.config.notice("Timeout connecting to the MASTER, or no data nor PING received");
-                self.drop_link(id);
+                config.notice("Timeout connecting to the MASTER, or no data nor PING received");
+                self.drop_link(sessions, config, id, now);
             }
-            (Some(_), Stage::Stream) if now >= master.next_report => {
-                self.replication.report(&mut self.sessions, &self.persist, self.keyspace.now())
-            }
+            (Some(_), Stage::Stream) if now >= master.next_report => self.report(sessions, persist, now),
             // Keeps the master from taking a long snapshot for silence.
             (Some(id), Stage::Snapshot(_)) => {
-                if let Some(session) = self.sessions.get_mut(id).filter(|session| session.out.is_empty()) {
+                if let Some(session) = sessions.get_mut(id).filter(|session| session.out.is_empty()) {
                     session.out.push(b'\n');
                 }
-                self.sessions.list(id);
+                sessions.list(id);
             }
             _ => {}
         }
-        if let Some(link) = self.replication.end_turn(self.keyspace.now()) {
-            self.kill(link);
+        self.end_turn(sessions, now);
+    }
+}
+
+impl Engine {
+    /// Makes a replica whose data was erased start again with a full synchronization.
+    pub(in crate::engine) fn resynchronize(&mut self) {
+        if !self.replication.is_replica() {
+            return;
         }
+        if let Some(id) = self.replication.master.as_ref().and_then(|master| master.link) {
+            self.replication.drop_link(&mut self.sessions, &self.config, id, self.keyspace.now());
+        }
+        self.forget_history();
     }
 
-    /// Takes what the master sent.
-    pub(in crate::engine) fn receive_from_master(&mut self, id: SessionId, input: &[u8]) {
-        self.read_from_master(id, input);
-        if let Some(link) = self.replication.end_turn(self.keyspace.now()) {
-            self.kill(link);
-        }
-    }
-
-    fn read_from_master(&mut self, id: SessionId, mut input: &[u8]) {
+    /// Takes input from the master. [`Replication::end_turn`] must follow.
+    pub(in crate::engine) fn read_from_master(&mut self, id: SessionId, mut input: &[u8]) {
         if self.scripts.is_running() {
-            return self.hold_back(id, input);
+            return self.replication.hold_back(&mut self.sessions, &self.config, id, input, self.keyspace.now());
         }
         let now = self.keyspace.now();
         while let Some(master) = self.replication.master.as_mut().filter(|master| IS_HERE && master.link == Some(id)) {
@@ -456,7 +415,15 @@ impl Engine {
                 Stage::Snapshot(_) => match self.load_snapshot(input) {
                     Ok(rest) if rest.is_empty() => return,
                     Ok(rest) => return self.apply_stream(id, &rest),
-                    Err(reason) => return self.give_up_link(id, &reason),
+                    Err(reason) => {
+                        return self.replication.give_up_link(
+                            &mut self.sessions,
+                            &self.config,
+                            id,
+                            &reason,
+                            self.keyspace.now(),
+                        )
+                    }
                 },
                 _ => {}
             }
@@ -465,12 +432,26 @@ impl Engine {
             // Nothing that is read by lines is long.
             let Some(line) = line(&mut session.pending) else {
                 if session.pending.len() > 1 << 16 {
-                    self.give_up_link(id, "The master does not speak the replication protocol");
+                    self.replication.give_up_link(
+                        &mut self.sessions,
+                        &self.config,
+                        id,
+                        "The master does not speak the replication protocol",
+                        self.keyspace.now(),
+                    );
                 }
                 return;
             };
-            if let Err(reason) = self.read_line(id, &line) {
-                return self.give_up_link(id, &reason);
+            let read = self.replication.read_line(&self.keyspace, &mut self.sessions, &self.config, id, &line);
+            if let Err(reason) = read.and_then(|is_answer| if is_answer { self.read_answer(id, &line) } else { Ok(()) })
+            {
+                return self.replication.give_up_link(
+                    &mut self.sessions,
+                    &self.config,
+                    id,
+                    &reason,
+                    self.keyspace.now(),
+                );
             }
             let is_binary = self
                 .replication
@@ -485,17 +466,6 @@ impl Engine {
         }
     }
 
-    /// Keeps what the master sends while a script runs: between two of its slices nothing may change.
-    fn hold_back(&mut self, id: SessionId, input: &[u8]) {
-        let now = self.keyspace.now();
-        let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) else { return };
-        master.heard = now;
-        if !grow_buffer(&mut master.held, input.len()) {
-            return self.give_up_link(id, NO_BUFFER);
-        }
-        master.held.extend_from_slice(input);
-    }
-
     /// Does what had to wait for a script's end.
     pub(in crate::engine) fn go_on_with_replication(&mut self) {
         if !IS_HERE {
@@ -504,28 +474,10 @@ impl Engine {
         let held =
             self.replication.master.as_mut().and_then(|master| master.link.zip(Some(std::mem::take(&mut master.held))));
         if let Some((id, held)) = held.filter(|(_, held)| !held.is_empty()) {
-            self.receive_from_master(id, &held);
+            self.read_from_master(id, &held);
+            self.replication.end_turn(&mut self.sessions, self.keyspace.now());
         }
         self.resume_bus();
         self.begin_snapshots();
-    }
-
-    /// Closes the connection to the master, and schedules the next one.
-    pub(super) fn drop_link(&mut self, id: SessionId) {
-        self.kill(id);
-        self.replication.lose_master(&self.config, id, self.keyspace.now());
-    }
-
-    /// Disconnects from the master because of a failure.
-    pub(super) fn give_up_link(&mut self, id: SessionId, reason: &str) {
-        if let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) {
-            let failure = match master.stage {
-                Stage::Stream => Failure::Stream,
-                _ if master.is_syncing() => Failure::Snapshot,
-                _ => Failure::Handshake,
-            };
-            master.fail(&self.config, failure, reason, self.keyspace.now());
-        }
-        self.drop_link(id);
     }
 }

@@ -29,25 +29,25 @@ fn ranges(args: Args, from: usize, to: usize) -> Result<SlotSet, Fault> {
     Ok(slots)
 }
 
-impl Engine {
-    /// Applies a command about slots. Returns `None` for any other command.
-    pub(super) fn apply_slot_command(&mut self, args: Args) -> Option<Result<(), Fault>> {
-        let is_cluster = |subcommand| args.is(0, "cluster") && args.is(1, subcommand);
-        let slots = if args.is(0, "trimslots") {
-            // TRIMSLOTS RANGES count first last [first last ...]
-            ranges(args, 3, args.len())
-        } else if is_cluster("flushslot") {
-            slot(args, 2).map(|slot| SlotSet::from_iter([(slot, slot)]))
-        } else if is_cluster("setslot") || is_cluster("syncslots") {
-            // These describe a migration in progress. Its outcome arrives on the cluster bus.
-            return Some(Ok(()));
-        } else {
-            return None;
-        };
-        Some(slots.and_then(|slots| self.delete_slots(&slots)))
-    }
+/// Parses a command about slots, and returns the slots that it deletes, if any. Returns `None` for any other command.
+pub(super) fn parse_slot_command(args: Args) -> Option<Result<Option<SlotSet>, Fault>> {
+    let is_cluster = |subcommand| args.is(0, "cluster") && args.is(1, subcommand);
+    let slots = if args.is(0, "trimslots") {
+        // TRIMSLOTS RANGES count first last [first last ...]
+        ranges(args, 3, args.len())
+    } else if is_cluster("flushslot") {
+        slot(args, 2).map(|slot| SlotSet::from_iter([(slot, slot)]))
+    } else if is_cluster("setslot") || is_cluster("syncslots") {
+        // These describe a migration in progress. Its outcome arrives on the cluster bus.
+        return Some(Ok(None));
+    } else {
+        return None;
+    };
+    Some(slots.map(Some))
+}
 
-    fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
+impl Engine {
+    pub(super) fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
         self.load_slots(slots)?;
         for segment in (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)) {
             loop {

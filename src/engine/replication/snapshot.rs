@@ -9,8 +9,8 @@
 use super::Replication;
 use super::IS_HERE;
 use crate::engine::session::{End, Follower, FollowerStage as Stage, Sending};
-use crate::engine::{Engine, SessionId, Sessions};
-use crate::keyspace::Lost;
+use crate::engine::{Config, Engine, SessionId, Sessions};
+use crate::keyspace::{Keyspace, Lost};
 use crate::memory::grow_buffer;
 use crate::rdb::file::FileWriter;
 
@@ -37,6 +37,73 @@ impl Replication {
             None => self.database as i64,
         }
     }
+
+    /// Begins a follower's snapshot. Returns false if no more snapshots can run at once.
+    fn begin_snapshot(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        config: &Config,
+        id: SessionId,
+    ) -> bool {
+        let Some(follower) = sessions.get(id).and_then(|session| session.follower.as_ref()) else { return true };
+        let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
+        let reads_valkey = follower.reads_valkey;
+
+        let database = self.stream_database();
+        let Some(cut) = keyspace.cut() else { return false };
+        let (size, writer, end) = match takes_marks {
+            true => {
+                let mark = self.draw_history(keyspace.now_us() ^ (id as i64 + 1) << 40);
+                let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));
+                (size, FileWriter::of_cut(cut, database).for_valkey(reads_valkey), End::Mark(mark))
+            }
+            false => {
+                let mut writer = FileWriter::measuring(cut, database).for_valkey(reads_valkey);
+                let is_short = (0..2).any(|_| writer.next(keyspace, PIECE).is_some_and(|piece| piece.is_empty()));
+                match is_short {
+                    true => {
+                        let (writer, length) = writer.measured();
+                        (format!("${length}\r\n"), writer, End::Length)
+                    }
+                    // Until its length is known it hears that there is somebody.
+                    false => ("\n".into(), writer, End::Unmeasured),
+                }
+            }
+        };
+        self.syncs[0] += 1;
+        let is_exclusive = self.lost_snapshots >= SHARED_ATTEMPTS;
+        if is_exclusive {
+            // A replica that keeps failing must not keep writes paused.
+            self.lost_snapshots = 0;
+        }
+        config.notice("Starting a snapshot for SYNC with a replica");
+        let (history, offset) = (self.history(), self.offset);
+        let Some(session) = sessions.get_mut(id) else { return true };
+        if !is_silent {
+            let line = format!("+FULLRESYNC {} {offset}\r\n", String::from_utf8_lossy(&history));
+            session.out.extend_from_slice(line.as_bytes());
+        }
+        session.out.extend_from_slice(size.as_bytes());
+        if let Some(follower) = &mut session.follower {
+            let sending = Sending { cut, writer: Box::new(writer), end, is_exclusive };
+            (follower.stage, follower.snapshot) = (Stage::Snapshot, Some(sending));
+            follower.waiting.clear();
+        }
+        sessions.list(id);
+
+        true
+    }
+}
+
+impl Sessions {
+    /// Ends the snapshot of a follower that is gone. Returns whether it had one.
+    pub(in crate::engine) fn drop_snapshot(&mut self, keyspace: &mut Keyspace, id: SessionId) -> bool {
+        let follower = self.get_mut(id).and_then(|session| session.follower.as_mut());
+        let Some(sending) = follower.and_then(|follower| follower.snapshot.take()) else { return false };
+        keyspace.end_cut(sending.cut);
+        true
+    }
 }
 
 impl Engine {
@@ -52,60 +119,12 @@ impl Engine {
         };
         let waiting = self.replication.followers.iter().copied().filter(|&id| is_waiting(self, id));
         for id in waiting.collect::<Vec<_>>() {
-            if !self.begin_snapshot(id) {
+            self.begin_writing();
+            if !self.replication.begin_snapshot(&mut self.keyspace, &mut self.sessions, &self.config, id) {
                 break;
             }
+            self.update_snapshot_pause();
         }
-    }
-
-    fn begin_snapshot(&mut self, id: SessionId) -> bool {
-        let Some(follower) = self.sessions.get(id).and_then(|session| session.follower.as_ref()) else { return true };
-        let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
-        let reads_valkey = follower.reads_valkey;
-        self.begin_writing();
-        let database = self.replication.stream_database();
-        let Some(cut) = self.keyspace.cut() else { return false };
-        let (size, writer, end) = match takes_marks {
-            true => {
-                let mark = self.replication.draw_history(self.keyspace.now_us() ^ (id as i64 + 1) << 40);
-                let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));
-                (size, FileWriter::of_cut(cut, database).for_valkey(reads_valkey), End::Mark(mark))
-            }
-            false => {
-                let mut writer = FileWriter::measuring(cut, database).for_valkey(reads_valkey);
-                let is_short = (0..2).any(|_| writer.next(&self.keyspace, PIECE).is_some_and(|piece| piece.is_empty()));
-                match is_short {
-                    true => {
-                        let (writer, length) = writer.measured();
-                        (format!("${length}\r\n"), writer, End::Length)
-                    }
-                    // Until its length is known it hears that there is somebody.
-                    false => ("\n".into(), writer, End::Unmeasured),
-                }
-            }
-        };
-        self.replication.syncs[0] += 1;
-        let is_exclusive = self.replication.lost_snapshots >= SHARED_ATTEMPTS;
-        if is_exclusive {
-            // A replica that keeps failing must not keep writes paused.
-            self.replication.lost_snapshots = 0;
-        }
-        self.config.notice("Starting a snapshot for SYNC with a replica");
-        let (history, offset) = (self.replication.history(), self.replication.offset);
-        let Some(session) = self.sessions.get_mut(id) else { return true };
-        if !is_silent {
-            let line = format!("+FULLRESYNC {} {offset}\r\n", String::from_utf8_lossy(&history));
-            session.out.extend_from_slice(line.as_bytes());
-        }
-        session.out.extend_from_slice(size.as_bytes());
-        if let Some(follower) = &mut session.follower {
-            let sending = Sending { cut, writer: Box::new(writer), end, is_exclusive };
-            (follower.stage, follower.snapshot) = (Stage::Snapshot, Some(sending));
-            follower.waiting.clear();
-        }
-        self.sessions.list(id);
-        self.update_snapshot_pause();
-        true
     }
 
     /// Gives a follower the next piece of its snapshot when it has taken the last, and the stream behind it.
@@ -164,15 +183,6 @@ impl Engine {
             self.begin_snapshots();
         }
         self.sessions.list(id);
-    }
-
-    /// Ends the snapshot of a follower that is gone.
-    pub(in crate::engine) fn drop_snapshot(&mut self, id: SessionId) {
-        let follower = self.sessions.get_mut(id).and_then(|session| session.follower.as_mut());
-        if let Some(sending) = follower.and_then(|follower| follower.snapshot.take()) {
-            self.keyspace.end_cut(sending.cut);
-            self.update_snapshot_pause();
-        }
     }
 }
 

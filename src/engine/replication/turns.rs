@@ -4,7 +4,7 @@
 
 use super::replica::REPORT;
 use super::Replication;
-use crate::engine::SessionId;
+use crate::engine::Sessions;
 
 impl Replication {
     /// Follows masters in turns from now on, with so many milliseconds in between; 0 is for a link that stays.
@@ -21,17 +21,17 @@ impl Replication {
         }
     }
 
-    /// Ends the turn if this replica has caught up. Returns the link to close.
-    pub(super) fn end_turn(&mut self, now: i64) -> Option<SessionId> {
+    /// Ends the turn and disconnects from the master if this replica has caught up.
+    pub(in crate::engine) fn end_turn(&mut self, sessions: &mut Sessions, now: i64) {
         let (pause, offset) = (self.pause, self.offset);
-        let master = self.master.as_mut().filter(|_| pause > 0)?;
-        // A master that does not say how far it is has told all when it is silent.
+        let Some(master) = self.master.as_mut().filter(|_| pause > 0) else { return };
+        // A master that does not report its offset has sent everything once it is silent.
         let has_all = master.goal.map_or(now >= master.heard + REPORT, |goal| offset >= goal);
         if !master.is_connected() || master.is_fed || !has_all || now < master.wanted_until {
-            return None;
+            return;
         }
-        let id = master.link.take()?;
+        let Some(id) = master.link.take() else { return };
         master.leave(now + pause);
-        Some(id)
+        sessions.disconnect(id);
     }
 }

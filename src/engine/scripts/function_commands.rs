@@ -320,7 +320,7 @@ fn call(engine: &mut Engine, mut call: Call) -> Handled {
         parse_i64(args.at(2)).ok_or(Fault::Text("ERR Bad number of keys provided"))?;
         Ok((script, super::count_keys(args)?))
     });
-    let found = found.inspect_err(|_| engine.show_failed_script(&call));
+    let found = found.inspect_err(|_| engine.show_monitors(call.session, call.spec, call.args, false));
     let handled = found.and_then(|(script, keys)| engine.begin_script(&mut scripts, &mut call, script, keys));
     engine.scripts.put(scripts);
     handled

@@ -3,10 +3,12 @@
 //! The machine cannot wait for eviction in the middle of an instruction, and a script that has written cannot run again.
 //! So the engine interrupts it often, and keeps free memory ahead of it in proportion to what it has allocated.
 
+use super::cache::Cache;
 use super::{Engine, Interpreter, Run};
 use crate::commands::spec::Spec;
 use crate::engine::Scripts;
 use crate::keyspace::Keyspace;
+use crate::lua::Machine;
 use crate::memory::{Need, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 
@@ -117,5 +119,20 @@ impl Engine {
             self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, wanted, 0));
         }
         is_moderate
+    }
+
+    /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.
+    #[inline(always)]
+    pub(super) fn lending<R>(
+        &mut self,
+        machine: &mut Machine,
+        cache: &mut Cache,
+        work: impl FnOnce(&mut Engine) -> R,
+    ) -> R {
+        self.scripts.taken_bytes = machine.used();
+        self.scripts.lent = Some((machine.into(), cache.into()));
+        let result = work(self);
+        self.scripts.lent = None;
+        result
     }
 }

@@ -31,8 +31,8 @@ pub(super) const FUNCTIONS: &[&str] = &[
 ];
 
 /// The numbers of `call` and `pcall`.
-const CALL: u32 = 0;
-const PCALL: u32 = 1;
+pub(super) const CALL: u32 = 0;
+pub(super) const PCALL: u32 = 1;
 
 /// How many of them scripts find: the last one is for libraries.
 const COMMON: usize = FUNCTIONS.len() - 1;
@@ -137,7 +137,7 @@ const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
 
 /// The functions that run no command.
 #[inline(never)]
-fn serve_utility(
+pub(super) fn serve_utility(
     sessions: &Sessions,
     config: &Config,
     acl: &Acl,
@@ -224,27 +224,9 @@ fn count_rejection(metrics: &mut Metrics, table: &Table, words: &Words, fault: F
 }
 
 impl Engine {
-    /// Does what a script called.
-    pub(super) fn serve_script(&mut self, scripts: &mut Interpreter, run: &mut Run, number: u32) {
-        match number {
-            CALL | PCALL => self.serve_call(scripts, run, number == CALL),
-            _ => serve_utility(
-                &self.sessions,
-                &self.config,
-                &self.acl,
-                &self.table,
-                &mut scripts.machine,
-                run,
-                &mut scripts.words,
-                number,
-            ),
-        }
-        scripts.words.trim();
-    }
-
     /// `redis.call`, which `raises` errors, and `redis.pcall`.
     #[inline(always)]
-    fn serve_call(&mut self, scripts: &mut Interpreter, run: &mut Run, raises: bool) {
+    pub(super) fn serve_call(&mut self, scripts: &mut Interpreter, run: &mut Run, raises: bool) {
         let Interpreter { machine, cache, words, .. } = scripts;
         let (size, count) = (argument_size(machine), machine.arguments().len());
         if size > RETAINED {
@@ -340,7 +322,7 @@ impl Engine {
 
 impl Words {
     /// Frees the buffers after a large call.
-    fn trim(&mut self) {
+    pub(super) fn trim(&mut self) {
         if self.bytes.capacity().max(self.reply.capacity()).max(self.spans.capacity() * size_of::<Span>()) > RETAINED {
             *self = Words::default();
         }

@@ -23,7 +23,7 @@ use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
 use headroom::{Headroom, KeysInUse, CHECK_STEPS};
-use library::Words;
+use library::{serve_utility, Words, CALL, PCALL};
 use slices::Paused;
 use std::ptr::NonNull;
 use std::rc::Rc;
@@ -348,7 +348,7 @@ fn evalsha(engine: &mut Engine, call: Call) -> Handled {
 /// EVAL and EVALSHA.
 fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
     let args = call.args;
-    let keys = count_keys(args).inspect_err(|_| engine.show_failed_script(&call))?;
+    let keys = count_keys(args).inspect_err(|_| engine.show_monitors(call.session, call.spec, call.args, false))?;
     let is_request = engine.sessions.caller(call.session).is_request;
     let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
     let found = match by_sha {
@@ -358,7 +358,7 @@ fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
         }),
     };
     engine.metrics.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
-    let found = found.inspect_err(|_| engine.show_failed_script(&call));
+    let found = found.inspect_err(|_| engine.show_monitors(call.session, call.spec, call.args, false));
     let handled = found.and_then(|script| engine.begin_script(&mut scripts, &mut call, script, keys));
     engine.scripts.put(scripts);
     handled
@@ -424,11 +424,6 @@ fn count_keys(args: Args) -> Result<usize, Fault> {
 }
 
 impl Engine {
-    /// Shows monitors a call whose script could not be found or compiled. Others are shown when their script starts.
-    fn show_failed_script(&mut self, call: &Call) {
-        self.show_monitors(call.session, call.spec, call.args, false);
-    }
-
     fn begin_script(&mut self, scripts: &mut Interpreter, call: &mut Call, script: Script, keys: usize) -> Handled {
         let id = call.session;
         let is_read_only = call.spec.has(flags::READONLY);
@@ -473,6 +468,7 @@ impl Engine {
             callers_db: db,
             headroom: Headroom::new(scripts.machine.used()),
         };
+        // A call whose script cannot be found or compiled is shown by its handler instead.
         self.show_monitors(id, call.spec, call.args, false);
         let machine = &mut scripts.machine;
         let given = machine.build(|machine| convert::create_arguments(machine, call.args, keys, is_function));
@@ -527,16 +523,6 @@ impl Engine {
         scripts.answer(&self.table, &mut self.metrics, run, lua::Outcome::Done, &mut Reply::new(out, resp3))
     }
 
-    /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.
-    #[inline(always)]
-    fn lending<R>(&mut self, machine: &mut Machine, cache: &mut Cache, work: impl FnOnce(&mut Engine) -> R) -> R {
-        self.scripts.taken_bytes = machine.used();
-        self.scripts.lent = Some((machine.into(), cache.into()));
-        let result = work(self);
-        self.scripts.lent = None;
-        result
-    }
-
     /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
     fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
         if let Some(session) = self.sessions.get_mut(run.session) {
@@ -553,7 +539,20 @@ impl Engine {
             }
             match scripts.machine.run(steps as u64) {
                 lua::Outcome::Call(number) => {
-                    self.serve_script(scripts, run, number);
+                    match number {
+                        CALL | PCALL => self.serve_call(scripts, run, number == CALL),
+                        _ => serve_utility(
+                            &self.sessions,
+                            &self.config,
+                            &self.acl,
+                            &self.table,
+                            &mut scripts.machine,
+                            run,
+                            &mut scripts.words,
+                            number,
+                        ),
+                    }
+                    scripts.words.trim();
                     scripts.machine.charge(COMMAND);
                 }
                 lua::Outcome::OutOfSteps if steps < left => {}

@@ -6,7 +6,7 @@ use super::convert::error;
 use super::{Interpreter, Run, Script, Scripts};
 use crate::commands::{Outcome, TimeoutReply, Wait};
 use crate::engine::session::Blocked;
-use crate::engine::{Engine, SessionId, Sessions, Stopwatch};
+use crate::engine::{Engine, Metrics, SessionId, Sessions, Stopwatch};
 use crate::lua;
 use crate::resp::{join, lost, Fault};
 use std::rc::Rc;
@@ -104,25 +104,32 @@ impl Scripts {
         paused.is_killed = true;
         Ok(())
     }
-}
 
-impl Engine {
     /// Gives a script a session of its own when its client goes: what it has begun it ends.
-    pub(in crate::engine) fn leave_script(&mut self, id: SessionId, blocked: &Blocked) {
-        if blocked.wait.kind != SCRIPT || self.scripts.paused().is_none_or(|paused| paused.run.session != id) {
+    pub(in crate::engine) fn leave(
+        &mut self,
+        sessions: &mut Sessions,
+        metrics: &mut Metrics,
+        id: SessionId,
+        blocked: &Blocked,
+        now: i64,
+    ) {
+        if blocked.wait.kind != SCRIPT || self.paused().is_none_or(|paused| paused.run.session != id) {
             return;
         }
-        let own = self.open(true);
-        let Some(client) = self.sessions.get(id) else { return };
+        let own = sessions.open_internal(metrics, now);
+        let Some(client) = sessions.get(id) else { return };
         let permissions = (client.user, client.unrestricted, client.is_read_only);
-        if let Some(session) = self.sessions.get_mut(own) {
+        if let Some(session) = sessions.get_mut(own) {
             (session.user, session.unrestricted, session.is_read_only) = permissions;
         }
-        if let Some(paused) = self.scripts.paused_mut() {
+        if let Some(paused) = self.paused_mut() {
             (paused.run.session, paused.is_alone) = (own, true);
         }
     }
+}
 
+impl Engine {
     /// Goes on with a script for a slice. Its client is answered when it has ended.
     #[inline(never)]
     pub(in crate::engine) fn go_on_with_script(&mut self) {

@@ -6,7 +6,7 @@ mod shown;
 pub use commands::TABLE;
 
 use super::session::Purpose;
-use super::{ClusterNode, Engine, Host, HostError, SessionId, Table};
+use super::{ClusterNode, Config, Engine, Host, HostError, Replication, SessionId, Table};
 use crate::bytes::constant::{compare, find};
 use crate::resp::{Ending, Reply};
 use crate::sentinel::{Request, Sentinel};
@@ -112,41 +112,35 @@ impl SentinelMode {
         let running = scripts.iter().filter(|script| script.is_running).count();
         self.at(now).map_or(String::new(), |sentinel| shown::info(sentinel, running, scripts.len()))
     }
-}
 
-/// What clients are told that this is.
-pub(super) fn mode(cluster: &ClusterNode, sentinel: &SentinelMode) -> &'static str {
-    match (sentinel.is_enabled(), cluster.is_enabled()) {
-        (true, _) => "sentinel",
-        (_, true) => "cluster",
-        _ => "standalone",
+    /// Runs the timers of the sentinel. [`Engine::serve_sentinel`] must follow.
+    #[inline(never)]
+    pub(super) fn tick(&mut self, config: &Config, replication: &Replication, now: i64) {
+        let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap_or_default();
+        let (port, password) = (
+            text(config.advertised_port(replication.settings.is_secured)),
+            text(config.parameter("requirepass").unwrap_or_default()),
+        );
+
+        let Some(sentinel) = self.at(now) else { return };
+        sentinel.core.settings.port = port.parse().unwrap_or_default();
+        sentinel.core.settings.own_password = password;
+        sentinel.tick(now);
+    }
+
+    /// The server's mode, as INFO and HELLO report it.
+    pub(super) fn mode(&self, cluster: &ClusterNode) -> &'static str {
+        match (self.is_enabled(), cluster.is_enabled()) {
+            (true, _) => "sentinel",
+            (_, true) => "cluster",
+            _ => "standalone",
+        }
     }
 }
 
 impl Engine {
-    pub(super) fn tick_sentinel(&mut self) {
-        if self.sentinel.is_enabled() {
-            self.advance_sentinel();
-        }
-    }
-
-    #[inline(never)]
-    fn advance_sentinel(&mut self) {
-        let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap_or_default();
-        let (port, password) = (
-            text(self.config.advertised_port(self.replication.settings.is_secured)),
-            text(self.config.parameter("requirepass").unwrap_or_default()),
-        );
-        let now = self.keyspace.now();
-        let Some(sentinel) = self.sentinel.at(self.keyspace.now()) else { return };
-        sentinel.core.settings.port = port.parse().unwrap_or_default();
-        sentinel.core.settings.own_password = password;
-        sentinel.tick(now);
-        self.serve_sentinel();
-    }
-
     /// Does what the sentinel wants done.
-    fn serve_sentinel(&mut self) {
+    pub(super) fn serve_sentinel(&mut self) {
         loop {
             let requests = self.sentinel.at(self.keyspace.now()).map(Sentinel::requests).unwrap_or_default();
             if requests.is_empty() {
@@ -167,7 +161,13 @@ impl Engine {
         let session = |link: u32| watch.links.iter().find(|(number, _)| *number == link).map(|&(_, id)| id);
         match request {
             Request::Dial { link, host, port } => {
-                let id = self.open_link(host, port, Purpose::Sentinel(link, Ending::default()));
+                let id = self.sessions.open_link(
+                    &mut self.metrics,
+                    host,
+                    port,
+                    Purpose::Sentinel(link, Ending::default()),
+                    self.keyspace.now(),
+                );
                 self.sentinel.watch.iter_mut().for_each(|watch| watch.links.push((link, id)));
             }
             Request::Send { link, words } => {

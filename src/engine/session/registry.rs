@@ -302,6 +302,28 @@ impl Sessions {
         self.get_mut(id)?.link.as_mut()?.address.take()
     }
 
+    /// Drops a session's input and asks the host to close it. That suffices for a link to another server. A client may
+    /// also be blocked or subscribed, so it needs `Engine::kill`.
+    pub(in crate::engine) fn disconnect(&mut self, id: SessionId) {
+        self.next_epoch();
+        if let Some(session) = self.get_mut(id) {
+            session.killed = true;
+            session.pending = Vec::new();
+            session.processed = 0;
+            session.transaction = None;
+        }
+        self.list(id);
+    }
+
+    /// Disconnects the links that were opened for a client's command.
+    pub(in crate::engine) fn disconnect_links_of(&mut self, asker: SessionId) {
+        let is_asked = |session: &Session| match session.purpose() {
+            Some(Purpose::Question(client, _) | Purpose::Migration(client)) => client.session == asker,
+            _ => false,
+        };
+        self.select(&is_asked).into_iter().for_each(|id| self.disconnect(id));
+    }
+
     /// Sends a command over a link.
     pub(in crate::engine) fn send_command(&mut self, id: SessionId, words: &[&[u8]]) {
         if let Some(session) = self.get_mut(id) {

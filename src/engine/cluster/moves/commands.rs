@@ -104,7 +104,15 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
             asker: engine.sessions.client(call.session),
         });
         let at = engine.cluster.moves.len() - 1;
-        engine.call_target(at);
+        if let Err(reason) = engine.cluster.call_target(
+            &mut engine.sessions,
+            &mut engine.metrics,
+            &engine.replication,
+            at,
+            engine.keyspace.now(),
+        ) {
+            engine.end_move(at, Stage::Failed, reason);
+        }
     }
     let deadline = Some(engine.keyspace.now() + HOLD);
     Ok(Outcome::Wait(Wait::new(ASKED, Vec::new(), deadline, TimeoutReply::Unreachable)))

@@ -1,0 +1,61 @@
+//! Passes the changes of the keyspace on to watchers, blocked clients, tracking clients and subscribers.
+
+use super::pubsub::for_each_notification;
+use super::Engine;
+
+impl Engine {
+    /// Passes on what was changed: to those who watch, to those who wait, to those who listen.
+    #[inline(always)]
+    pub(crate) fn settle_changes(&mut self) {
+        let changes = &mut self.keyspace.changes;
+        self.persist.changes += changes.dirty;
+        changes.dirty = 0;
+        let quiet = changes.touched.is_empty() && changes.woken.is_empty() && !changes.whole;
+        if quiet && changes.events.is_empty() && changes.removals.is_empty() {
+            return;
+        }
+        self.settle_recorded();
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn settle_recorded(&mut self) {
+        let changes = &mut self.keyspace.changes;
+        (changes.eviction_bytes, changes.removed_bytes) = (0, 0);
+        let whole = std::mem::take(&mut changes.whole);
+        if let Some(state) = self.persist.on_demand.as_mut().filter(|_| whole) {
+            state.count_flush(&mut self.keyspace);
+            self.memory.count_unloaded(&self.persist);
+        }
+        let tracks = self.tracking.is_active();
+        if whole && tracks {
+            self.invalidate_all();
+        }
+        if std::mem::take(&mut self.keyspace.changes.touches_all) {
+            self.waits.wake_all();
+            self.watches.break_all(&mut self.sessions);
+        }
+        for (db, key) in std::mem::take(&mut self.keyspace.changes.woken) {
+            self.waits.written(db, &key);
+        }
+        for name in std::mem::take(&mut self.keyspace.changes.touched) {
+            if tracks && !whole {
+                let by = self.sessions.current();
+                self.tracking.record_change(&self.memory, &name.1, by);
+                self.tell_holders(&name.1, by);
+            }
+            self.waits.written(name.0, &name.1);
+            self.watches.key_changed(name.0, &name.1, &self.keyspace, &mut self.sessions);
+        }
+        if !self.keyspace.changes.removals.is_empty() {
+            self.record(0, None, false);
+        }
+        if !self.keyspace.changes.events.is_empty() {
+            for event in std::mem::take(&mut self.keyspace.changes.events) {
+                for_each_notification(&event, self.subscriptions.notify, &mut |channel, message| {
+                    self.publish(channel, message);
+                });
+            }
+        }
+    }
+}

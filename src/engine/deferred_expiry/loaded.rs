@@ -1,0 +1,24 @@
+//! Removes expired keys without loading any, which is safe while memory is being freed.
+
+use crate::engine::Engine;
+
+impl Engine {
+    /// Removes expired keys from memory for as long as `is_needed`. It loads nothing.
+    #[cold]
+    pub(in crate::engine) fn remove_loaded_expired(&mut self, is_needed: &dyn Fn(&mut Engine) -> bool) {
+        let now = self.keyspace.now();
+        if !self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses)
+            || self.expiry.deferral.as_ref().is_some_and(|deferral| deferral.clean_at == now)
+        {
+            return;
+        }
+        let mut has_more = self.keyspace.next_expiry().is_some_and(|at| at <= now);
+        while has_more && is_needed(self) && self.can_record_evictions(true) {
+            has_more = self.expiry.run_slice(&mut self.keyspace, &mut self.metrics);
+            self.settle_changes();
+        }
+        if let Some(deferral) = self.expiry.deferral.as_mut().filter(|_| !has_more && self.memory.unloaded == 0) {
+            deferral.clean_at = now;
+        }
+    }
+}

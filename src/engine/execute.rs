@@ -1,0 +1,184 @@
+//! Executes a command that has been admitted.
+//!
+//! Commands nest: EXEC, scripts, retries of blocked commands, replication and the replay of a log all run other commands.
+//! They do so through [`Engine::run_inside`]. The handlers are reached only through the function pointers in the command
+//! table, so this module can be below the modules that define them.
+
+use super::call::{Call, OnWait};
+use super::may_write::RequestFlags;
+use super::memory::{reply_bounds, Supply};
+use super::session::ClientRef;
+use super::table::{Command, Run};
+use super::{Engine, Metrics, SessionId, Table};
+use crate::commands::spec::{flags, marks};
+use crate::commands::{Context, Handled, Outcome};
+use crate::keyspace::Words;
+use crate::memory::{promise, waive_margin};
+use crate::resp::{is_lost, Args, Fault, Reply};
+
+/// Replaces OOM while the request may only have to wait for eviction to resume.
+const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
+
+/// Like [`Engine::find`], for a command that goes by `name`.
+#[inline]
+pub(super) fn find_as(metrics: &mut Metrics, table: &Table, name: &[u8], args: Args) -> Result<Command, Fault> {
+    let command = table.resolve(name, args)?;
+    if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
+        metrics.count_rejected(command);
+        return Err(Fault::Arity(command.spec.name));
+    }
+    Ok(command)
+}
+
+impl Engine {
+    /// The entry point for running one command inside another, or on behalf of the engine. It passes the changes on at
+    /// once, and shows the command to monitors. The caller is responsible for admission. Returns false if the command blocks.
+    pub(super) fn run_inside(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &mut Vec<u8>,
+        on_wait: OnWait,
+    ) -> bool {
+        let client = self.sessions.get(id).map_or(0, |session| session.client_id);
+        let outer = self.sessions.set_current(Some(ClientRef { session: id, client }));
+        // A write that is exempt from a pause must delete an expired value rather than build on it.
+        // A read during a recovery must not delete one, because that would be neither logged nor counted as a change.
+        let is_frozen = self.pauses.is_active() || self.loading.serves_early();
+        self.keyspace.defers_expiry = is_frozen && !RequestFlags::declared(command.spec).writes();
+        let outcome = self.perform(id, command, args, out);
+        self.keyspace.defers_expiry = self.pauses.is_active();
+        waive_margin(false);
+        self.settle_changes();
+        // Monitors saw a retried command when it first blocked.
+        if on_wait != OnWait::Leave
+            && !self.monitors.is_empty()
+            && command.spec.flags & (flags::SKIP_MONITOR | flags::ADMIN) == 0
+        {
+            self.show_monitors(id, command.spec, args, self.scripts.is_executing());
+        }
+        if self.tracking.is_active() {
+            if let Some(session) = self.sessions.get_mut(id) {
+                self.tracking.remember_keys(id, session, command, args, &self.memory);
+            }
+        }
+        self.sessions.set_current(outer);
+        let Outcome::Wait(wait) = outcome else { return true };
+        match on_wait {
+            OnWait::Block => self.block(id, command, args, wait),
+            OnWait::Refuse => {
+                let resp3 = self.sessions.get(id).is_some_and(|session| self.scripts.replies_in_resp3(session));
+                wait.on_timeout.write_refusal(&mut Reply::new(out, resp3));
+            }
+            OnWait::Leave => self.waits.next_retry = wait.retry_at,
+        }
+        on_wait == OnWait::Refuse
+    }
+
+    /// Runs a command that passed the gates. Its reply is in `out`, unless it waits.
+    pub(crate) fn perform(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> Outcome {
+        let start = out.len();
+        let Some(session) = self.sessions.get(id) else { return Outcome::Done };
+        let (db, resp3) = (session.db, self.scripts.replies_in_resp3(session));
+        self.keyspace.touches = !session.no_touch || command.spec.name == "touch";
+        let begun = self.metrics.start_timing(command);
+        let mut handled = self.handle(id, command, args, out, (db, resp3));
+        if handled.is_err() || is_lost() {
+            let again =
+                &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, (db, resp3));
+            handled = self.recover_from_shortage((id, command, args), (out, start), handled, again);
+        }
+        let has_succeeded = handled.is_ok();
+        let outcome = match handled {
+            Ok(outcome) => outcome,
+            Err(fault) => {
+                out.truncate(start);
+                self.refuse(id, &fault, out);
+                self.metrics.count_failed(command);
+                Outcome::Done
+            }
+        };
+        if let Some(begun) = begun.filter(|_| outcome == Outcome::Done) {
+            self.metrics.end_timing(self.sessions.get(id), command, args, begun, self.keyspace.now());
+        }
+        promise(0);
+        crate::memory::note_list(0, 0);
+        // A command that waits is counted when it has been served.
+        self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
+        if let Some(set) = self.keyspace.changes.set_effect.take() {
+            set.with_words(args, |words| self.record(db, Some(words), false));
+        } else if command.spec.is_marked(marks::DELETES_KEYS) && has_succeeded && self.persist.may_drop_deletions() {
+            // The store may still have a key that memory does not, so the deletion is logged in any case.
+            self.record(db, Some(Words::Given(args)), true);
+            self.persist.review_deletion(&self.keyspace);
+        } else if self.effects.has_readers(&self.persist, &self.replication) {
+            // Flushing an empty database changes nothing here, but a writable replica may have keys of its own.
+            let changes = &self.keyspace.changes;
+            let verbatim =
+                (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
+            self.record(db, verbatim.then_some(Words::Given(args)), false);
+        }
+        outcome
+    }
+
+    /// Calls a command's handler.
+    #[inline(always)]
+    fn handle(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &mut Vec<u8>,
+        (db, resp3): (usize, bool),
+    ) -> Handled {
+        if self.persist.on_demand.is_some() {
+            self.load_for(db, command, args)?;
+            self.loading.collect_reads(&mut self.keyspace, &mut self.persist, db, command, args);
+        }
+        if self.expiry.may_defer() {
+            self.remove_expired_for(db, command, args);
+        }
+        match command.run {
+            Run::Data(handler) => {
+                let databases = self.keyspace.databases();
+                let is_repeated = self.keyspace.is_repeated();
+                let is_measuring = std::mem::take(&mut self.memory.is_measuring);
+                let room = &mut Supply {
+                    memory: &self.memory,
+                    persist: &mut self.persist,
+                    replication: &mut self.replication,
+                    effects: &self.effects,
+                    is_repeated,
+                    has_policy: self.keyspace.policy().order.is_some(),
+                    is_measuring,
+                };
+                let mut context = Context {
+                    keys: self.keyspace.keys(db),
+                    reply: Reply::new(out, resp3).unread_if(is_repeated).within(reply_bounds(command, args)),
+                    room,
+                    name: command.spec.name,
+                    databases,
+                    in_script: self.scripts.is_executing(),
+                };
+                handler(&mut context, args)
+            }
+            Run::Power(handler) => handler(self, Call { session: id, args, spec: command.spec, out, resp3 }),
+            Run::Container => Err(Fault::Syntax),
+        }
+    }
+
+    /// Finds the command that `args` name, its subcommand where it has some, and checks the arity.
+    #[inline]
+    pub(super) fn find(&mut self, args: Args) -> Result<Command, Fault> {
+        find_as(&mut self.metrics, &self.table, args.at(0), args)
+    }
+
+    pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
+        let paused = EVICTION_PAUSED;
+        let fault = if self.is_eviction_paused() && fault.is_for_memory() { &paused } else { fault };
+        self.metrics.count_error(fault.code());
+        let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
+        Reply::new(out, resp3).error(fault);
+    }
+}

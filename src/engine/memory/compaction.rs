@@ -1,0 +1,59 @@
+//! Lends the parts of the engine to [`Memory`], which compacts the heap and grows their buffers. No data changes.
+
+use super::buffers::SHORT_REPLY;
+use super::piece::{Effort, Owners};
+use super::supply::Supply;
+use crate::engine::{Engine, Memory, SessionId};
+use crate::memory::{buffer_growth, grow_buffer, Need, Relocate, RESERVE};
+
+impl Engine {
+    pub(super) fn supply(&mut self) -> Supply<'_> {
+        Supply {
+            memory: &self.memory,
+            persist: &mut self.persist,
+            replication: &mut self.replication,
+            effects: &self.effects,
+            is_repeated: false,
+            has_policy: false,
+            is_measuring: false,
+        }
+    }
+
+    pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
+        self.memory.release_aside();
+        let others: [&mut dyn Relocate; 12] = [
+            &mut self.persist,
+            &mut self.replication,
+            &mut self.sessions,
+            &mut self.metrics,
+            &mut self.tracking,
+            &mut self.scripts,
+            &mut self.subscriptions,
+            &mut self.watches,
+            &mut self.waits,
+            &mut self.acl,
+            &mut self.loading,
+            &mut self.shared,
+        ];
+        work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
+    }
+
+    /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
+    pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
+        if need.pieces().next().is_some_and(|largest| largest <= self.memory.free_bytes()) {
+            self.with_owners(|memory, owners| memory.compact_for(need, owners, Effort::MergeHoles));
+        }
+    }
+
+    /// Makes room in a session's output for a push with `bytes` of content. It only compacts, because events are
+    /// published while changes are passed on.
+    pub(in crate::engine) fn make_room_for_push(&mut self, id: SessionId, bytes: usize) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        let more = bytes.saturating_add(SHORT_REPLY / 4);
+        let size = buffer_growth(&session.out, more);
+        if size > 0 && !session.killed && !grow_buffer(&mut session.out, more) {
+            self.compact_for(Need::default().piece(size).piece(RESERVE / 2));
+            self.sessions.get_mut(id).map(|session| grow_buffer(&mut session.out, more));
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Delivers messages to subscribers.
+
+use super::Kind;
+use crate::bytes::glob;
+use crate::engine::session::registration_bytes;
+use crate::engine::{Engine, SessionId};
+
+impl Engine {
+    /// Sends a message to everybody who listens to `channel`, by name or by pattern; how many received it.
+    pub(in crate::engine) fn publish(&mut self, channel: &[u8], message: &[u8]) -> usize {
+        if self.shared.is_enabled() {
+            self.effects.record_message([b"PUBLISH", channel, message]);
+        }
+        if self.subscriptions.is_empty() {
+            return 0;
+        }
+        let mut receivers = self.deliver(Kind::Channel, channel, &[b"message", channel, message]);
+        // A delivery can close a session, which removes its patterns.
+        let mut previous = None;
+        loop {
+            let matches = |pattern: &[u8]| glob::matches(pattern, channel, false);
+            let next = self.subscriptions.patterns.keys_after(previous.as_ref()).find(|pattern| matches(pattern));
+            let Some(pattern) = next.cloned() else { return receivers };
+            receivers += self.deliver(Kind::Pattern, &pattern, &[b"pmessage", &pattern, channel, message]);
+            previous = Some(pattern);
+        }
+    }
+
+    /// Sends a message to everybody who listens to a shard channel; how many received it.
+    pub(in crate::engine) fn publish_to_shard(&mut self, channel: &[u8], message: &[u8]) -> usize {
+        if self.shared.is_enabled() {
+            self.effects.record_message([b"SPUBLISH", channel, message]);
+        }
+        self.deliver(Kind::Shard, channel, &[b"smessage", channel, message])
+    }
+
+    /// Ends all subscriptions to a shard channel, and tells who had them.
+    pub(in crate::engine) fn end_shard_channel(&mut self, name: &[u8]) {
+        let listeners = self.subscriptions.shard_channels.get(name);
+        let listeners: Vec<SessionId> = listeners.map(|ids| ids.iter().copied().collect()).unwrap_or_default();
+        for id in listeners {
+            self.subscriptions.remove(Kind::Shard, name, id);
+            let Some(session) = self.sessions.get_mut(id) else { continue };
+            if session.shard_channels.remove(name) {
+                session.subscribed_bytes -= registration_bytes(name);
+            }
+            let left = session.shard_channels.len();
+            self.write_to(id, |reply| {
+                reply.push(3);
+                reply.bulk(Kind::Shard.words().1);
+                reply.bulk(name);
+                reply.count(left);
+            });
+        }
+        self.refresh_listeners();
+    }
+
+    /// Writes a push to everybody who listens to `name`.
+    fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
+        let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
+        let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
+        let may_receive =
+            |&id: &SessionId| self.sessions.get(id).is_some_and(|one| one.may_receive(channel, by_pattern));
+        let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
+        let size = parts.iter().map(|part| part.len()).sum();
+        for &id in &listeners {
+            self.make_room_for_push(id, size);
+            self.write_to(id, |reply| {
+                reply.push(parts.len());
+                parts.iter().for_each(|part| reply.bulk(part));
+            });
+        }
+        listeners.len()
+    }
+}

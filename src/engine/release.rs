@@ -1,0 +1,32 @@
+//! Releases what a session holds in other parts: its wait, its watched keys, its subscriptions and its snapshot.
+
+use super::{Engine, SessionId};
+
+impl Engine {
+    /// Asks the host to close a session immediately. Nothing reaches the session from now on.
+    pub(super) fn kill(&mut self, id: SessionId) {
+        self.unblock(id);
+        self.stop_listening(id);
+        if self.sessions.drop_snapshot(&mut self.keyspace, id) {
+            self.update_snapshot_pause();
+        }
+        self.sessions.disconnect(id);
+    }
+
+    /// Ends a session's WATCH, subscriptions, tracking and MONITOR.
+    pub(super) fn stop_listening(&mut self, id: SessionId) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        self.watches.remove_session(id, session);
+        self.subscriptions.remove_session(id, session);
+        self.tracking.remove_session(id, session);
+        self.monitors.remove_session(id, session);
+        self.refresh_listeners();
+    }
+
+    /// Unwatches all keys of a session.
+    pub(super) fn unwatch_all(&mut self, id: SessionId) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        self.watches.remove_session(id, session);
+        self.refresh_listeners();
+    }
+}

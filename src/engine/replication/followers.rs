@@ -1,0 +1,93 @@
+//! Sends the replication stream to the followers.
+
+use super::{Backlog, IS_HERE};
+use crate::engine::session::FollowerStage as Stage;
+use crate::engine::Engine;
+use crate::memory::{leaving, Need, RESERVE};
+
+impl Engine {
+    /// Has what follows written for a follower.
+    pub(super) fn begin_writing(&mut self) {
+        if self.replication.backlog.is_none() {
+            let replication = &mut self.replication;
+            replication.backlog = Some(Backlog::new(replication.settings.backlog_size, replication.offset));
+            self.replication.id = Some(self.replication.history());
+        }
+        if self.replication.master.is_none() {
+            self.replication.writer.get_or_insert_default();
+            self.refresh_listeners();
+        }
+        self.feed_followers();
+        if let Some(writer) = self.replication.writer() {
+            writer.forget_database();
+        }
+    }
+
+    /// Closes the connections of all followers: they come back and ask again.
+    pub(in crate::engine) fn cut_followers(&mut self) {
+        for id in self.replication.followers.clone() {
+            self.kill(id);
+        }
+    }
+
+    /// Sends what was written to the stream.
+    #[inline]
+    pub(in crate::engine) fn feed_followers(&mut self) {
+        if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete) {
+            self.send_written();
+        }
+    }
+
+    #[inline(never)]
+    fn send_written(&mut self) {
+        if self.replication.writer.as_ref().is_some_and(|writer| writer.is_incomplete) {
+            self.config.notice("Disconnecting all replicas: out of memory for the replication stream");
+            // WAIT may be waiting for this offset.
+            self.replication.offset = self.replication.written();
+            self.replication.drop_backlog(self.keyspace.now_us());
+            self.cut_followers();
+            return self.refresh_listeners();
+        }
+        // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
+        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.whole_len());
+        if whole > RESERVE {
+            let mut need = Need::default();
+            for session in self.replication.followers.iter().filter_map(|&id| self.sessions.get(id)) {
+                need.piece(whole + session.out.len() + RESERVE / 2);
+            }
+            self.compact_for(&need);
+        }
+        let Some(mut writer) = self.replication.writer.take() else { return };
+        writer.take_whole(|bytes| self.pass_on(bytes));
+        self.replication.writer = Some(writer);
+    }
+
+    /// Sends bytes of the stream to all who follow, and keeps them for who comes back.
+    pub(super) fn pass_on(&mut self, bytes: &[u8]) {
+        self.replication.advance(bytes);
+        for at in 0..self.replication.followers.len() {
+            let id = self.replication.followers[at];
+            let Some(session) = self.sessions.get_mut(id) else { continue };
+            let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
+            let is_online = follower.stage == Stage::Online;
+            let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
+            let fits = buffer.capacity() - buffer.len() >= bytes.len();
+            if !fits
+                && leaving(buffer.len() + bytes.len(), || {
+                    buffer.try_reserve(bytes.len()).or_else(|_| buffer.try_reserve_exact(bytes.len())).ok()
+                })
+                .is_none()
+            {
+                self.config.notice("Disconnecting a replica: out of memory for its output buffer");
+                self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
+                self.kill(id);
+                continue;
+            }
+            buffer.extend_from_slice(bytes);
+            if is_online {
+                self.sessions.list(id);
+            }
+            self.check_output_limit(id);
+        }
+    }
+}

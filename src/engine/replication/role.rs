@@ -1,0 +1,80 @@
+//! Changes the role of this server between master and replica.
+
+use super::apply::NONE;
+use super::replica::Master;
+use super::Contents;
+use crate::engine::Engine;
+use crate::resp::Fault;
+
+impl Engine {
+    /// Follows another server from now on; false when it did already.
+    pub(in crate::engine) fn follow(&mut self, host: &[u8], port: u16) -> bool {
+        let host = String::from_utf8_lossy(host).into_owned();
+        let now = self.keyspace.now();
+        if let Some(master) = &self.replication.master {
+            if master.host == host && master.port == port {
+                return false;
+            }
+        }
+        // Own replicas stay connected, unless the new master turns out to have another history.
+        self.feed_followers();
+        self.replication.hang_up(&mut self.sessions);
+        self.replication.set_master(Some(Master::new(host, port, now)));
+        // What this server writes is no part of the master's stream.
+        if let Some(writer) = self.replication.writer.take() {
+            self.replication.database = writer.database().unwrap_or(0);
+        }
+        self.change_role();
+        true
+    }
+
+    /// Follows nobody from now on: what is there is a history of its own.
+    pub(in crate::engine) fn follow_nobody(&mut self) {
+        if self.replication.master.is_none() {
+            return;
+        }
+        self.cut_followers();
+        self.replication.hang_up(&mut self.sessions);
+        self.replication.set_master(None);
+        self.replication.is_unsynchronized = false;
+        if std::mem::take(&mut self.replication.contents) != Contents::Intact {
+            self.config.warn("== CRITICAL == This replica was promoted without data, because it had not synchronized");
+            // The log may still hold the data that was discarded.
+            self.restart_log();
+        }
+        self.log_position(NONE);
+        self.replication.begin_history(self.keyspace.now_us());
+        if self.replication.backlog.is_some() {
+            self.replication.start_writer(self.keyspace.now());
+        }
+        self.change_role();
+    }
+
+    /// What follows from being another's replica, or from being nobody's any more.
+    fn change_role(&mut self) {
+        let master = self.replication.master.as_ref();
+        let address = master.map_or(String::new(), |master| format!("{} {}", master.host, master.port));
+        // Whom a cluster's node follows stands in a file of its own.
+        if !self.keyspace.is_clustered {
+            self.config.note_parameter("replicaof", address.into());
+        }
+        self.config.host().role_changed(self.replication.is_replica());
+        self.keyspace.hides_expired = self.replication.master.is_some();
+        self.replication.set_read_only(&mut self.keyspace, self.replication.settings.is_read_only);
+        self.refresh_listeners();
+        self.sessions.next_epoch();
+        if self.replication.master.is_some() {
+            // Clients can no longer write the keys that blocked commands wait for.
+            for id in self.sessions.select(&|session| session.blocked.is_some()) {
+                self.unblock_with(id, |reply| {
+                    reply.error(&Fault::Text(
+                        "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)",
+                    ));
+                });
+                if let Some(session) = self.sessions.get_mut(id) {
+                    session.closing |= !session.internal;
+                }
+            }
+        }
+    }
+}
