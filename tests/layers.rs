@@ -102,10 +102,105 @@ fn the_modules_of_the_engine_import_each_other_without_cycles() {
         imports.entry(module.to_string()).or_default().extend(used.filter(|used| used != module));
     }
     assert!(imports["dispatch"].contains("session"), "imports are recognized");
-    // Remove modules that import none of the remaining ones. Only a cycle, and whatever imports it, is left.
-    while let Some(leaf) = imports.iter().find(|(_, used)| used.iter().all(|used| !imports.contains_key(*used))) {
-        let leaf = leaf.0.clone();
-        imports.remove(&leaf);
+    assert_no_cycle(imports, "import");
+}
+
+/// Fails if a graph has a cycle. It maps each node to the nodes that it uses.
+fn assert_no_cycle(mut graph: BTreeMap<String, BTreeSet<&str>>, kind: &str) {
+    // Remove the nodes that use none of the remaining ones, or that none of them uses. Only cycles are left.
+    while let Some((end, _)) = graph.iter().find(|(node, used)| {
+        used.iter().all(|used| !graph.contains_key(*used)) || graph.values().all(|used| !used.contains(node.as_str()))
+    }) {
+        graph.remove(&end.clone());
     }
-    assert!(imports.is_empty(), "import cycle among {imports:#?}");
+    assert!(graph.is_empty(), "{kind} cycle among {graph:#?}");
+}
+
+/// The most methods that `Engine` may have. Lower it when you remove some. A new method belongs on the part that owns
+/// its state, unless it must run commands, close sessions or evict keys.
+const MAX_ENGINE_METHODS: usize = 274;
+
+/// The calls that may go to a higher file: the calling file, the method, and the reason.
+const UPWARD_CALLS: [(&str, &str, &str); 4] = [
+    ("src/engine/cluster/migrate.rs", "close", "closing a MIGRATE link deletes its keys in a temporary session"),
+    ("src/engine/snapshot_memory.rs", "make_room_for_part", "`update_snapshot_pause` belongs in a lower file"),
+    ("src/engine/snapshot_memory.rs", "with_position", "`update_snapshot_pause` belongs in a lower file"),
+    ("src/engine/persistence.rs", "make_room_in_store", "`next_write` belongs in a file above quota.rs"),
+];
+
+/// The methods of `Engine` that a file defines, and the names that it calls on an engine.
+#[derive(Default)]
+struct EngineUse {
+    methods: Vec<String>,
+    calls: BTreeSet<String>,
+}
+
+/// Reads a file that rustfmt has formatted. It relies on every engine being named `engine` or `self`.
+fn engine_use(text: &str) -> EngineUse {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let (mut found, mut code, mut header) = (EngineUse::default(), String::new(), "");
+    for line in text.lines().take_while(|line| *line != "mod tests {") {
+        if line.starts_with("impl") || line == "}" {
+            header = line;
+        }
+        let trimmed = line.trim_start();
+        if trimmed.starts_with("//") {
+            continue;
+        }
+        if header == "impl Engine {" && line.len() - trimmed.len() == 4 {
+            let name = trimmed.split_once("fn ").and_then(|(_, rest)| rest.split(|c| !is_word(c)).next());
+            found.methods.extend(name.map(str::to_owned));
+        }
+        // Join the lines of a method chain.
+        code += if trimmed.starts_with('.') { "" } else { " " };
+        code += &match header.ends_with(" Engine {") {
+            true => trimmed.replace("self", "engine").replace("Self::", "Engine::"),
+            false => trimmed.to_owned(),
+        };
+    }
+    for (prefix, next) in [("engine.", "("), ("Engine::", "")] {
+        for rest in code.split(prefix).skip(1) {
+            let (name, rest) = rest.split_at(rest.find(|c| !is_word(c)).unwrap_or(rest.len()));
+            if rest.starts_with(next) {
+                found.calls.insert(name.to_owned());
+            }
+        }
+    }
+    found
+}
+
+/// Reads every file in a directory, except for tests.
+fn engine_uses(directory: &str) -> BTreeMap<String, EngineUse> {
+    let mut files = Vec::new();
+    sources(Path::new(directory), &mut files);
+    files.retain(|(name, _)| !name.contains("tests") && !name.contains("simulation"));
+    files.into_iter().map(|(name, text)| (name.replace('\\', "/"), engine_use(&text))).collect()
+}
+
+#[test]
+fn the_engine_has_a_limited_number_of_methods() {
+    let count: usize = engine_uses("src").values().map(|file| file.methods.len()).sum();
+    assert!(count > 100, "methods are recognized");
+    assert!(count <= MAX_ENGINE_METHODS, "Engine has {count} methods: move some to the parts that own their state");
+}
+
+/// A method call needs no import, so the test of imports cannot see it. This test compares files rather than
+/// directories, because a feature has files at several levels: every write calls `replication/followers.rs`, whereas
+/// `replication/apply.rs` runs commands.
+#[test]
+fn the_files_of_the_engine_call_each_other_without_cycles() {
+    let files = engine_uses("src/engine");
+    let owners: BTreeMap<&str, &str> =
+        files.iter().flat_map(|(name, file)| file.methods.iter().map(move |method| (&**method, &**name))).collect();
+    for (name, method, _) in UPWARD_CALLS {
+        assert!(files.get(name).is_some_and(|file| file.calls.contains(method)), "{name} no longer calls {method}");
+    }
+    let mut calls: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (name, file) in &files {
+        let is_checked = |method: &&String| !UPWARD_CALLS.iter().any(|call| call.0 == name && call.1 == *method);
+        let used = file.calls.iter().filter(is_checked).filter_map(|method| owners.get(method.as_str()).copied());
+        calls.insert(name.clone(), used.filter(|used| used != name).collect());
+    }
+    assert!(calls["src/engine/transactions.rs"].contains("src/engine/execute.rs"), "calls are recognized");
+    assert_no_cycle(calls, "call");
 }
