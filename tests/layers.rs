@@ -1,38 +1,42 @@
-//! The ladder: `src` lists its rooms lowest first, and a room imports only rooms listed before it.
+//! Checks the layering of the crate.
+//!
+//! `src/lib.rs` lists the top-level modules from the lowest layer to the highest, and each imports only those before it.
+//! Inside the engine, neither imports nor calls may form a cycle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// The rooms in the order of `src/lib.rs`.
-fn rooms() -> Vec<String> {
+/// The top-level modules in the order of `src/lib.rs`.
+fn layers() -> Vec<String> {
     let lib = fs::read_to_string("src/lib.rs").expect("src/lib.rs");
-    let rooms: Vec<String> =
+    let layers: Vec<String> =
         lib.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';').map(str::to_owned)).collect();
-    assert!(rooms.len() > 5, "src/lib.rs lists its rooms as `pub mod name;`");
-    rooms
+    assert!(layers.len() > 5, "src/lib.rs lists its modules as `pub mod name;`");
+    layers
 }
 
+/// Collects the path and the text of every Rust file in a directory, recursively.
 fn sources(folder: &Path, found: &mut Vec<(String, String)>) {
-    for entry in fs::read_dir(folder).expect("a room's folder") {
+    for entry in fs::read_dir(folder).expect("a module's directory") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             sources(&path, found);
-        } else if path.extension().is_some_and(|end| end == "rs") {
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
             found.push((path.display().to_string(), fs::read_to_string(&path).expect("a source")));
         }
     }
 }
 
 #[test]
-fn no_room_imports_upward() {
-    let rooms = rooms();
-    for (at, room) in rooms.iter().enumerate() {
+fn no_module_imports_a_higher_layer() {
+    let layers = layers();
+    for (at, layer) in layers.iter().enumerate() {
         let mut files = Vec::new();
-        sources(&Path::new("src").join(room), &mut files);
-        assert!(!files.is_empty(), "{room} is empty");
+        sources(&Path::new("src").join(layer), &mut files);
+        assert!(!files.is_empty(), "{layer} is empty");
         for (name, text) in files {
-            // A room's tests may look further up: they stand in for those who use it.
+            // Tests may import higher layers, because they act as the module's callers.
             if name.contains("tests") {
                 continue;
             }
@@ -41,10 +45,10 @@ fn no_room_imports_upward() {
                 if line.starts_with("//") {
                     continue;
                 }
-                for higher in &rooms[at + 1..] {
-                    let reaches =
+                for higher in &layers[at + 1..] {
+                    let imports =
                         line.contains(&format!("crate::{higher}::")) || line.contains(&format!("crate::{higher};"));
-                    assert!(!reaches, "{name}:{}: {room} imports {higher}, which stands above it", number + 1);
+                    assert!(!imports, "{name}:{}: {layer} imports {higher}, which is a higher layer", number + 1);
                 }
             }
         }
@@ -52,17 +56,17 @@ fn no_room_imports_upward() {
 }
 
 #[test]
-fn only_the_wasm_room_knows_the_target() {
-    for room in rooms().iter().filter(|room| *room != "wasm") {
+fn only_the_wasm_module_depends_on_the_target() {
+    for layer in layers().iter().filter(|layer| *layer != "wasm") {
         let mut files = Vec::new();
-        sources(&Path::new("src").join(room), &mut files);
+        sources(&Path::new("src").join(layer), &mut files);
         for (name, text) in files {
-            assert!(!text.contains("target_arch"), "{name}: native tests must prove what wasm runs");
+            assert!(!text.contains("target_arch"), "{name}: native tests must cover the code that runs in wasm");
         }
     }
 }
 
-/// The words of the paths in a file that start at the root of the engine. `depth` is the number of `super::` to get there.
+/// The names that a file imports from the root of the engine. `depth` is the number of `super::` that lead there.
 fn engine_imports(text: &str, depth: usize) -> Vec<String> {
     let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let code = code.split("#[cfg(test)]mod tests {").next().unwrap_or_default();
@@ -123,9 +127,9 @@ const MAX_ENGINE_METHODS: usize = 274;
 /// The calls that may go to a higher file: the calling file, the method, and the reason.
 const UPWARD_CALLS: [(&str, &str, &str); 4] = [
     ("src/engine/cluster/migrate.rs", "close", "closing a MIGRATE link deletes its keys in a temporary session"),
-    ("src/engine/snapshot_memory.rs", "make_room_for_part", "`update_snapshot_pause` belongs in a lower file"),
+    ("src/engine/snapshot_memory.rs", "make_layer_for_part", "`update_snapshot_pause` belongs in a lower file"),
     ("src/engine/snapshot_memory.rs", "with_position", "`update_snapshot_pause` belongs in a lower file"),
-    ("src/engine/persistence.rs", "make_room_in_store", "`next_write` belongs in a file above quota.rs"),
+    ("src/engine/persistence.rs", "make_layer_in_store", "`next_write` belongs in a file above quota.rs"),
 ];
 
 /// The methods of `Engine` that a file defines, and the names that it calls on an engine.
