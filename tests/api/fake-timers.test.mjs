@@ -1,5 +1,5 @@
-// Tests of other programs replace the timers: Jest, Vitest and Sinon all do it with this library. Whatever they replace and
-// whenever, commands see the time as `Date` tells it then, and what was begun goes on afterwards.
+// Cachelet under @sinonjs/fake-timers, which Jest, Vitest and Sinon use. Commands must see the time that `Date`
+// reports, and background work must resume when the real timers are restored.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { run, summary } from "../js/harness.mjs";
 const root = mkdtempSync(join(tmpdir(), "cachelet-timers-"));
 const folder = () => files(mkdtempSync(join(root, "db-")));
 
-/** Does something under fake timers that start at `now`; afterwards the platform's are back. */
+/** Runs `work` under fake timers that start at `now`, then restores the real timers. */
 async function faked(now, work) {
   const clock = FakeTimers.install({ now });
   try {
@@ -22,7 +22,7 @@ async function faked(now, work) {
 }
 
 const suite = (test) => {
-  test("keys expire by the time of the test, also within one stretch of code", async (t) => {
+  test("keys expire by the fake clock, even within one synchronous block", async (t) => {
     const db = openSync();
     await faked(Date.now(), (clock) => {
       db.set("a", "1", { ex: 60 });
@@ -32,7 +32,7 @@ const suite = (test) => {
       clock.tick(1_000);
       t.equal([db.get("a"), db.exists("a")], [null, 0]);
     });
-    // What was read before the timers were replaced is no longer good either.
+    // A value that was cached before the fake timers were installed expires too.
     db.set("b", "1", { ex: 60 });
     t.equal([db.get("b"), db.get("b")], ["1", "1"]);
     const clock = FakeTimers.install({ now: Date.now() });
@@ -43,16 +43,16 @@ const suite = (test) => {
     await db.close();
   });
 
-  test("the clock goes on when the timers are the platform's again", async (t) => {
+  test("time advances again after the real timers are restored", async (t) => {
     for (const now of [0, Date.now(), Date.now() + 1e10]) {
       const db = openSync();
-      // The callbacks of this stretch are the fake clock's, and never come.
+      // Callbacks scheduled here belong to the fake clock, and never fire.
       await faked(now, () => db.set("x", "1"));
       db.set("a", "1", { px: 30 });
       db.set("x", "2", { ex: 3600 });
       t.equal(db.get("x"), "2");
       await t.until(() => db.get("a") === null, `after ${now} the clock stands still`);
-      // Expired keys go without being asked for.
+      // Active expiry removes the key without a read.
       db.set("b", "1", { px: 30 });
       await t.until(() => db.instance.figures().keys === 1, `after ${now} keys stay`);
       await db.close();
@@ -68,7 +68,7 @@ const suite = (test) => {
     await db.close();
   });
 
-  test("what was written while they were replaced is kept, and what is written afterwards", async (t) => {
+  test("writes are persisted during and after fake timers", async (t) => {
     for (const now of [0, Date.now(), Date.now() + 1e10]) {
       const storage = folder();
       const db = await open({ storage, config: { save: "1 1" } });
@@ -76,7 +76,7 @@ const suite = (test) => {
       await t.pause(0);
       db.set("b", "2");
       await t.pause(0);
-      // As after a kill.
+      // Reopen without closing, as after a crash.
       const next = await open({ storage, takeOver: true });
       t.equal([next.get("a"), next.get("b")], ["1", "2"], `after ${now}`);
       await next.close();
@@ -84,7 +84,7 @@ const suite = (test) => {
     }
   });
 
-  test("a database is closed, and made durable, while they are replaced", async (t) => {
+  test("durable() and close() work under fake timers", async (t) => {
     for (const config of [{}, { appendonly: "no" }]) {
       const storage = folder();
       await faked(Date.now(), async () => {
@@ -100,7 +100,7 @@ const suite = (test) => {
     }
   });
 
-  test("messages come, and waits end in the time of the test", async (t) => {
+  test("messages are delivered, and blocking commands time out by the fake clock", async (t) => {
     const db = await open();
     const heard = [];
     await faked(Date.now(), async (clock) => {

@@ -1,5 +1,5 @@
-// cachelet/slim in Node, on the installed package: it lacks what its types say and nothing else, refuses stores that hold what it lacks,
-// and passes the common suites as far as they use what it has.
+// Tests cachelet/slim in Node, from the installed package. It must omit exactly the commands that its types omit,
+// refuse stores that need an omitted feature, and pass the shared tests that use only supported commands.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,7 +9,7 @@ import { root } from "../../scripts/shell.mjs";
 import { decode } from "../../scripts/shrink/module.mjs";
 import { prepared } from "../js/package.mjs";
 
-// Not the recipes: their locks are scripts.
+// The recipes suite is excluded, because its locks use Lua scripts.
 const folder = prepared(
   "slim",
   ["cache", "client", "copies", "files", "hot-code", "live", "portable", "rest", "scenario", "strings", "typed"],
@@ -24,12 +24,12 @@ const [whole, slim, { memory }] = await Promise.all([
 const types = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/generated/slim.d.ts"), "utf8");
 const left = new Set([...types.matchAll(/"(\w+)"/g)].map(([, name]) => name));
 
-test("the types leave out what the engine lacks", () => {
+test("the types omit exactly the commands that the engine omits", () => {
   const [all, own] = [whole, slim].map(({ openSync }) => {
     const db = openSync();
     const names = db.commandList();
     db.close();
-    // Containers are no methods.
+    // Container commands, such as CONFIG, have no method.
     return names.filter((name) => !names.some((other) => other.startsWith(`${name}|`)));
   });
   const methodOf = (name) => name.replace(/[|_.-]([a-z])/g, (_, letter) => letter.toUpperCase());
@@ -58,7 +58,7 @@ test("the module contains no code of omitted subsystems, nor large parts of the 
   );
 });
 
-test("what is left out is an unknown command", () => {
+test("an omitted command fails as an unknown command", () => {
   const db = slim.openSync();
   assert.throws(() => db.call("XADD", "s", "*", "a", 1), {
     name: "ReplyError",
@@ -84,7 +84,7 @@ for (const [family, write] of Object.entries({
   HyperLogLogs: (db) => db.pfadd("h", "a"),
   functions: (db) => db.call("FUNCTION", "LOAD", "#!lua name=f\nredis.register_function('f', function() return 1 end)"),
 })) {
-  test(`a store with ${family} is refused by that name, and left as it is`, async () => {
+  test(`a store with ${family} is refused with an error that names the feature, and is left unchanged`, async () => {
     const objects = new Map();
     const db = await whole.open({ storage: memory(objects) });
     db.set("text", "stays");
@@ -105,10 +105,10 @@ for (const [family, write] of Object.entries({
   });
 }
 
-test("the common suites pass, but for what uses commands that are left out", async () => {
+test("the shared suites pass, except for tests that use omitted commands", async () => {
   const { main } = await import(pathToFileURL(join(folder, "entry.mjs")));
   const counts = await main("node");
-  // /metrics asks SLOWLOG.
+  // /metrics calls SLOWLOG.
   const lacks = (failure) =>
     failure.startsWith("rest: figures for Prometheus") ||
     [...failure.matchAll(/(?:unknown (?:sub)?command '|non-write command ")([\w|]+)/gi)].some(([, name]) =>

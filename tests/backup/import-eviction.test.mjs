@@ -16,7 +16,7 @@ const LENGTH = 500;
 const EVICTING = { config: { maxmemory: 3 * MB, "maxmemory-policy": "allkeys-lru" } };
 
 const noise = noiseSource();
-/** Appends 1 KB to each key in turn, so many times. */
+/** Encodes `count` rounds of commands. Each round appends 1 KB to every key. */
 const rounds = (/** @type {number} */ count) =>
   encodeCommands(Array.from({ length: count }, () => KEYS.map((key) => ["RPUSH", key, noise(1024)])).flat());
 

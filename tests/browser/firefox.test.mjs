@@ -1,4 +1,4 @@
-// The suites of a browser in Firefox.
+// Runs the browser suites in Firefox.
 // needs: firefox
 import { suitesIn } from "./suites-in.mjs";
 

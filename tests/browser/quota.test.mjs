@@ -207,7 +207,7 @@ scenario("a store opens, and recovers later, when other data has filled the quot
 });
 
 for (const kind of ["open", "shared"]) {
-  scenario(`a store without room for a single key can be opened and emptied (${kind})`, async (tab) => {
+  scenario(`a store without space for a single key can be opened and emptied (${kind})`, async (tab) => {
     const first = await tab({ kind });
     assert.equal(await first.call("MSET", "token", "secret", "other", "1"), "OK");
     await first.page.close();
@@ -223,12 +223,15 @@ for (const kind of ["open", "shared"]) {
   });
 }
 
-scenario("a store without room for its turn is not taken for a deleted one", async (tab, { control }) => {
-  const first = await tab({ kind: "open" });
-  assert.equal(await first.call("SET", "kept", "1"), "OK");
-  await first.page.close();
-  assert.equal(await control.evaluate(() => globalThis.ask("falseDeletions")), 0);
-});
+scenario(
+  "a store without space for its ownership record is not mistaken for a deleted one",
+  async (tab, { control }) => {
+    const first = await tab({ kind: "open" });
+    assert.equal(await first.call("SET", "kept", "1"), "OK");
+    await first.page.close();
+    assert.equal(await control.evaluate(() => globalThis.ask("falseDeletions")), 0);
+  },
+);
 
 scenario("wipe() frees a store that small values have filled", async (tab) => {
   const db = await tab({ kind: "shared" });

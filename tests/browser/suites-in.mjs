@@ -1,12 +1,12 @@
-// The suites of run-browser, run-storage-browser and run-tabs in another browser than Chromium.
+// Runs the suites of run-browser, run-storage-browser and run-tabs in a browser other than Chromium.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** Runs them one after the other; words on the command line choose, as in `node tests/browser/firefox.test.mjs tabs`. */
+/** Runs the suites in sequence. Arguments select suites, as in `node tests/browser/firefox.test.mjs tabs`. */
 export function suitesIn(browser) {
   const words = process.argv.slice(2);
   const suites = ["browser", "storage-browser", "tabs"].filter((name) => words.length === 0 || words.includes(name));
-  // Node 20 has WebSocket by this option only.
+  // Node 20 needs this flag for WebSocket.
   const options = globalThis.WebSocket ? [] : ["--experimental-websocket"];
   for (const suite of suites) {
     const begun = performance.now();

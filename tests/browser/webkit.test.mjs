@@ -1,4 +1,4 @@
-// The suites of a browser in WebKitGTK.
+// Runs the browser suites in WebKitGTK.
 // needs: webkit
 import { suitesIn } from "./suites-in.mjs";
 

@@ -23,7 +23,7 @@ const { redis } = servedRedis(await referenceServer("redis8"));
 const resp = (...commands) => Buffer.from(encodeCommands(commands.map((line) => line.split(" "))));
 const bytewise = (bytes) => Array.from(bytes, (byte) => Uint8Array.of(byte));
 
-/** The ways in which a text with LF line endings gets saved. */
+/** The encodings and line endings with which an editor might save `text`, which has LF line endings. */
 const savedAs = (text) => ({
   LF: Buffer.from(text),
   CRLF: Buffer.from(text.replaceAll("\n", "\r\n")),

@@ -1,4 +1,5 @@
-// redis-py's cluster client against a node that has all slots, and against three workers: the program is redis_py_cluster.py.
+// Runs redis_py_cluster.py, which tests redis-py's cluster client, against one node that owns all slots and against
+// three workers.
 // needs: python
 import { runPython } from "../support/python.mjs";
 import { folder } from "./_redis.mjs";

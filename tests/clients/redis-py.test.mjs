@@ -1,4 +1,4 @@
-// redis-py against the real server process: the program is redis_py.py.
+// Runs redis_py.py, which tests redis-py against the server process.
 // needs: python
 import { redisPy, runPython } from "../support/python.mjs";
 

@@ -1,4 +1,5 @@
-// What RedisInsight asks when it connects, browses keys and shows figures, by the client that it is built on; beside a real server.
+// Sends the commands that RedisInsight uses to connect, show metrics and browse keys, and compares the replies with
+// those of Redis. It uses ioredis, as RedisInsight does.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -15,7 +16,7 @@ before(async () => {
   clients = [redis, server].map(
     ({ port }) => new Redis({ port, host: "127.0.0.1", connectionName: "redisinsight-common-0a1b2c3d", db: 0 }),
   );
-  // A busy machine makes any command slow.
+  // Disable the slow log, because any command can be slow on a busy machine.
   await both(["config", "set", "slowlog-log-slower-than", "-1"], ["slowlog", "reset"]);
   await both(
     ["mset", "text", "hello", "number", "12"],
@@ -33,7 +34,7 @@ after(async () => {
   await redis.stop();
 });
 
-/** What both servers answer to commands in one pipeline. */
+/** Sends the commands to each server in one pipeline. Returns the replies of Redis, then those of Cachelet. */
 const both = (...commands) =>
   Promise.all(
     clients.map(async (client) =>
@@ -48,7 +49,7 @@ const same = async (...commands) => {
   for (const [at, command] of commands.entries()) assert.deepEqual(here[at], there[at], command.join(" "));
 };
 
-/** INFO as it is read there: by section, then by field. */
+/** Parses INFO as RedisInsight does: by section, then by field. */
 const sections = (text) =>
   Object.fromEntries(
     text
@@ -66,7 +67,7 @@ const sections = (text) =>
       ]),
   );
 
-test("it connects: neither a cluster nor modules, the database's features by its version", async () => {
+test("connecting: cluster, module and feature detection match Redis", async () => {
   await same(
     ["cluster", "info"],
     ["sentinel", "masters"],
@@ -89,7 +90,7 @@ test("it connects: neither a cluster nor modules, the database's features by its
   );
 });
 
-test("it shows figures", async () => {
+test("metrics: INFO, SLOWLOG and CLIENT LIST have the fields that RedisInsight shows", async () => {
   const [there, here] = (await both(["info"])).map(([text]) => sections(text));
   const wanted = {
     server: ["redis_version", "redis_mode", "uptime_in_seconds", "uptime_in_days"],
@@ -128,7 +129,7 @@ test("it shows figures", async () => {
   assert.deepEqual(names(ours), names(theirs));
 });
 
-test("it browses keys: by type, with what each takes", async () => {
+test("browsing: keys can be scanned by type, and report their contents and memory usage", async () => {
   const scanned = (
     await both(["scan", "0", "match", "*", "count", "500"], ["scan", "0", "match", "*", "count", "500", "type", "hash"])
   ).map((replies) => replies.map(([cursor, keys]) => [cursor, keys.sort()]));

@@ -1,4 +1,4 @@
-// @upstash/redis in a page of another origin than the server's: browsers ask it for leave first, and the token opens the door.
+// Tests @upstash/redis in a cross-origin page. The browser sends a CORS preflight request, and the token grants access.
 // needs: chromium
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -52,12 +52,12 @@ async function inPage(args, token) {
   }
 }
 
-test("with a token, and with the default user's password as one", async () => {
+test("a cross-origin page can authenticate with the HTTP token or the default user's password", async () => {
   const expected = ["grüezi", [1, 2], "hello", true];
   assert.deepEqual(await inPage(["--http-token", "secret"], "secret"), expected);
   assert.deepEqual(await inPage(["--requirepass", "secret"], "secret"), expected);
 });
 
-test("a server that anybody on this machine may use is closed to pages from elsewhere", async () => {
+test("a server without authentication refuses cross-origin pages", async () => {
   await assert.rejects(inPage([], "any"), /Failed to fetch/);
 });

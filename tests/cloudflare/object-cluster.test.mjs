@@ -1,5 +1,8 @@
-// A cluster of Durable Objects in workerd, on the installed package: its client, its doors, and writers who read back while shards come
-// and go and objects end at every step of a move. `CACHELET_ROUNDS=50 node tests/cloudflare/object-cluster.test.mjs` plays the last part longer.
+// Tests a Durable Object cluster in workerd, from the installed package: the client, the REST and WebSocket interfaces,
+// and writers that read their writes back while the cluster is resharded and objects crash at every step of a slot
+// migration.
+//
+// `CACHELET_ROUNDS=50 node tests/cloudflare/object-cluster.test.mjs` repeats the last test 50 times.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +24,7 @@ const source = `
 import { CacheletObject, cluster } from "cachelet/durable-object";
 import { sleep } from ${WAIT_MODULE};
 
-/** Calls at which an object ends: who is asked, or the map. They share an isolate, and so this. */
+/** The calls at which the callee or the map object crashes. All objects share one isolate, and so this list. */
 let traps = [];
 let falls = 0;
 
@@ -60,7 +63,7 @@ async function settled(cache) {
   }
 }
 
-/** Where each key is: asked of the objects themselves. */
+/** Maps each key to the shards that hold it, by asking the objects directly. */
 async function places(env, name, shards) {
   const found = {};
   for (let shard = 0; shard < shards; shard++) {
@@ -69,10 +72,10 @@ async function places(env, name, shards) {
   return found;
 }
 
-/** The binding as another isolate has it, which knows nothing yet. */
+/** Wraps the binding so that it has no cached slot table, as in a new isolate. */
 const elsewhere = (env) => ({ idFromName: (name) => env.CACHE.idFromName(name), get: (...args) => env.CACHE.get(...args) });
 
-/** Reads until a replica answers by itself. */
+/** Repeats a read until a replica serves it without forwarding. */
 async function fromReplica(client, key) {
   for (;;) {
     const before = client.cost().requests;
@@ -131,7 +134,7 @@ const works = {
     const cache = cluster(env.CACHE, options);
     const reader = (readFrom, maxStale = 3_600_000) => cluster(env.CACHE, { ...options, readFrom, maxStale });
     const visitor = (continent, longitude) => new Request("http://visitor/", { cf: { continent, longitude } });
-    // More than one batch.
+    // Enough data for more than one batch.
     const noise = () => crypto.getRandomValues(new Uint8Array(60_000));
     for (let i = 0; i < 50; i++) await cache.set("noise:" + i, noise());
     await cache.set("a", "old");
@@ -147,7 +150,7 @@ const works = {
     same(await env.CACHE.getByName("replicas:0@apac").call("DBSIZE"), 0);
     for (const wrong of [["mars"], ["apac", 0]]) same(await (async () => reader(...wrong))().catch((error) => error.name), "RangeError");
   },
-  /** Pairs of keys that are written together, and read in another region. */
+  /** Writes pairs of keys atomically, and reads them in another region. */
   async staleness(env) {
     const [options, maxStale] = [{ name: "staleness", shards: 2 }, 400];
     const cache = cluster(env.CACHE, options);
@@ -227,7 +230,7 @@ const works = {
     for (let i = 0; i < 3; i++) messages.push((await heard.next()).value.message);
     same(messages.sort(), ["to one", "to three", "to two"]);
     same([(await fitting.next()).value.message, (await fitting.next()).value.message].sort(), ["to three", "to two"]);
-    // They go with their slots.
+    // Subscriptions move with their slots.
     await cache.reshard(5);
     await settled(cache);
     for (let tries = 0; (await cache.publish("two", "again")) < 2; tries++) {
@@ -239,7 +242,7 @@ const works = {
     heard.unsubscribe();
     fitting.unsubscribe();
   },
-  /** A number in the code is that of birth. */
+  /** The shards option applies only when the cluster is created. */
   async born(env) {
     const first = cluster(env.CACHE, { name: "born", shards: 2 });
     await first.mset({ a: 1, b: 2, c: 3, d: 4 });
@@ -247,7 +250,7 @@ const works = {
     same(await later.mget("a", "b", "c", "d"), ["1", "2", "3", "4"]);
     same([await later.dbsize(), (await later.status()).shards.length], [4, 2]);
   },
-  /** Writers who read back, while shards come and go and objects end. */
+  /** Writers read their writes back while the cluster is resharded and objects crash. */
   async moves(env, { name, sizes, steps }) {
     const options = { name, shards: 2 };
     const cache = cluster(env.CACHE, options);
@@ -258,7 +261,7 @@ const works = {
     const writers = Array.from({ length: 12 }, async (_, writer) => {
       const own = cluster(env.CACHE, options);
       for (let number = 1; !isOver; number++) {
-        // Without a rest for all of them no timer would come in a local workerd.
+        // Local workerd runs timers only when all writers pause.
         if (number % 8 === 0) await sleep(1);
         const key = "k" + writer + ":" + (number % 7);
         const entry = (known[key] ??= { done: 0, tried: 0 });
@@ -352,17 +355,18 @@ async function work(name, options = {}) {
   return JSON.parse(text);
 }
 
-test("commands, pipelines, transactions and scripts over several objects, one request to each", () => work("typed"));
-test("waits and subscriptions, which go with their slots", () => work("waits"));
-test("another number of shards in the code splits nothing", () => work("born"));
-test("a client with an old table keeps the order of FLUSHDB and what follows it", () => work("order"));
+test("commands, pipelines, transactions and scripts span several objects, with one request per object", () =>
+  work("typed"));
+test("blocking commands and subscriptions work, and subscriptions survive resharding", () => work("waits"));
+test("a different shards option does not resize an existing cluster", () => work("born"));
+test("a client with an outdated slot table keeps FLUSHDB in order with later commands", () => work("order"));
 test("new shards have the cluster's functions, and none that were deleted", () => work("functions"));
-test("long messages of several shards arrive whole, and a subscription begins once", () => work("messages"));
-test("replicas answer reads in their region; a client sees its own writes and what it watches", () => work("replicas"));
-test("a replica's answer is whole and no older than maxStale while shards come and go and objects end", () =>
-  work("staleness"));
+test("large messages from several shards arrive intact, and a subscription starts once", () => work("messages"));
+test("replicas serve reads in their region, and a client sees its own writes and current watched keys", () =>
+  work("replicas"));
+test("replica reads are atomic and within maxStale during resharding and object crashes", () => work("staleness"));
 
-describe("doors of the whole cluster", () => {
+describe("the cluster's REST and WebSocket interfaces", () => {
   const redis = new Redis({ url, token: TOKEN, enableTelemetry: false });
   test("@upstash/redis", async () => {
     await redis.mset({ a: { name: "Ada" }, b: 2, c: 3 });
@@ -381,7 +385,7 @@ describe("doors of the whole cluster", () => {
     );
   });
   test("@upstash/ratelimit", async () => {
-    // It has several keys for a visitor, which have to share a slot.
+    // The limiter uses several keys per visitor, which must share a slot.
     const limit = new Ratelimit({ redis, limiter: Ratelimit.slidingWindow(3, "1000 d"), ephemeralCache: false });
     const answers = [];
     for (let i = 0; i < 5; i++) answers.push((await limit.limit("{visitor}")).success);
@@ -489,7 +493,10 @@ describe("doors of the whole cluster", () => {
   });
 });
 
-/** Every step of a move, before it and behind it; and the map's end when its decision is written and nobody knows. */
+/**
+ * Crashes before and after every step of a migration. The list below adds crashes of the map object, such as after it
+ * has stored a decision that no shard has learned yet.
+ */
 const steps = ["reshard", "take", "pull", "last pull", "fence", "learn"].flatMap((call) =>
   ["before", "behind"].map((when) => ({ call, when })),
 );
@@ -497,7 +504,7 @@ const all = [...steps, { call: "learn", when: "before", who: "map" }, { call: "t
 
 for (let round = 0; round < ROUNDS; round++) {
   test(
-    `writers read back what they wrote while shards come and go and objects end at every step${round > 0 ? `, round ${round + 1}` : ""}`,
+    `writers read their writes during resharding while objects crash at every step${round > 0 ? `, round ${round + 1}` : ""}`,
     { timeout: 120_000 },
     async () => {
       const sizes = [4, 3, 6, 1, 5, 2];

@@ -1,4 +1,4 @@
-// A Durable Object removes expired keys in rare sweeps, and nothing but its bill shows the difference.
+// A Durable Object removes expired keys in infrequent sweeps. This must lower its cost without any effect on replies.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { open } from "../../dist/platform/node.js";
@@ -41,7 +41,7 @@ for (const [what, binding, count, bytes, nextBytes, wakes] of [
   ["at memoryLimit, for a large request", "Unbounded", 1e6, 1_000, 2 * MB, false],
   ["at memoryLimit, for a large request after waking", "Unbounded", 1e6, 1_000, 2 * MB, true],
 ])
-  test(`expired keys make room ${what}`, async () => {
+  test(`expired keys are removed to free memory ${what}`, async () => {
     const { wanted, size } = await onNewObject("full", binding, { count, bytes, nextBytes, wakes });
     assert.equal(size, wanted);
   });

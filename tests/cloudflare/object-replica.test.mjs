@@ -1,5 +1,6 @@
 // needs: redis-server
-// Durable Objects that have what a central Redis has, in workerd: one that calls it by alarm, one that `cachelet feed` feeds.
+// Durable Objects as replicas of a central Redis server, in workerd. They either poll the master from an alarm, or
+// receive its replication stream from `cachelet feed`.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -70,7 +71,7 @@ export class Fed extends Replica {
 }
 
 const works = {
-  /** Writes, and what is read in the object's memory right behind each. */
+  /** Returns the result of each write, with the value that the object has in memory immediately afterwards. */
   async write(db, stub, times) {
     const seen = [];
     for (let i = 0; i < times; i++) seen.push([await db.incr("n"), ...(await stub.read("n"))]);
@@ -115,7 +116,7 @@ export default {
 };
 `;
 
-/** A door to a server that can be shut, and opened to another one. */
+/** A TCP proxy that can be cut off or switched to another server. */
 class Gate {
   #sockets = new Set();
   #target = 0;
@@ -141,7 +142,7 @@ class Gate {
     socket.pipe(there).pipe(socket);
   }
 
-  /** Leads to another port from now on; to none with 0. */
+  /** Drops all connections, and forwards new ones to this port. Port 0 drops new connections too. */
   lead(port) {
     this.#target = port;
     for (const socket of this.#sockets) socket.destroy();
@@ -193,7 +194,7 @@ const syncs = async (server) =>
     .slice(1)
     .map(Number);
 
-test("an object has its master's data, and catches up by alarm, with no connection in between", async () => {
+test("a replica has its master's data, catches up from an alarm, and disconnects between polls", async () => {
   assert.deepEqual(await ask("CALLS/read", "a"), ["1"]);
   await until("nobody is connected", async () => (await standing(master)).connected_slaves === "0");
   await master.call("SET", "a", "2");
@@ -202,7 +203,7 @@ test("an object has its master's data, and catches up by alarm, with no connecti
   assert.equal(await ask("CALLS/refused"), "READONLY");
 });
 
-test("what writes goes to the master, and is in the object's memory when its promise resolves", async () => {
+test("writes go to the master, and are in the object's memory when their promises resolve", async () => {
   assert.deepEqual(
     await ask("CALLS/write", 5),
     [1, 2, 3, 4, 5].map((n) => [n, String(n)]),
@@ -220,7 +221,7 @@ test("what writes goes to the master, and is in the object's memory when its pro
   assert.equal(await master.call("GET", "n"), "105");
 });
 
-test("an object that fell goes on from its storage, without a snapshot", async () => {
+test("a crashed object resumes from its storage without a full sync", async () => {
   const [full] = await syncs(master);
   const { born } = await ask("CALLS/life");
   await ask("CALLS/fall").catch(() => {});
@@ -241,7 +242,7 @@ test("an object that polls more than once a second resumes after a restart, with
   await until("it has polled three times", async () => (await polls()) >= before + 3);
 });
 
-test("while the master is gone the object answers; it follows whoever comes back", async () => {
+test("an object serves reads while its master is down, and then replicates whichever server returns", async () => {
   gate.lead(0);
   assert.deepEqual(await ask("CALLS/read", "a"), ["3"]);
   await ask("CALLS/fall").catch(() => {});
@@ -258,7 +259,7 @@ test("while the master is gone the object answers; it follows whoever comes back
   assert.deepEqual(await ask("CALLS/read", "a"), [null]);
 });
 
-/** Runs `cachelet feed` while `work` does. */
+/** Runs `cachelet feed` for the duration of `work`. */
 async function feeding(env, work, to = `127.0.0.1:${port}`) {
   const from = `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${master.port}`;
   const child = spawn(process.execPath, [cli, "feed", from, `ws://${to}/`], {
@@ -276,7 +277,7 @@ async function feeding(env, work, to = `127.0.0.1:${port}`) {
   }
 }
 
-test("a server that waits for a feed takes it from who has the password", async () => {
+test("a server that replicates from a feed accepts it only with the password", async () => {
   const server = await startServer({ args: ["--replicaof", "feed", "0", "--requirepass", "word"] });
   try {
     const there = await Link.open(server.port);
@@ -309,7 +310,7 @@ test("a server that waits for a feed takes it from who has the password", async 
   }
 });
 
-test("a feed brings what the master has, also to an object that slept, and goes on where it was", async () => {
+test("a feed delivers the master's data, also after hibernation, and resumes after it restarts", async () => {
   assert.deepEqual(await ask("FED/read", "a"), [null]);
   await feeding({ CACHELET_TOKEN: "wrong" }, async (ended, output) => {
     assert.equal((await ended)[0], 1);
@@ -322,7 +323,7 @@ test("a feed brings what the master has, also to an object that slept, and goes 
     await has("FED", "a", "5");
     assert.equal(await ask("FED/refused"), "READONLY");
     ({ born } = await ask("FED/life"));
-    // An object sleeps ten to twenty seconds after it last had anything to do. Signs of life, which come meanwhile, do not wake it.
+    // An object hibernates after ten to twenty idle seconds. Heartbeats do not wake it.
     await until(
       "it slept",
       async () => {

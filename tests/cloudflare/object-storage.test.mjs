@@ -1,4 +1,4 @@
-// A Durable Object whose storage its program empties, and what a database in an object writes.
+// Tests Durable Object storage: deleteAll() under an open database, rollbacks, and the number of rows written.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { until } from "../support/wait.mjs";
@@ -13,7 +13,7 @@ import { durableObject } from "cachelet/storage/durable-object";
 const tables = (ctx) => ctx.storage.sql.exec("SELECT count(*) AS n FROM sqlite_master WHERE name = 'cachelet'").one().n;
 
 export class Cache extends CacheletObject {
-  /** What was run on the storage, whose cursors count the rows. */
+  /** The cursors of all SQL statements, which count the rows written. */
   cursors = [];
   constructor(ctx, env) {
     super(ctx, env);
@@ -46,7 +46,7 @@ const works = {
   fall() {
     this.ctx.abort("on purpose");
   },
-  /** Rows written since this was asked last. */
+  /** Returns the number of rows written since the last call. */
   rows() {
     return this.cursors.splice(0).reduce((sum, { rowsWritten }) => sum + rowsWritten, 0);
   },
@@ -63,7 +63,7 @@ const works = {
     }
     return this.db.info("persistence");
   },
-  /** As a commit that fails does it: the store has said that it is written. */
+  /** Simulates a failed commit: the store reports the write as durable, and then it is rolled back. */
   async rollBack() {
     await this.ctx.storage.transaction(async (transaction) => {
       this.db.set("gone", "x".repeat(2000));
@@ -77,7 +77,7 @@ const works = {
   },
 };
 
-/** What a Worker does with a client. */
+/** Actions that run in the Worker, through a client. */
 const remote = {
   async pipeline(db, times) {
     const pipeline = db.pipeline();
@@ -92,7 +92,7 @@ const remote = {
   },
 };
 
-/** A class of one's own, with a database in its storage. */
+/** A custom Durable Object class that opens a database in its own storage. */
 export class Own extends DurableObject {
   db = openSync({ storage: durableObject(this.ctx.storage), config: { appendfsync: "always" } });
   async run(work, ...args) {
@@ -122,7 +122,7 @@ const miniflare = startWorker(await bundleWorker(source), {
 before(() => miniflare.ready);
 after(() => miniflare.dispose());
 
-/** Does something in the object of a name. */
+/** Returns a function that runs an action or a command in the named object. */
 const object =
   (name, own = false) =>
   async (work, ...args) => {
@@ -135,7 +135,7 @@ const object =
     return done;
   };
 
-test("after deleteAll an object goes on empty, and what comes then is there when it starts again", async () => {
+test("after deleteAll() the database is empty, and later writes survive a restart", async () => {
   const run = object("emptied");
   await run("SET", "old", "1");
   await run("SET", "leaving", "1", "EX", "5000");
@@ -146,7 +146,7 @@ test("after deleteAll an object goes on empty, and what comes then is there when
   await run("SET", "new", "2");
   await assert.rejects(run("fall"), /on purpose/);
   assert.deepEqual([await run("GET", "old"), await run("GET", "new")], [null, "2"]);
-  // deleteAll took the alarm along, too.
+  // deleteAll() also deleted the alarm.
   await run("SET", "short", "1", "EX", "5000");
   assert.notEqual(await run("alarmAt"), null);
   const alarmAt = await run("alarmAt");
@@ -154,7 +154,7 @@ test("after deleteAll an object goes on empty, and what comes then is there when
   await until("the alarm is set for the earlier deadline", async () => (await run("alarmAt")) < alarmAt);
 });
 
-test("the alarm is set again where deleteAll took it along and the object went on", async () => {
+test("the alarm is set again after deleteAll() has deleted it", async () => {
   const run = object("alarmed");
   await run("SET", "first", "1", "EX", "2000");
   await run("wipe");
@@ -162,7 +162,7 @@ test("the alarm is set again where deleteAll took it along and the object went o
   await until("the alarm is set", () => run("alarmAt"));
 });
 
-test("a database in an object of one's own goes on empty likewise", async () => {
+test("after deleteAll() in a custom class, the database is empty and later writes survive a restart", async () => {
   const run = object("own", true);
   await run("SET", "old", "1");
   await run("wipe");
@@ -172,7 +172,7 @@ test("a database in an object of one's own goes on empty likewise", async () => 
   assert.deepEqual([await run("GET", "old"), await run("GET", "new")], [null, "2"]);
 });
 
-test("nothing is written behind a write that was rolled back: the object starts again, and its log has no hole", async () => {
+test("after a rolled-back write, the object restarts instead of leaving a gap in its log", async () => {
   const run = object("rolled back");
   await run("SET", "before", "1");
   await run("rollBack");
@@ -181,7 +181,7 @@ test("nothing is written behind a write that was rolled back: the object starts 
   assert.equal(await run("INCR", "before"), 2);
 });
 
-test("an object that is only asked stores nothing", async () => {
+test("an object that is only read stores nothing", async () => {
   const run = object("asked");
   assert.equal(await run("GET", "nothing"), null);
   assert.equal(await run("stored"), 0);
@@ -189,7 +189,7 @@ test("an object that is only asked stores nothing", async () => {
   assert.equal(await run("stored"), 1);
 });
 
-test("under appendfsync always a turn writes one row, however many commands it runs", async () => {
+test("with appendfsync always, one event loop turn writes one row, however many commands it runs", async () => {
   const run = object("frugal");
   await run("SET", "first", "1");
   await run("rows");
@@ -217,6 +217,6 @@ test("checkpoints and deleted rows add less than a tenth to the rows written", a
   assert.ok(rows >= 5000 && rows < 5500, `${rows} rows`);
 });
 
-test("an answer that is more than an RPC carries arrives", async () => {
+test("replies that exceed the RPC size limit arrive intact", async () => {
   assert.deepEqual(await object("long")("long"), Array(12).fill(3_000_000));
 });

@@ -1,5 +1,5 @@
-// Requests of a Worker that share an isolate: visitors who leave, and what one request brings while another waits. With a
-// compatibility date before and after promises could be kept across requests.
+// Concurrent Worker requests that share an isolate: clients that disconnect, and requests that unblock each other. The
+// tests run with compatibility dates from before and after workerd began to support promises across requests.
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { after, before, describe, test } from "node:test";
@@ -15,7 +15,7 @@ import { workersKV } from "cachelet/storage/workers-kv";
 const { open, openSync } = cachelet;
 const share = cachelet.share ?? ((open) => { let db; return (_, ...args) => (db ??= open(...args)); });
 
-/** A namespace that takes its time, or never answers. */
+/** Wraps a KV namespace to delay get, put and list. */
 const slow = (kv, ms) => ({
   get: async (...args) => (await scheduler.wait(ms), kv.get(...args)),
   put: async (...args) => (await scheduler.wait(ms), kv.put(...args)),
@@ -69,10 +69,10 @@ export default {
 const built = await bundleWorker(source);
 
 for (const compatibilityDate of ["2026-12-01", "2024-09-01"]) {
-  describe(`a Worker of ${compatibilityDate}`, () => {
+  describe(`a Worker with compatibility date ${compatibilityDate}`, () => {
     let port, miniflare;
     before(async () => {
-      // Miniflare's own door goes on with what a visitor began.
+      // Use a direct socket, because Miniflare's proxy lets a request continue after its client disconnects.
       port = await freePort();
       miniflare = startWorker(built, {
         compatibilityDate,
@@ -106,7 +106,7 @@ for (const compatibilityDate of ["2026-12-01", "2024-09-01"]) {
       until(`request ${count} for ${path} arrives`, async () => (await get("/arrivals"))[path] === count);
 
     test(
-      "the first visitor leaves while the database opens that all share: the next ones are answered",
+      "if the first client disconnects while the shared database opens, later requests succeed",
       { timeout: 90_000 },
       async () => {
         await ask("/cold", { leaves: arrived("/cold", 1) });
@@ -115,38 +115,38 @@ for (const compatibilityDate of ["2026-12-01", "2024-09-01"]) {
       },
     );
 
+    test("a save whose client disconnects times out, and the next save succeeds", { timeout: 90_000 }, async () => {
+      assert.equal(await get("/save"), "OK");
+      await ask("/save", { leaves: arrived("/save", 2) });
+      await until("a save succeeds", async () => (await ask("/save")).text === '"OK"');
+    });
+
     test(
-      "a save whose visitor leaves is given up after a while, and the next one is written",
+      "a job goes to a blocked request, and stays in the list if that client has disconnected",
       { timeout: 90_000 },
       async () => {
-        assert.equal(await get("/save"), "OK");
-        await ask("/save", { leaves: arrived("/save", 2) });
-        await until("a save succeeds", async () => (await ask("/save")).text === '"OK"');
+        await get("/left");
+        const waiting = get("/wait");
+        await arrived("/wait", 1);
+        assert.equal(await get("/push?job=a"), 1);
+        assert.deepEqual(await waiting, ["jobs", "a"]);
+        assert.equal(await get("/briefly"), null);
+        await ask("/wait", { leaves: arrived("/wait", 2) });
+        await sleep(200);
+        assert.equal(await get("/push?job=b"), 1);
+        await sleep(200);
+        assert.deepEqual(await get("/left"), ["b"]);
+        assert.deepEqual(await get("/wait"), ["jobs", "b"]);
       },
     );
 
-    test("a job goes to who waits for it, and stays where nobody does any more", { timeout: 90_000 }, async () => {
-      await get("/left");
-      const waiting = get("/wait");
-      await arrived("/wait", 1);
-      assert.equal(await get("/push?job=a"), 1);
-      assert.deepEqual(await waiting, ["jobs", "a"]);
-      assert.equal(await get("/briefly"), null);
-      await ask("/wait", { leaves: arrived("/wait", 2) });
-      await sleep(200);
-      assert.equal(await get("/push?job=b"), 1);
-      await sleep(200);
-      assert.deepEqual(await get("/left"), ["b"]);
-      assert.deepEqual(await get("/wait"), ["jobs", "b"]);
-    });
-
-    test("a message comes to a request that listens", { timeout: 90_000 }, async () => {
+    test("a subscribed request receives a message from another request", { timeout: 90_000 }, async () => {
       const listening = get("/listen");
       await until("the request has subscribed", async () => (await get("/publish")) === 1);
       assert.deepEqual(await listening, { channel: "room", message: "hello" });
     });
 
-    test("doors that need a Durable Object are refused and say so", { timeout: 90_000 }, async () => {
+    test("interfaces that need a Durable Object are refused with a reason", { timeout: 90_000 }, async () => {
       const headers = { authorization: "Bearer t" };
       const { status, text } = await ask("/subscribe/room?told", { headers });
       assert.equal(status, 400);
@@ -158,7 +158,7 @@ for (const compatibilityDate of ["2026-12-01", "2024-09-01"]) {
 }
 
 test(
-  "a socket that nobody could tell for a Worker's own harms no publisher, and is closed with the reason",
+  "a WebSocket that was accepted outside a Durable Object is closed with a reason, and the publisher succeeds",
   { timeout: 90_000 },
   async () => {
     const port = await freePort();

@@ -14,7 +14,7 @@ import { call, randomOf, World } from "./slot-migration/world.mjs";
 const SEEDS = Number(process.env.CACHELET_SEEDS ?? 300);
 const FIRST = Number(process.env.CACHELET_SEED ?? 1);
 
-/** A cluster whose size changes while clients write and objects end. */
+/** Simulates one seed: the cluster is resharded while clients write and objects crash. */
 async function play(seed) {
   const world = new World(seed);
   const born = 1 + world.upTo(4);
@@ -31,7 +31,7 @@ async function play(seed) {
   const known = { table: tableAtBirth(born) };
   let isOver = false;
   let acknowledged = 0;
-  /** Runs a command as a client does; undefined where nobody can tell whether it was. */
+  /** Runs a command and follows redirects, as a client does. Returns undefined if the outcome is unknown. */
   async function command(key, value) {
     // A new isolate knows only the initial layout.
     if (world.chance(0.05)) known.table = tableAtBirth(born);
@@ -123,13 +123,13 @@ async function play(seed) {
           await mapped((works) => (works.table(born), works.reshard(size)));
           return;
         } catch {
-          // It is asked again.
+          // Retry.
         }
       }
     })();
     let isAsked = false;
     void asked.then(() => (isAsked = true));
-    // Objects end while it is at it.
+    // Objects crash during the resharding.
     for (let round = 0; round < 30; round++) {
       await world.run(() => false, world.upTo(80));
       const index = world.upTo(Math.max(born, size));
@@ -182,7 +182,7 @@ async function play(seed) {
   return { acknowledged, rollbacks, restores: restored.size, moves: moves + map.disk.state.nextMove - firstMove };
 }
 
-/** Plans move as little as can be, to equal parts. */
+/** Checks that a resharding plan moves as few slots as possible, and gives each shard an equal share. */
 function plans() {
   const random = randomOf(7);
   for (let round = 0; round < 60; round++) {

@@ -1,4 +1,4 @@
-// Workers KV under isolates that come and go: each is a Worker of its own, on one namespace.
+// Several isolates open and save one Workers KV store. Each isolate is a separate Worker bound to the same namespace.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { sleep, until } from "../support/wait.mjs";
@@ -11,7 +11,9 @@ import { workersKV } from "cachelet/storage/workers-kv";
 let db;
 const seen = { lists: 0, missing: 0 };
 
-/** The namespace as this isolate sees it: without the keys that \`hidden\` fits for its first reads while opening, and with an old manifest. */
+/**
+ * Simulates eventual consistency: hides keys that match the pattern "hidden" while opening, or returns an old manifest.
+ */
 const view = (kv, { hidden, hiddenReads = Infinity, manifest, putsTake = 0 }) => {
   return {
     async put(...args) {
@@ -34,7 +36,7 @@ const works = {
     db = await open({ storage: workersKV(view(env.KV, how), { prefix: place + "/", ...timeouts }), config: { save }, now: () => Date.now() + later });
     return { found: db.recovered.found, lost: db.recovered.lost, keys: db.dbsize() };
   },
-  /** Some megabytes, in several chunks. */
+  /** Writes several megabytes, which take several chunks. */
   fill: ({ from, to }) => {
     for (let i = from; i < to; i++) db.set("k" + i, String(i).padEnd(100_000, "."));
     return db.dbsize();
@@ -73,7 +75,7 @@ before(() => miniflare.ready);
 after(() => miniflare.dispose());
 
 let used = 0;
-/** An isolate that has done nothing yet. */
+/** Returns a function that runs actions in a fresh isolate. */
 function isolate() {
   assert.ok(used < COUNT);
   const name = `isolate-${used++}`;
@@ -89,7 +91,7 @@ function isolate() {
   };
 }
 
-test("isolates that save in turns: whoever comes next finds the last snapshot whole", async () => {
+test("when isolates take turns saving, a new isolate finds the last snapshot intact", async () => {
   const [a, b] = [isolate(), isolate()];
   const place = "turns";
   await a("open", { place });
@@ -108,7 +110,7 @@ test("isolates that save in turns: whoever comes next finds the last snapshot wh
   }
 });
 
-test("an isolate that sees an old manifest finds what it names", async () => {
+test("an isolate that reads an old manifest still finds its chunks", async () => {
   const [a, next] = [isolate(), isolate()];
   const place = "old";
   await a("open", { place });
@@ -122,7 +124,7 @@ test("an isolate that sees an old manifest finds what it names", async () => {
   assert.deepEqual(await next("open", { place, manifest }), { found: true, lost: [], keys: 60 });
 });
 
-test("a part that is not to be seen yet is waited for; then the start is empty and says so, and nothing is written over what others see", async () => {
+test("opening waits for a missing chunk, then starts empty, reports the loss and does not overwrite the snapshot", async () => {
   const [a, patient, empty, next] = [isolate(), isolate(), isolate(), isolate()];
   const place = "late";
   await a("open", { place });
@@ -140,13 +142,13 @@ test("a part that is not to be seen yet is waited for; then the start is empty a
   await empty("set", { key: "new", value: "1" });
   await assert.rejects(empty("save"), /could not be read when the database was opened/);
   await sleep(1500);
-  // Nor does a save point, and writes go on.
+  // The save point has not overwritten the snapshot either, and writes still work.
   await empty("set", { key: "new", value: "2" });
   await assert.rejects(empty("save"), /could not be read when the database was opened/);
   assert.deepEqual(await next("open", { place }), { found: true, lost: [], keys: 60 });
 });
 
-test("opening lists nothing; what nobody names any more is found by a list now and then, and goes minutes later", async () => {
+test("opening lists no keys, and an occasional listing finds unreferenced chunks, which are deleted minutes later", async () => {
   const [a, b] = [isolate(), isolate()];
   const place = "tidy";
   await a("open", { place });
@@ -157,18 +159,18 @@ test("opening lists nothing; what nobody names any more is found by a list now a
   await b("put", { key: `${place}/chunk/000000000009.00000`, bytes: [1] });
   await b("save");
   assert.equal((await b("seen")).lists, 1);
-  // They may be of a snapshot that is being written, or named by a manifest that others still see.
+  // Unreferenced chunks stay for now: a save may be writing them, or other isolates may see a manifest that uses them.
   assert.equal((await b("names", { place })).length, 4);
   const later = isolate();
   await later("open", { place, later: 6 * 60_000 });
   await later("save");
   assert.equal(await later("get", { key: "a" }), "1");
-  // Its own chunk, and that of the snapshot before.
+  // The chunks of the current and the previous snapshot remain.
   const names = await later("names", { place });
   assert.deepEqual([names.length, names.includes("chunk/000000000009.00000")], [3, false]);
 });
 
-test("save points that no request lives to see the end of refuse no writes", async () => {
+test("background saves that outlive their requests do not block writes", async () => {
   const [a, next] = [isolate(), isolate()];
   const place = "points";
   await a("open", { place, save: "1 1", putsTake: 300, timeouts: { timeout: 1000 } });

@@ -1,4 +1,5 @@
-// Clusters of Cachelet and redis-server that redis-cli changes, and clients that count meanwhile.
+// Helpers for clusters of Cachelet and redis-server nodes: redis-cli management commands, and clients that increment
+// counters while the cluster changes.
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,7 +13,7 @@ import { freePort } from "../clients/_server.mjs";
 const run = promisify(execFile);
 const program = () => redisProgram("redis-cli");
 
-/** A node of a cluster: `start` starts a server of either kind. */
+/** Starts a cluster node. `start` launches either Cachelet or redis-server. */
 export async function node(start, dir = folder(), ...more) {
   const options = [
     "--cluster-enabled",
@@ -29,7 +30,7 @@ export async function node(start, dir = folder(), ...more) {
   return Object.assign(server, { dir, address: `127.0.0.1:${server.port}`, id: await server.call("CLUSTER", "MYID") });
 }
 
-/** `redis-cli --cluster`; rejects with what it said where it fails. */
+/** Runs `redis-cli --cluster`. If it fails, the error includes its output. */
 export async function manage(...args) {
   const { stdout } = await run(program(), ["--cluster", ...args.map(String)], { maxBuffer: 64 << 20 }).catch(
     (error) => {
@@ -39,7 +40,7 @@ export async function manage(...args) {
   return stdout;
 }
 
-/** The same, ended in the middle of its work, behind as many lines of it. */
+/** Runs `redis-cli --cluster`, and kills it after it has printed `lines` "Moving slot" lines. */
 export async function interrupt(lines, ...args) {
   const child = spawn(program(), ["--cluster", ...args.map(String)], { stdio: ["ignore", "pipe", "ignore"] });
   const ended = once(child, "exit");
@@ -54,14 +55,14 @@ export async function interrupt(lines, ...args) {
 export const isServed = (server) =>
   until("the cluster is served", async () => (await server.call("CLUSTER", "INFO")).startsWith("cluster_state:ok"));
 
-/** How the last move of ranges ended that a node began: `success`, `failed` or `cancelled`. */
+/** Waits for the node's latest slot migration to end, and returns `success`, `failed` or `cancelled`. */
 export const moved = (server) =>
   until("the move is over", async () => {
     const [, state] = /,state,([\w-]+),/.exec(await server.call("CLUSTER", "GETSLOTMIGRATIONS"));
     return ["success", "failed", "cancelled"].includes(state) && state;
   });
 
-/** Waits until nodes have one map of slots, whose nodes are all there. */
+/** Waits until all nodes have the same slot map and report the cluster as healthy. */
 export async function agree(nodes) {
   const map = async ({ link }) =>
     JSON.stringify(
@@ -77,7 +78,7 @@ export async function agree(nodes) {
   await Promise.all(nodes.map(isServed));
 }
 
-/** An ioredis client that goes on as long as a cluster needs to find itself. */
+/** Creates an ioredis cluster client that retries long enough to outlast a failover or resharding. */
 export function clusterClient(server) {
   const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {
     maxRedirections: 600,
@@ -92,11 +93,11 @@ export function clusterClient(server) {
 
 const BOTH = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end";
 
-/** Clients that count keys up, and know what they were answered. */
+/** Increments counters concurrently, and records which writes were acknowledged. */
 export class Counters {
-  /** By key: how often it was counted up for certain, and how often perhaps. */
+  /** For each key, the number of acknowledged increments (`done`) and of those with an unknown outcome (`maybe`). */
   #written = new Map();
-  /** The same by tag, where two keys were counted together. */
+  /** The same counts by hash tag, for pairs of keys that are incremented together. */
   #groups = new Map();
 
   constructor(client, tags) {
@@ -104,7 +105,10 @@ export class Counters {
     this.tags = tags;
   }
 
-  /** Counts until `work` is done. With `groups` also several keys in one command, which works where no slot moves key by key. */
+  /**
+   * Increments counters until `work` finishes. `groups` adds multi-key scripts, which work only if no slot migrates key
+   * by key.
+   */
   async during(work, { groups = false } = {}) {
     let isOver = false;
     const count = (map, key, write) => {
@@ -112,7 +116,7 @@ export class Counters {
       return write().then(
         () => void entry.done++,
         (error) => {
-          // Its connection ended while it was on its way. Any other error is one.
+          // A lost connection leaves the outcome unknown. Any other error fails the test.
           if (!/closed|ECONN|EPIPE/i.test(error.message)) throw error;
           entry.maybe++;
         },
@@ -144,7 +148,7 @@ export class Counters {
     return this.during(() => until("the writes are acknowledged", () => this.done >= target));
   }
 
-  /** That every key has what was acknowledged; how many keys there are. */
+  /** Checks every counter against its acknowledged increments. Returns the number of single keys. */
   async check() {
     const check = async ([key, { done, maybe }]) => {
       const found = Number(await this.client.get(key));
@@ -165,7 +169,7 @@ export class Counters {
     return this.#written.size;
   }
 
-  /** How often was counted for certain. */
+  /** The total number of acknowledged increments. */
   get done() {
     return [...this.#written.values(), ...this.#groups.values()].reduce((sum, { done }) => sum + done, 0);
   }

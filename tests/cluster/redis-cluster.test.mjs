@@ -1,4 +1,5 @@
-// A Redis Cluster of Cachelet and redis-server: made, checked and changed by redis-cli, used by cluster clients as they are published.
+// Tests a Redis Cluster of Cachelet and redis-server nodes. redis-cli creates, checks and reshards it, and the
+// published cluster clients use it.
 // needs: redis-server, redis-cli
 import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
@@ -36,17 +37,17 @@ test("one node with all slots serves ioredis and node-redis", async () => {
   assert.deepEqual(await other.multi().set("{b}1", "x").get("{b}1").exec(), ["OK", "x"]);
 });
 
-/** Slots that move: the first ones of the first node, and then of whoever has them. */
+/** The number of slots to migrate. They start as the lowest slots of the first node. */
 const MOVED = 30;
 
-/** Names whose keys are in slots that move, and in others. */
+/** Hash tags that cover the migrating slots and a few others. */
 const tags = [...Array(20_000).keys()].filter((tag) => slotOf(String(tag)) < MOVED || tag < 10);
 
-describe("a cluster of both kinds", () => {
+describe("a cluster of Cachelet and redis-server nodes", () => {
   let nodes = [];
   let counters;
 
-  test("redis-cli makes it", async () => {
+  test("redis-cli creates the cluster", async () => {
     nodes = [await node(cachelet), await node(redis), await node(cachelet)];
     const said = await manage("create", ...nodes.map(({ address }) => address), "--cluster-yes");
     assert.match(said, /All 16384 slots covered/);
@@ -55,7 +56,7 @@ describe("a cluster of both kinds", () => {
     counters = new Counters(clusterClient(nodes[2]), tags);
   });
 
-  test("slots move while clients write, and every acknowledged write is there once", async () => {
+  test("slots migrate while clients write, and every acknowledged write is applied once", async () => {
     const move = (from, to) =>
       manage(
         "reshard",
@@ -84,7 +85,7 @@ describe("a cluster of both kinds", () => {
     );
   });
 
-  test("a range moves at once while clients write several keys, but not to a redis-server", async () => {
+  test("a slot range migrates atomically during multi-key writes, but not to a redis-server", async () => {
     const [a, b, c] = nodes;
     const move = (from, to) => from.link.ask("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", to.id);
     assert.match(String(await move(a, b)), /ERR The target is not a Cachelet node.*redis-cli --cluster reshard/);
@@ -104,7 +105,7 @@ describe("a cluster of both kinds", () => {
     await counters.check();
   });
 
-  test("a node comes, gets slots, and goes again; what was interrupted is mended", async () => {
+  test("a node joins, receives slots and leaves, and redis-cli fixes an interrupted migration", async () => {
     const [a, b] = nodes;
     const one = await node(cachelet);
     const move = (from, to) => [
@@ -165,7 +166,7 @@ describe("a cluster of both kinds", () => {
     );
   });
 
-  test("a message reaches who listens at other nodes", async () => {
+  test("a published message reaches subscribers on other nodes", async () => {
     const [a, b, c] = nodes;
     const heard = [];
     for (const server of [a, b]) {
@@ -178,7 +179,7 @@ describe("a cluster of both kinds", () => {
     for (const message of await Promise.all(heard)) assert.match(String(message), /message,news,hello/);
   });
 
-  test("a replica that is started again goes on where it was", async () => {
+  test("a restarted replica resumes with a partial resync", async () => {
     const [, , c] = nodes;
     const before = await node(cachelet, undefined, "--appendonly", "yes");
     const isUp = (server) =>
@@ -200,7 +201,7 @@ describe("a cluster of both kinds", () => {
     for (const server of nodes) await server.call("CLUSTER", "FORGET", again.id);
   });
 
-  test("replicas of the other kind take the place of masters that are killed", async () => {
+  test("killed masters fail over from Cachelet to redis-server and from redis-server to Cachelet", async () => {
     const [a, b] = nodes;
     const replicas = [await node(redis), await node(cachelet)];
     for (const [replica, master] of [
@@ -242,7 +243,7 @@ describe("a cluster of both kinds", () => {
     await counters.check();
   });
 
-  test("a node that is started again finds its cluster at a new port", async () => {
+  test("a node that restarts on a new port rejoins its cluster", async () => {
     const [, , c] = nodes;
     await c.stop();
     const again = await node(cachelet, c.dir);

@@ -1,4 +1,5 @@
-// `cachelet serve --workers`: a cluster of threads, used by cluster clients as they are published, while threads die and the whole ends.
+// Tests `cachelet serve --workers`, a cluster of worker threads, with the published cluster clients. Covers worker
+// crashes and shutdown.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
@@ -19,7 +20,7 @@ async function start(workers, ...args) {
   return server;
 }
 
-/** An ioredis client that goes on as long as a cluster needs to find itself. */
+/** Creates an ioredis cluster client that retries long enough to outlast a failover. */
 function clusterClient(server, redisOptions = {}) {
   const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {
     redisOptions,
@@ -35,7 +36,7 @@ function clusterClient(server, redisOptions = {}) {
 
 const names = Array.from({ length: 200 }, (_, at) => `key:${at}`);
 
-test("clients of clusters use it at once; another is sent elsewhere; options reach all workers", async () => {
+test("cluster clients work at once, other clients get MOVED, and options reach all workers", async () => {
   const server = await start(3, "--dir", folder(), "--requirepass", "secret", "--maxmemory", "100mb");
   assert.match(server.output(), /RESP {2}127\.0\.0\.1:\d+ to \d+: use a cluster client\. Other clients get MOVED/);
   const io = clusterClient(server, { password: "secret" });
@@ -45,7 +46,7 @@ test("clients of clusters use it at once; another is sent elsewhere; options rea
     defaults: { password: "secret" },
   }).connect();
   assert.deepEqual(await Promise.all(names.map((name) => other.get(name))), names);
-  // It would go on looking for its servers.
+  // Otherwise the client would keep reconnecting after the server stops.
   other.destroy();
   const sizes = [];
   for (let worker = 0; worker < 3; worker++) {
@@ -69,7 +70,7 @@ test("clients of clusters use it at once; another is sent elsewhere; options rea
   assert.equal(await server.stop(), 0);
 });
 
-test("what is stored is there at the next start, at other ports", async () => {
+test("stored data survives a restart on different ports", async () => {
   const dir = folder();
   const args = ["--dir", dir, "--appendonly", "yes"];
   const first = await start(2, ...args);
@@ -86,14 +87,14 @@ test("what is stored is there at the next start, at other ports", async () => {
     names.map(() => 2),
   );
   const raw = await Raw.open(second.port + 1);
-  // Whoever says SHUTDOWN to one means the server.
+  // SHUTDOWN on any worker stops the whole server.
   raw.send("SHUTDOWN\r\n");
   await raw.closed;
   await until("the process has ended", () => second.child.exitCode !== null);
   assert.equal(second.child.exitCode, 0, second.output());
 });
 
-test("a worker that dies comes back with what it stored", async () => {
+test("a crashed worker restarts with its stored data", async () => {
   const server = await start(2, "--dir", folder(), "--appendonly", "yes", "--enable-debug-command", "yes");
   const io = clusterClient(server);
   await Promise.all(names.map((name) => io.set(name, "1")));
@@ -116,7 +117,7 @@ for (const [runtime, runner] of [
   ["Node", [process.execPath]],
   ["Deno", [`${root}node_modules/.bin/deno`, "run", "--allow-all"]],
 ]) {
-  test(`${runtime}: one signal is heard once, and every worker writes its last snapshot`, async () => {
+  test(`${runtime}: a signal is handled once, and every worker writes a final snapshot`, async () => {
     const options = { runner, workers: 2, args: ["--dir", folder(), "--appendonly", "no", "--save", "3600 1"] };
     for (const count of [1, 2]) {
       const server = await startServer(options);
@@ -131,7 +132,7 @@ for (const [runtime, runner] of [
     }
   });
 
-  test(`${runtime}: workers reach each other without sockets, with their password, and with more bytes than a link takes at once`, async () => {
+  test(`${runtime}: workers replicate without sockets, with a password, and with more data than a link buffers`, async () => {
     const server = await startServer({
       runner,
       workers: 2,
@@ -152,7 +153,7 @@ for (const [runtime, runner] of [
   });
 }
 
-test("a replica takes the place of a worker that dies while clients write: what WAIT acknowledged is there, kept in memory alone", async () => {
+test("without persistence, a replica replaces a crashed worker and keeps the writes that WAIT acknowledged", async () => {
   const server = await start(4, "--cluster-replicas", 1, "--dir", folder(), "--enable-debug-command", "yes");
   const written = new Map();
   let acknowledged = 0;
@@ -161,7 +162,7 @@ test("a replica takes the place of a worker that dies while clients write: what 
     const io = clusterClient(server);
     for (let count = 1; !isOver; count++) {
       const key = `{${from}}${count % 50}`;
-      // WAIT speaks of the writes of its own connection.
+      // WAIT covers only the writes of its own connection.
       const replies = await io
         .pipeline()
         .set(key, count)
@@ -172,7 +173,7 @@ test("a replica takes the place of a worker that dies while clients write: what 
         written.set(key, count);
         acknowledged++;
       }
-      // What is refused is refused at once: others have their turn.
+      // A refused write fails immediately, so pause to let other tasks run.
       if (replies.length === 0 || replies[0][0]) await sleep(20);
     }
   };

@@ -1,5 +1,5 @@
-// What a shared database costs as a cache, in KV reads and sequential round trips. The scenarios run in Node on a
-// FakeKv, and in Deno on a real one.
+// Measures the cost of a shared database as a cache, in KV reads and sequential round trips. The scenarios run in Node
+// on a FakeKv, and in Deno on a real KV.
 import assert from "node:assert/strict";
 import { Hono } from "hono";
 import { createCache } from "cachelet/cache";
@@ -133,7 +133,7 @@ SCENARIOS["without maxStale, a cache hit is one read"] = async (world) => {
   assert.deepEqual(await db.count(wrap), { reads: 1, commits: 0, roundTrips: 1, bytes: 0, maxBytes: 0 });
 };
 
-/** Each is a list of how many writes have which size. */
+/** Each backlog is a list of `[number of writes, bytes per write]`. */
 const BACKLOGS = {
   "100 writes of 100 KB": [[100, 100_000]],
   "19 MB of large writes": [[190, 100_000]],

@@ -1,4 +1,4 @@
-// `cachelet/deno` on an in-memory KV: what each feature does under conflicts, lost replies, compaction and failures.
+// Tests `cachelet/deno` on an in-memory KV, under conflicts, lost replies, compaction and failures.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { openShared } from "../../dist/deno/index.js";
@@ -348,7 +348,7 @@ describe("time and memory", () => {
     });
   }
 
-  test("an instance with too little memory says so", async (t) => {
+  test("an instance with too little memory fails with a hint to raise memoryLimit", async (t) => {
     const fleet = new Fleet(t);
     const [large, small] = [await fleet.open(), await fleet.open({ memoryLimit: "4mb" })];
     for (let at = 0; at < 6; at++) await large.binary().set(`k${at}`, noise(1 << 20));
@@ -631,7 +631,7 @@ describe("blocking commands and pub/sub", () => {
     assert.deepEqual((await Promise.all(waiters)).flat().join(), "jobs,first,jobs,second,jobs,third");
   });
 
-  test("a wait times out, and an aborted one takes nothing", async (t) => {
+  test("a blocking command times out, and an aborted one pops nothing", async (t) => {
     const [a, b] = await pair(t, { now: Date.now });
     assert.equal(await a.blpop("jobs", 0.02), null);
     const controller = new AbortController();
@@ -722,7 +722,7 @@ describe("bad input", () => {
     assert.deepEqual((await a.call("CONFIG", "GET", "hz")).hz, "10");
   });
 
-  test("commands say so if the kv handle was closed", async () => {
+  test("commands report that the kv handle was closed", async () => {
     const kv = new FakeKv();
     const db = await openShared("app", { kv, module });
     kv.close();

@@ -1,4 +1,5 @@
-// cachelet/ioredis and cachelet/node-redis: the libraries as published, and what is built on them, with a server inside this process.
+// Tests cachelet/ioredis and cachelet/node-redis, which connect the published client libraries to an in-process server,
+// and packages that are built on those libraries.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -23,7 +24,7 @@ import { until } from "../support/wait.mjs";
 const { Redis, serverAt } = ioredis;
 const require = createRequire(import.meta.url);
 
-test("clients of one address share its keys, however it is written, and no others do", async () => {
+test("clients with the same address share keys, in any notation, and other addresses are separate", async () => {
   const first = new Redis("redis://cache.internal/2");
   await first.set("greeting", "hello");
   const clients = [
@@ -49,7 +50,7 @@ test("clients of one address share its keys, however it is written, and no other
     new Redis("/cache.internal", { db: 2 }),
   ];
   for (const client of elsewhere) assert.equal(await client.get("greeting"), null);
-  // Colons in a host are no port.
+  // The colons of an IPv6 address are not a port separator.
   await new Redis({ host: "2001:db8::1" }).set("a", 1);
   assert.deepEqual(
     [serverAt("redis://[2001:db8::1]:6379").db.get("a"), serverAt("redis://[2001:db8::2]").db.get("a")],
@@ -61,7 +62,7 @@ test("clients of one address share its keys, however it is written, and no other
   await Promise.all([first, ...clients, ...elsewhere, other].map((client) => client.quit()));
 });
 
-test("a server's time moves ahead: keys expire, waits end; reset, it is as new", async (context) => {
+test("advance() expires keys and times out blocking commands, and reset() restores the initial state", async (context) => {
   context.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const server = serverAt("clock");
   const client = new Redis("clock");
@@ -83,7 +84,7 @@ test("a server's time moves ahead: keys expire, waits end; reset, it is as new",
   assert.notEqual(serverAt("clock"), server);
 });
 
-/** What both versions of a library do, through an adapter of few words. */
+/** A small adapter for each major version of each library. */
 const libraries = {
   "ioredis 5": {
     client: async (db) => new Redis5(ioredis.connectionTo(db)),
@@ -103,7 +104,7 @@ libraries["node-redis 5"] = {
 };
 
 for (const [name, { client: connect, call, hear }] of Object.entries(libraries)) {
-  test(`${name} on an open database: transactions, messages, large values, waits, a lost connection`, async () => {
+  test(`${name} on an open database: transactions, messages, large values, blocking commands and reconnection`, async () => {
     const db = await open();
     const client = await connect(db);
     assert.deepEqual(
@@ -132,7 +133,7 @@ for (const [name, { client: connect, call, hear }] of Object.entries(libraries))
     await call(client, "RPUSH", "jobs", "one");
     assert.deepEqual(await wait, ["jobs", "one"]);
     await until(() => heard.length >= 1);
-    // Subscribed again after the connection was lost.
+    // The client resubscribes after it loses its connection.
     await call(client, "CLIENT", "KILL", "TYPE", "PUBSUB");
     await until(() => db.publish("news", "again") !== 0);
     await until(() => heard.length >= 2);
@@ -143,7 +144,7 @@ for (const [name, { client: connect, call, hear }] of Object.entries(libraries))
   });
 }
 
-test("many databases share one listener for the end of the process", async () => {
+test("many databases share one process exit listener", async () => {
   const databases = await Promise.all(Array.from({ length: 12 }, () => open()));
   const before = process.listenerCount("exit");
   for (const db of databases) ioredis.connectionTo(db);
@@ -152,7 +153,7 @@ test("many databases share one listener for the end of the process", async () =>
   assert.ok(process.listenerCount("exit") <= before);
 });
 
-test("BullMQ: its workers and events, by options and by a client of either library", async () => {
+test("BullMQ workers and events work with connection options, or a client of either library", async () => {
   const db = await open();
   const raw = await redis6.createClient(nodeRedis.connectionTo(db)).connect();
   for (const [at, connection] of [
@@ -176,7 +177,7 @@ test("BullMQ: its workers and events, by options and by a client of either libra
   await db.close();
 });
 
-test("sessions of connect-redis and limits of rate-limiter-flexible end as the clock moves", async () => {
+test("connect-redis sessions and rate-limiter-flexible limits expire when the clock advances", async () => {
   const server = serverAt("web");
   const client = await nodeRedis.createClient({ socket: { host: "web" } }).connect();
   const sessions = new SessionStore({ client, ttl: 60 });
@@ -191,7 +192,7 @@ test("sessions of connect-redis and limits of rate-limiter-flexible end as the c
   await client.close();
 });
 
-test("passwords that a program has are taken; a wrong one is refused", async (context) => {
+test("the application's credentials are accepted, and a different password for the same user is refused", async (context) => {
   const warn = context.mock.method(console, "warn");
   for (const url of ["redis://:secret@guarded", "redis://ada:secret@guarded"]) {
     const client = new Redis(url);
@@ -225,7 +226,7 @@ const programs = {
   ],
 };
 
-test("programs end by themselves, with either version of either library in the place of the package's name", (context) => {
+test("processes exit on their own, with either major version of each library installed", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "cachelet-versions-"));
   context.after(() => rmSync(folder, { recursive: true, force: true }));
   const modules = join(root, "node_modules");

@@ -1,12 +1,12 @@
-// A site as Hono's users write it, which tests/frameworks/hono.test.mjs asks in Node and in a Worker.
+// A typical Hono application, which hono.test.mjs runs in Node and in a Worker.
 
-/** Its routes. `db` is a database, or what finds it for a request. */
+/** Creates the application. `db` is a database, or a function that returns one for a request. */
 export function appOf({ Hono, stream, cache, session, createCache }, db) {
   const app = new Hono();
   const database = (c) => (typeof db === "function" ? db(c) : db);
   const timeout = "1m";
   let made = 0;
-  /** A text that is another one each time that it is made. */
+  /** Responds with different text on every call, so that tests can detect cache hits. */
   const page = (c, headers) => c.text(`${c.req.path} ${++made}`, 200, headers);
 
   app.use(
@@ -67,7 +67,7 @@ export function appOf({ Hono, stream, cache, session, createCache }, db) {
   });
   app.post("/me/view", async (c) => {
     c.var.session.set("views", (c.var.session.get("views") ?? 0) + 1);
-    // Meanwhile something else happens to the session.
+    // Simulate a concurrent request that changes the same session.
     const path = c.req.query("then");
     if (path) await app.request(path, { method: "POST", headers: { Cookie: c.req.header("Cookie") } }, c.env);
     return c.text("viewed");

@@ -1,4 +1,5 @@
-// cachelet/hono under Hono as published: on a database of the process, on another server's, and on a Durable Object's in workerd.
+// Tests cachelet/hono with the published Hono, on an in-process database, a remote server and a Durable Object in
+// workerd.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -16,7 +17,7 @@ let now = 1_800_000_000_000;
 const closing = [];
 const places = {};
 
-/** Asks an app of this process, and waits for what it does in the background. */
+/** Returns a function that sends a request to an in-process application, and waits for its background work. */
 const asking = (db) => {
   const app = appOf({ Hono, stream, cache, session, createCache }, db);
   return async (path, init) => {
@@ -82,7 +83,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
   const post = (path, cookie) => ask(path, { method: "POST", headers: cookie ? { cookie } : {} });
   const all = async (cookie) => (await ask("/me/all", { headers: { cookie } })).json();
 
-  test(`${place}: a response is made once for all who ask for the same`, async () => {
+  test(`${place}: identical requests share one cached response`, async () => {
     const first = await text("/kept/plain");
     const again = await ask("/kept/plain");
     assert.deepEqual([await again.text(), again.headers.get("vary")], [first, "accept-language"]);
@@ -110,7 +111,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     assert.deepEqual((await bytes[1]).slice(0, 4), ["image/png", 0, 255, 254]);
   });
 
-  test(`${place}: what is not for all, or not to be kept, is made for each`, async () => {
+  test(`${place}: private and uncacheable responses are generated for each request`, async () => {
     for (const name of [
       "private",
       "no-store",
@@ -126,7 +127,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     ]) {
       assert.notEqual(await text(`/kept/${name}`), await text(`/kept/${name}`), name);
     }
-    // Nobody looked at the session.
+    // This handler does not read the session, so its response is cached.
     assert.equal(await text("/kept/for-all"), await text("/kept/for-all"));
   });
 
@@ -137,14 +138,14 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     assert.deepEqual(await all(cookie), { name: "ada", views: 1 });
   });
 
-  test(`${place}: a tag ends its responses`, async () => {
+  test(`${place}: deleting a tag invalidates its responses`, async () => {
     const [one, other] = [await text("/kept/plain?tag=posts"), await text("/kept/plain?tag=users")];
     await post("/purge/posts");
     assert.notEqual(await text("/kept/plain?tag=posts"), one);
     assert.equal(await text("/kept/plain?tag=users"), other);
   });
 
-  test(`${place}: a session begins when something is set, under an id that nobody could plant`, async () => {
+  test(`${place}: a session starts on the first write, with a new ID that prevents session fixation`, async () => {
     const unused = await ask("/me/unused");
     assert.deepEqual([unused.headers.has("set-cookie"), unused.headers.has("vary")], [false, false]);
     const empty = await ask("/me/all");
@@ -169,7 +170,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     assert.deepEqual(await all(ada), {});
   });
 
-  test(`${place}: requests at once change different parts of a session, and bring none back`, async () => {
+  test(`${place}: concurrent requests merge their session changes, and do not revive a destroyed session`, async () => {
     const ada = cookieOf(await post("/me/sign-in/ada"));
     await post("/me/view?then=/me/buy/tea", ada);
     assert.deepEqual(await all(ada), { name: "ada", cart: ["tea"], views: 1 });
@@ -178,7 +179,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
   });
 }
 
-test("a session lasts while it is used; its cookie is sent anew when it is given more time", async () => {
+test("a session has sliding expiration, and its cookie is sent again on each renewal", async () => {
   const ask = places["a database of the process"];
   const cookie = cookieOf(await ask("/me/sign-in/ada", { method: "POST" }));
   const visit = () => ask("/me/all", { headers: { cookie } });
@@ -192,7 +193,7 @@ test("a session lasts while it is used; its cookie is sent anew when it is given
   assert.deepEqual(await (await visit()).json(), {});
 });
 
-test("without its database a site answers all the same, and says so; sessions fail", async () => {
+test("if the database fails, cached routes still respond and report the error, and sessions fail", async () => {
   const db = await open();
   const errors = [];
   const app = new Hono();
@@ -205,7 +206,7 @@ test("without its database a site answers all the same, and says so; sessions fa
   assert.equal((await app.request("/me", { headers: { cookie: `session=${crypto.randomUUID()}` } })).status, 500);
 });
 
-test("options that mean nothing are refused", async () => {
+test("invalid options are refused", async () => {
   const db = await open();
   for (const make of [
     () => cache(db, { ttl: "soon" }),

@@ -1,4 +1,5 @@
-// cachelet/react under React as published: rendered by a server, and live in the tabs of a browser, in strict mode.
+// Tests cachelet/react with the published React: server-side rendering, and live updates across browser tabs in strict
+// mode.
 // needs: chromium
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -41,7 +42,7 @@ function Value({ db, name, options }) {
 window.loads = [];
 window.createCache = createCache;
 
-/** The test settles its loads. */
+/** A component whose loads the test resolves or rejects. */
 function User({ cache, id, initial }) {
   const load = () => new Promise((resolve, reject) => window.loads.push({ id, resolve, reject }));
   const { data, error, loading, refresh } = useWrap(cache, id && "user:" + id, load, { tags: ["users"], initial });
@@ -130,7 +131,7 @@ const shows = (page, id, value) =>
     [id, JSON.stringify(value) ?? ""],
   );
 
-test("tabs show a value as it is now, also when the one that led is gone", async () => {
+test("tabs show the current value, also after the leader tab closes", async () => {
   const [one, two] = [await tab("openTabs"), await tab("openTabs")];
   for (const page of [one, two]) {
     await page.evaluate(() => window.show(["visits"], ["cart", "hash"]));
@@ -150,7 +151,7 @@ test("tabs show a value as it is now, also when the one that led is gone", async
   await Promise.all([two.close(), three.close()]);
 });
 
-test("a plain database's value is there at once; it ends, is of another type, and is no longer listened to", async () => {
+test("with an in-process database, useKey() renders at once, follows expiry, unsubscribes and throws WRONGTYPE", async () => {
   const page = await tab("openPlain");
   await page.evaluate(() => {
     window.db.set("name", "ada");
@@ -161,7 +162,7 @@ test("a plain database's value is there at once; it ends, is of another type, an
   assert.equal((await page.evaluate(() => window.rendered))[0], "ada");
   await page.evaluate(() => window.db.pexpire("name", 1));
   await shows(page, "name", null);
-  // The same content is no news, however often it is read.
+  // Writing the same value again causes no render.
   await page.evaluate(() => window.db.hset("cart", { tea: 1 }));
   await page.evaluate(() => window.db.set("name", "bob"));
   await shows(page, "name", "bob");
@@ -174,7 +175,7 @@ test("a plain database's value is there at once; it ends, is of another type, an
   await page.close();
 });
 
-test("a server renders the initial value; the page takes over from there", async () => {
+test("a server renders the initial value, and the page hydrates and then updates it", async () => {
   const db = await open();
   db.set("visits", 41);
   const Visits = () =>

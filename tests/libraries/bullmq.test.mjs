@@ -1,4 +1,4 @@
-// BullMQ, whose queues are Lua scripts of a thousand lines, against the real server process.
+// Tests BullMQ, which relies on large Lua scripts, against the server process.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
@@ -18,7 +18,7 @@ beforeEach((context) => {
 });
 after(async () => assert.equal(await server.stop(), 0));
 
-/** What is closed when the test is over, the last first. */
+/** Registers a resource for `close()`, which closes them in reverse order. */
 const closing = (thing) => (open.push(thing), thing);
 async function close() {
   for (const thing of open.reverse()) await thing.close();
@@ -28,7 +28,7 @@ async function close() {
 const queue = (options) => closing(new Queue(name, { connection, ...options }));
 const worker = (work, options) => closing(new Worker(name, work, { connection, drainDelay: 1, ...options }));
 
-/** Resolves with what a worker's event gave, the `count`th time. */
+/** Waits for `count` occurrences of an event, and resolves with the arguments of each. */
 const events = (from, event, count) =>
   new Promise((done) => {
     const seen = [];

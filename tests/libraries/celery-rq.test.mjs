@@ -1,4 +1,4 @@
-// Celery and RQ against the real server process: the program is job_queues.py.
+// Runs job_queues.py, which tests Celery and RQ against the server process.
 // needs: python
 import { runPython } from "../support/python.mjs";
 

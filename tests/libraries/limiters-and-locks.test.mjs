@@ -1,4 +1,4 @@
-// Programs that are scripts on the server: rate limiters and locks, as their users write them, against the real server process.
+// Tests rate limiter and lock libraries, which rely on Lua scripts, against the server process.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
@@ -100,7 +100,7 @@ test("rate-limit-redis behind express-rate-limit", async () => {
   await once(listening, "listening");
   const ask = async () => (await fetch(`http://127.0.0.1:${listening.address().port}/`)).status;
   assert.deepEqual([await ask(), await ask(), await ask()], [200, 200, 429]);
-  // As after SCRIPT FLUSH, or a server that began anew: the store sends its scripts again.
+  // The store loads its scripts again after SCRIPT FLUSH, as it would after a server restart.
   await redis.script("FLUSH");
   assert.equal(await ask(), 429);
   listening.close();
@@ -113,7 +113,7 @@ test("redis.log writes to the server's log", async () => {
   assert.ok(!server.output().includes("this is not"));
 });
 
-test("redlock: one holder at a time, for as long as it says", async () => {
+test("redlock: a lock has one holder at a time, until it is released or expires", async () => {
   const locks = new Redlock([redis], { retryCount: 0 });
   const lock = await locks.acquire(["a", "b"], 60_000);
   await assert.rejects(locks.acquire(["b", "c"], 60_000), ExecutionError);

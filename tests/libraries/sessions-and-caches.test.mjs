@@ -1,4 +1,4 @@
-// Libraries that keep sessions, caches and files in Redis, each in a small program as its users write it, against the real server process.
+// Tests session, cache and storage libraries against the server process, each in a small typical application.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
@@ -24,12 +24,12 @@ before(async () => {
 });
 after(async () => assert.equal(await server.stop(), 0));
 
-/** Asks until the answer is nothing, as when something expires. */
+/** Polls until a read returns null or undefined, as it does after expiry. */
 async function gone(ask) {
   await until(async () => (await ask()) == null);
 }
 
-test("connect-redis: visitors of an Express app keep their sessions when it starts anew", async () => {
+test("connect-redis: sessions survive a restart of an Express application", async () => {
   async function start() {
     const client = await createClient({ url }).connect();
     const app = express();
@@ -98,7 +98,7 @@ test("@keyv/redis: values of any type, namespaces, expiry", async () => {
   await Promise.all([users.disconnect(), teams.disconnect()]);
 });
 
-test("cache-manager: what is slow is done once for all who ask", async () => {
+test("cache-manager: concurrent callers share one load", async () => {
   const cache = createCache({ stores: [createKeyv(url, { namespace: "cache" })], ttl: 60_000 });
   let done = 0;
   const slow = () => cache.wrap("answer", async () => ({ answer: 42, done: ++done }));
@@ -119,7 +119,7 @@ for (const [name, driver] of [
   ["redis", () => redisDriver({ url, base: "files" })],
   ["upstash", () => upstashDriver({ url: server.url, token, base: "files-over-http" })],
 ]) {
-  test(`unstorage, its driver for ${name}: items, folders, expiry`, async () => {
+  test(`unstorage with the ${name} driver: items, folders and expiry`, async () => {
     const storage = createStorage({ driver: driver() });
     await storage.setItem("docs:a.json", { title: "A" });
     await storage.setItem("docs:b.txt", "text", { ttl: 60 });

@@ -5,7 +5,7 @@ import { rangesOf } from "../../../dist/cloudflare/cluster/table.js";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** What a key holds after its write of this number: every fifth deletes it. */
+/** The value of a key after write number `write`. Every fifth write deletes the key, which is shown as 0. */
 export const left = (write) => (write % 5 === 0 ? 0 : write);
 
 /** What all engines of a cluster share: the keys' shapes, the injected faults and the observations. */

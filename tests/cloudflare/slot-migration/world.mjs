@@ -11,12 +11,12 @@ export function randomOf(seed) {
   };
 }
 
-/** Time that passes when nothing is left to do at a moment. */
+/** A simulated clock and event queue. Time jumps to the next event when the current ones have run. */
 export class World {
   now = 0;
   /** Whether messages can be lost, late or duplicated. */
   isUnreliable = true;
-  /** By moment, in the order in which they were added. */
+  /** Pending events by time, each list in insertion order. */
   #events = new Map();
   #moments = [];
   constructor(seed) {
@@ -35,7 +35,7 @@ export class World {
     this.#moments.splice(place, 0, at);
   }
   sleep = (ms) => new Promise((wake) => this.after(ms, wake));
-  /** Runs until `isOver`, or until so much time has passed. */
+  /** Runs events until `isOver()` is true or the time limit passes. Returns false in the latter case. */
   async run(isOver, most) {
     const end = this.now + most;
     while (!isOver()) {
@@ -57,9 +57,9 @@ export class World {
   }
 }
 
-/** An object's place: what it has written stays, the object comes and goes. */
+/** A simulated Durable Object across restarts: its storage persists while instances start and stop. */
 export class Place {
-  /** What is durable. */
+  /** The durable state. */
   disk = { state: undefined, keys: new Map() };
   object;
   isDown = false;
@@ -69,7 +69,7 @@ export class Place {
     this.world = world;
     this.make = make;
   }
-  /** The object; another one where it has ended. */
+  /** Returns the running instance, and starts one if there is none. */
   get() {
     if (!this.object) {
       this.object = new Running(this);
@@ -84,7 +84,7 @@ export class Place {
   }
 }
 
-/** An object from its start to its end: what it sends leaves when all that it wrote before is durable. */
+/** One instance of an object. Like Cloudflare's output gate, it holds messages until earlier writes are durable. */
 class Running {
   isAlive = true;
   #unwritten = [];
@@ -97,7 +97,7 @@ class Running {
     const entry = { change, after: [] };
     this.#unwritten.push(entry);
     const { world } = this.place;
-    // In order: the next is written when this one is.
+    // Only the first pending write schedules a flush, which stores all of them in order.
     if (this.#unwritten.length === 1) world.after(world.upTo(5), () => this.#flush());
   }
   #flush() {
@@ -106,7 +106,7 @@ class Running {
     for (const { change } of all) change(this.place.disk);
     for (const { after } of all) for (const go of after) go();
   }
-  /** Resolves when what was written so far is durable; never, where the object ends before. */
+  /** Resolves when all writes so far are durable. Never resolves if the instance stops first. */
   written() {
     const last = this.#unwritten.at(-1);
     return last ? new Promise((go) => last.after.push(go)) : Promise.resolve();
@@ -118,7 +118,7 @@ class Running {
 
 export const never = new Promise(() => {});
 
-/** A message to a place and its answer, either of which may be lost or late; one between objects also comes twice. */
+/** An RPC to `place`. The request and the reply may be lost or late, and a request from an object may arrive twice. */
 export async function call(world, from, place, work) {
   await from?.written();
   let callee;
@@ -136,7 +136,7 @@ export async function call(world, from, place, work) {
     return answer;
   };
   if (from && world.mishap(0.05)) reach().catch(() => {});
-  // What is lost is an error after a while, as a broken connection is.
+  // A lost message causes an error after a timeout, as a broken connection does.
   const isBroken = () => world.isUnreliable || callee?.isAlive === false;
   const timeout = async () => {
     do await world.sleep(5_000);
@@ -145,7 +145,7 @@ export async function call(world, from, place, work) {
   };
   const answer = await Promise.race([reach(), timeout()]).finally(() => {
     isDone = true;
-    // A caller that has ended hears nothing, not even an error.
+    // A caller that has stopped receives nothing, not even an error.
     if (from && !from.isAlive) return never;
   });
   return answer;

@@ -1,4 +1,4 @@
-// What `migrate: true` copies, and what it refuses.
+// Tests which data `migrate: true` copies from a `denoKV()` store, and which stores it refuses.
 import assert from "node:assert/strict";
 import { openShared } from "cachelet/deno";
 import { denoKV } from "cachelet/storage/deno-kv";
