@@ -117,17 +117,17 @@ export default {
 `;
 
 /** A TCP proxy that can be cut off or switched to another server. */
-class Gate {
+class SwitchableProxy {
   #sockets = new Set();
   #target = 0;
 
   static async open(port) {
-    const gate = new Gate();
-    gate.lead(port);
-    gate.server = createServer((socket) => gate.#pass(socket)).listen(0, "127.0.0.1");
-    await once(gate.server, "listening");
-    gate.port = gate.server.address().port;
-    return gate;
+    const proxy = new SwitchableProxy();
+    proxy.forwardTo(port);
+    proxy.server = createServer((socket) => proxy.#pass(socket)).listen(0, "127.0.0.1");
+    await once(proxy.server, "listening");
+    proxy.port = proxy.server.address().port;
+    return proxy;
   }
 
   #pass(socket) {
@@ -143,31 +143,31 @@ class Gate {
   }
 
   /** Drops all connections, and forwards new ones to this port. Port 0 drops new connections too. */
-  lead(port) {
+  forwardTo(port) {
     this.#target = port;
     for (const socket of this.#sockets) socket.destroy();
   }
 
   close() {
-    this.lead(0);
+    this.forwardTo(0);
     this.server.close();
   }
 }
 
 const port = await freePort();
-let master, large, frequent, gate, miniflare;
+let master, large, frequent, proxy, miniflare;
 
 before(async () => {
   const prompt = () => redis("--repl-diskless-sync-delay", 0);
   [master, large, frequent] = await Promise.all([redis(), prompt(), prompt()]);
   await master.call("CONFIG", "SET", "requirepass", "se:cret");
   await master.call("MSET", "a", "1", "n", "0");
-  gate = await Gate.open(master.port);
+  proxy = await SwitchableProxy.open(master.port);
   miniflare = startWorker(await bundleWorker(source), {
     port,
     bindings: {
       TOKEN,
-      MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${gate.port}`,
+      MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${proxy.port}`,
       FREQUENT_MASTER: `redis://127.0.0.1:${frequent.port}`,
       LARGE: `redis://127.0.0.1:${large.port}`,
     },
@@ -177,7 +177,7 @@ before(async () => {
 });
 after(async () => {
   await miniflare.dispose();
-  gate.close();
+  proxy.close();
 });
 
 const ask = async (path, ...args) => {
@@ -243,18 +243,18 @@ test("an object that polls more than once a second resumes after a restart, with
 });
 
 test("an object serves reads while its master is down, and then replicates whichever server returns", async () => {
-  gate.lead(0);
+  proxy.forwardTo(0);
   assert.deepEqual(await ask("CALLS/read", "a"), ["3"]);
   await ask("CALLS/fall").catch(() => {});
   assert.deepEqual(await ask("CALLS/read", "a"), ["3"]);
   await assert.rejects(ask("CALLS/write", 1), /the connection to the server/);
   await master.call("SET", "a", "4");
-  gate.lead(master.port);
+  proxy.forwardTo(master.port);
   await has("CALLS", "a", "4");
   const other = await redis();
   await other.call("CONFIG", "SET", "requirepass", "se:cret");
   await other.call("SET", "b", "other");
-  gate.lead(other.port);
+  proxy.forwardTo(other.port);
   await has("CALLS", "b", "other");
   assert.deepEqual(await ask("CALLS/read", "a"), [null]);
 });

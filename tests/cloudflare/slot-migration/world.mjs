@@ -24,7 +24,7 @@ export class World {
   }
   chance = (share) => this.random() < share;
   mishap = (share) => this.isUnreliable && this.chance(share);
-  upTo = (most) => Math.floor(this.random() * most);
+  upTo = (limit) => Math.floor(this.random() * limit);
   after(ms, run) {
     const at = this.now + ms;
     const events = this.#events.get(at);
@@ -36,8 +36,8 @@ export class World {
   }
   sleep = (ms) => new Promise((wake) => this.after(ms, wake));
   /** Runs events until `isOver()` is true or the time limit passes. Returns false in the latter case. */
-  async run(isOver, most) {
-    const end = this.now + most;
+  async run(isOver, maxMs) {
+    const end = this.now + maxMs;
     while (!isOver()) {
       const at = this.#moments.at(-1);
       if (at === undefined || at > end) {
