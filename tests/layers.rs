@@ -125,12 +125,8 @@ fn assert_no_cycle(mut graph: BTreeMap<String, BTreeSet<&str>>, kind: &str) {
 const MAX_ENGINE_METHODS: usize = 274;
 
 /// The calls that may go to a higher file: the calling file, the method, and the reason.
-const UPWARD_CALLS: [(&str, &str, &str); 4] = [
-    ("src/engine/cluster/migrate.rs", "close", "closing a MIGRATE link deletes its keys in a temporary session"),
-    ("src/engine/snapshot_memory.rs", "make_layer_for_part", "`update_snapshot_pause` belongs in a lower file"),
-    ("src/engine/snapshot_memory.rs", "with_position", "`update_snapshot_pause` belongs in a lower file"),
-    ("src/engine/persistence.rs", "make_layer_in_store", "`next_write` belongs in a file above quota.rs"),
-];
+const UPWARD_CALLS: [(&str, &str, &str); 1] =
+    [("src/engine/cluster/migrate.rs", "close", "closing a MIGRATE link deletes its keys in a temporary session")];
 
 /// The methods of `Engine` that a file defines, and the names that it calls on an engine.
 #[derive(Default)]

@@ -51,6 +51,7 @@ mod session;
 mod shared;
 mod shutdown;
 mod snapshot_memory;
+mod store_requests;
 mod table;
 mod tick;
 mod tracking;

@@ -1,10 +1,11 @@
-//! The persistence commands, and the calls with which a host writes to the store.
+//! The persistence commands, and the waits of clients for the store. `store_requests.rs` has the host's side.
 
 use super::blocking::StoreWait;
 use super::host::HostError;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::persist::{Erase, Goal, ReadResult, Reason, Replies, Write, WriteError};
+use crate::keyspace::Keyspace;
+use crate::persist::{Erase, Goal, Persistence, Reason};
 use crate::resp::Fault;
 
 crate::commands! {
@@ -197,6 +198,15 @@ impl Engine {
         }
     }
 
+    /// Runs work that encodes part of the store's snapshot. Must be called between commands.
+    pub(super) fn advance_snapshot(&mut self, work: impl FnOnce(&mut Persistence, &mut Keyspace)) {
+        if self.persist.snapshots.is_encoding() {
+            self.make_room_for_part();
+        }
+        self.with_position(work);
+        self.update_snapshot_pause();
+    }
+
     /// Announces that a store will be attached, so that CONFIG accepts the persistence parameters.
     pub fn expect_store(&mut self) {
         self.persist.settings.expects_store = true;
@@ -232,27 +242,6 @@ impl Engine {
         true
     }
 
-    /// The next write for the store. The host must call [`Engine::wrote`] before it asks again. For `flushing`, see
-    /// [`crate::persist::Persistence::next_write`].
-    pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
-        // A script that runs in slices has made only some of its writes.
-        if self.persist.quota.is_full() && !self.scripts.is_running() {
-            self.make_room_in_store();
-        }
-        if self.persist.needs_driving() && !self.scripts.is_running() {
-            self.prepare_checkpoint();
-            self.advance_snapshot(|persist, space| persist.drive(space));
-            self.serve_store_waits(None);
-        }
-        self.keep_position();
-        // Notes cost nothing extra in a write that happens anyway.
-        if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
-            self.loading.write_notes(&mut self.keyspace, &mut self.persist);
-        }
-        self.make_room_for_log_part();
-        self.persist.next_write(self.keyspace.now(), flushing)
-    }
-
     /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
     pub fn owes(&self, id: SessionId) -> bool {
         let Some(session) = self.sessions.get(id) else { return false };
@@ -265,36 +254,11 @@ impl Engine {
         self.sessions.get(id).map_or(0, |session| session.logged.0)
     }
 
-    /// Takes the result of the last write. Under `appendfsync always`, a failure closes the connections whose replies
-    /// would acknowledge the lost effects. Connections that only read get their replies.
-    pub fn wrote(&mut self, result: Result<(), WriteError>) {
-        let result = match result {
-            Ok(()) => Ok(()),
-            Err(WriteError::Quota(error)) if self.persist.exceeded_quota(&mut self.keyspace, &error) => return,
-            Err(WriteError::Quota(error) | WriteError::Other(error)) => Err(error),
-        };
-        let breaks_promise = result.is_err() && self.persist.replies() != Replies::Free;
-        if self.persist.wrote(&mut self.keyspace, result) {
-            self.serve_store_waits(None);
-            if breaks_promise && self.persist.log.has_failed() {
-                self.disconnect_unstored();
-            }
-            self.finish();
-        }
-    }
-
     /// Closes the connections whose waiting replies would acknowledge effects that the store has not taken.
     pub(super) fn disconnect_unstored(&mut self) {
         let owed = |session: &Session| session.unsent() > 0 && self.persist.is_owed(session.logged.0);
         let waiting = self.sessions.select(&|session| !session.internal && owed(session));
         waiting.into_iter().for_each(|id| self.kill(id));
-    }
-
-    /// Takes the result of the reads that [`crate::persist::Persistence::next_read`] has requested.
-    pub fn store_was_read(&mut self, result: Result<ReadResult, String>) {
-        self.persist.was_read(&mut self.keyspace, result);
-        self.serve_store_waits(None);
-        self.finish();
     }
 
     /// Requests that every change so far becomes durable now, after SHUTDOWN SAVE in a snapshot. Returns the goal.

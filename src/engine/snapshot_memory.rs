@@ -1,19 +1,8 @@
 //! Lets snapshots, for a store or for a replica, finish when memory is nearly full.
 
 use super::{Engine, PauseReason};
-use crate::keyspace::Keyspace;
-use crate::persist::Persistence;
 
 impl Engine {
-    /// Runs work that encodes part of the store's snapshot. Must be called between commands.
-    pub(super) fn advance_snapshot(&mut self, work: impl FnOnce(&mut Persistence, &mut Keyspace)) {
-        if self.persist.snapshots.is_encoding() {
-            self.make_room_for_part();
-        }
-        self.with_position(work);
-        self.update_snapshot_pause();
-    }
-
     /// Pauses writes while an exclusive snapshot is encoded. That is the last resort after copy-on-write repeatedly ran
     /// out of memory. The pause ends after `repl-timeout` even if the store or the replica has stalled.
     pub(super) fn update_snapshot_pause(&mut self) {

@@ -9,7 +9,7 @@ mod on_demand;
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};
-use cachelet::persist::{Erase, Mode, ReadResult, Report, Store};
+use cachelet::persist::{Erase, Mode, ReadResult, Report, Store, WriteError};
 use disk::{Crash, Disk};
 use histories::{digest, History, State};
 
@@ -132,7 +132,7 @@ impl Life {
     /// Hears of the write under way.
     fn hear(&mut self) {
         if let Some(result) = self.unheard.take() {
-            self.engine.wrote(result);
+            self.engine.wrote(result.map_err(WriteError::Other));
             self.look();
         }
     }

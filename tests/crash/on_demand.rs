@@ -5,7 +5,7 @@ use super::histories::{call, digest, state, words, History};
 use super::{Life, STORES};
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};
-use cachelet::persist::{Mode, Reader, Store};
+use cachelet::persist::{Mode, Reader, Store, WriteError};
 use std::cell::RefCell;
 use std::rc::Rc;
 
@@ -50,7 +50,7 @@ fn open(disk: &SharedDisk, config: &[(&str, &str)], now: i64, is_on_demand: bool
 fn write(engine: &mut Engine, disk: &SharedDisk) -> Result<bool, Crash> {
     let Some(write) = engine.next_write(0) else { return Ok(false) };
     let result = disk.borrow_mut().write(&write)?;
-    engine.wrote(result);
+    engine.wrote(result.map_err(WriteError::Other));
     Ok(true)
 }
 

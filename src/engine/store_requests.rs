@@ -1,0 +1,52 @@
+//! Hands the host its next request for the store, and takes the result.
+
+use super::Engine;
+use crate::persist::{ReadResult, Replies, Write, WriteError};
+
+impl Engine {
+    /// The next write for the store. The host must call [`Engine::wrote`] before it asks again. For `flushing`, see
+    /// [`crate::persist::Persistence::next_write`].
+    pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
+        // A script that runs in slices has made only some of its writes.
+        if self.persist.quota.is_full() && !self.scripts.is_running() {
+            self.make_room_in_store();
+        }
+        if self.persist.needs_driving() && !self.scripts.is_running() {
+            self.prepare_checkpoint();
+            self.advance_snapshot(|persist, space| persist.drive(space));
+            self.serve_store_waits(None);
+        }
+        self.keep_position();
+        // Notes cost nothing extra in a write that happens anyway.
+        if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
+            self.loading.write_notes(&mut self.keyspace, &mut self.persist);
+        }
+        self.make_room_for_log_part();
+        self.persist.next_write(self.keyspace.now(), flushing)
+    }
+
+    /// Takes the result of the last write. Under `appendfsync always`, a failure closes the connections whose replies
+    /// would acknowledge the lost effects. Connections that only read get their replies.
+    pub fn wrote(&mut self, result: Result<(), WriteError>) {
+        let result = match result {
+            Ok(()) => Ok(()),
+            Err(WriteError::Quota(error)) if self.persist.exceeded_quota(&mut self.keyspace, &error) => return,
+            Err(WriteError::Quota(error) | WriteError::Other(error)) => Err(error),
+        };
+        let breaks_promise = result.is_err() && self.persist.replies() != Replies::Free;
+        if self.persist.wrote(&mut self.keyspace, result) {
+            self.serve_store_waits(None);
+            if breaks_promise && self.persist.log.has_failed() {
+                self.disconnect_unstored();
+            }
+            self.finish();
+        }
+    }
+
+    /// Takes the result of the reads that [`crate::persist::Persistence::next_read`] has requested.
+    pub fn store_was_read(&mut self, result: Result<ReadResult, String>) {
+        self.persist.was_read(&mut self.keyspace, result);
+        self.serve_store_waits(None);
+        self.finish();
+    }
+}
