@@ -1,5 +1,5 @@
-//! Holds what follows from the declarations against the facts of a server of 7.4, and the generated files against the
-//! declarations.
+//! Compares the command declarations with the metadata recorded from Redis 7.4 (the "facts"), and checks that the
+//! generated files are up to date.
 
 use cachelet::catalog::{facts, json, numbers, table, tree};
 use cachelet::commands::grammar::{Begin, Find};
@@ -9,7 +9,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// Facts that differ from the declarations on purpose: command, what differs, why.
+/// Intentional differences from the facts: command, field, reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("bitop", "arguments", "the operators that 8.2 added"),
     ("geosearch", "arguments", "Valkey's BYPOLYGON"),
@@ -42,7 +42,7 @@ fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The facts by command, subcommands included.
+/// Reads the facts by command name, including subcommands.
 fn read_facts() -> BTreeMap<String, Value> {
     let text = std::fs::read_to_string(root().join("tests/facts/commands.json")).expect("the facts are there");
     let Value::Array(list) = serde_json::from_str(&text).expect("the facts are JSON") else { panic!("a list") };
@@ -65,7 +65,7 @@ fn set<T: ToString>(list: impl IntoIterator<Item = T>) -> BTreeSet<String> {
     list.into_iter().map(|word| word.to_string()).collect()
 }
 
-/// A key specification in the words of the facts.
+/// Formats a key specification that has the JSON form of the facts.
 fn key_spec(spec: &Value) -> String {
     let mut flags: Vec<String> = words(&spec["flags"]).into_iter().collect();
     flags.sort();
@@ -95,8 +95,7 @@ fn own_key_specs(spec: &Spec) -> Vec<String> {
     list.collect()
 }
 
-/// An argument tree of the facts in one line, as far as grammars can say it: a word that stands for itself has no name
-/// of its own there.
+/// Formats an argument tree of the facts on one line. The names of pure tokens are omitted, because grammars have none.
 fn fact_tree(list: &Value) -> String {
     let list = list.as_array().map(Vec::as_slice).unwrap_or_default();
     let all = list.iter().map(|argument| {
@@ -151,13 +150,13 @@ fn own_tree(list: &[tree::Argument]) -> String {
     all.collect::<Vec<_>>().join(", ")
 }
 
-/// Whether a command came after the version that the facts were read from.
+/// Whether a command is newer than Redis 7.4.
 fn is_newer(since: &str) -> bool {
     let mut numbers = since.split('.').map(|number| number.parse::<u32>().expect("a version"));
     (numbers.next(), numbers.next()) > (Some(7), Some(4))
 }
 
-/// Everything that differs for one command.
+/// Lists the differences between one declaration and its facts.
 fn differences(table: &Table, spec: &Spec, fact: &Value) -> Vec<String> {
     let mut found = Vec::new();
     let mut compare = |what: &str, own: String, known: String| {
@@ -210,7 +209,7 @@ fn every_command_is_described() {
     }
 }
 
-/// Writes `text` to a generated file when `UPDATE_GENERATED=1` asks for it; fails when the file says something else.
+/// Asserts that a generated file contains `text`. With `UPDATE_GENERATED=1`, writes it first.
 fn generated(path: &Path, text: &str) {
     let path = root().join(path);
     if std::env::var_os("UPDATE_GENERATED").is_some_and(|value| value == "1") {

@@ -1,4 +1,4 @@
-//! `maxmemory` and its policies, with memory that is really counted.
+//! `maxmemory` and its eviction policies, with an allocator that counts real memory use.
 
 mod heap;
 
@@ -36,11 +36,11 @@ impl Bench {
         Bench { engine, id, now_us: START_US }
     }
 
-    /// With a limit of `more` bytes above what is in use now.
+    /// Creates an engine whose `maxmemory` is `more` bytes above its current use.
     fn limited(seed: u64, policy: &str, more: usize) -> Self {
         let mut bench = Self::new(seed);
         bench.set("maxmemory-policy", policy);
-        // The tables of the first database are there before the limit is.
+        // Allocates the first database's tables before the limit is set.
         bench.ask("SET first 1");
         bench.ask("DEL first");
         bench.limit(heap::usage().used + more);
@@ -91,7 +91,7 @@ impl Bench {
     }
 }
 
-/// Most bytes that one command of [`random_command`] makes memory grow by, with what its reply and its request take.
+/// The most bytes that one command of [`random_command`] allocates, including its request and reply.
 const GROWTH: usize = 50_000;
 
 fn random_command(rng: &mut Rng) -> String {
@@ -123,7 +123,7 @@ fn memory_stays_below_its_limit_and_one_commands_growth_under_any_load_and_polic
             bench.set("maxmemory-eviction-tenacity", tenacity);
             let limit = heap::usage().used + (1 << 19);
             bench.limit(limit);
-            // While slices are short it may be passed by a sixteenth.
+            // With a low tenacity, memory may exceed the limit by a sixteenth.
             let slack = if tenacity == "100" { 0 } else { limit / 16 };
             let mut refused = 0;
             for _ in 0..3000 {
@@ -155,7 +155,7 @@ fn what_does_not_expire_is_never_evicted_by_volatile_policies() {
             assert_eq!(bench.ask(&format!("SET go:{i} {} EX 1000", "g".repeat(200))), "+OK\r\n", "{policy}");
         }
         assert!(bench.evicted() > 3000, "{policy}");
-        // What was given an expiry and lost it again stays as well.
+        // A key whose TTL was removed is not evicted either.
         bench.ask("SET kept 1 EX 100");
         bench.ask("PERSIST kept");
         for i in 0..5000 {
@@ -165,7 +165,7 @@ fn what_does_not_expire_is_never_evicted_by_volatile_policies() {
             assert_eq!(bench.ask(&format!("EXISTS keep:{i}")), ":1\r\n", "{policy}");
         }
         assert_eq!(bench.ask("EXISTS kept"), ":1\r\n", "{policy}");
-        // And where only such keys are left, nothing grows.
+        // Once only keys without a TTL remain, writes are refused.
         while bench.ask(&format!("SET keep:{} {}", bench.now_us, "k".repeat(500))) == "+OK\r\n" {
             bench.now_us += 1;
         }
@@ -182,7 +182,7 @@ fn without_eviction_what_grows_is_refused_and_the_rest_is_served() {
         count += 1;
     }
     assert!((50..150).contains(&count), "{count}");
-    // Clearly below: what the test itself holds is counted as well.
+    // Well below the current use, because the test's own allocations are counted too.
     bench.limit(heap::usage().used - 2000);
     for (line, reply) in [
         ("SET k0 1", OOM),
@@ -192,7 +192,7 @@ fn without_eviction_what_grows_is_refused_and_the_rest_is_served() {
         ("EXPIRE k1 100", ":1\r\n"),
         ("GETDEL nothing", "$-1\r\n"),
         ("SREM s 1", ":0\r\n"),
-        // As in Redis what reads is queued, and what grows is not.
+        // As in Redis, reads are queued, and commands that can grow the data are refused.
         ("MULTI", "+OK\r\n"),
         ("GET k0", "+QUEUED\r\n"),
         ("SET k0 1", OOM),
@@ -205,7 +205,7 @@ fn without_eviction_what_grows_is_refused_and_the_rest_is_served() {
         assert_eq!(bench.ask(line), reply, "{line}");
     }
     assert_eq!(bench.evicted(), 0);
-    // Arity, unknown commands and permissions are told first.
+    // Errors about arity, unknown commands and permissions take precedence over OOM.
     bench.limit(1);
     assert!(bench.ask("SET k0").starts_with("-ERR wrong number"));
     assert!(bench.ask("NOPE 1").starts_with("-ERR unknown command"));
@@ -256,7 +256,7 @@ fn an_eviction_is_told_to_all_who_listen() {
     bench.read(tracker);
     bench.ask_as(watcher, "WATCH old");
     bench.pass(10_000);
-    // What a host does after each call; in the end only counts are left.
+    // Drains effects and output after each call, as a host does, and keeps only counts.
     let (mut deleted, mut heard, mut told, mut order) = (0, 0, 0, Vec::new());
     for i in 0..400 {
         assert_eq!(bench.ask(&format!("SET k{i} {}", "x".repeat(200))), "+OK\r\n");
@@ -301,7 +301,7 @@ fn notifications_of_evictions_cause_no_further_evictions() {
     assert!(bench.evicted() > 1000 && bench.figure("used_memory") < bench.figure("maxmemory") * 11 / 10);
 }
 
-/// How many of the keys `prefix:0` to `prefix:count` are there.
+/// Counts the existing keys from `prefix:0` up to `prefix:count`, exclusive.
 fn present(bench: &mut Bench, prefix: &str, count: usize) -> usize {
     let id = bench.id;
     (0..count).filter(|i| bench.ask_as(id, &format!("EXISTS {prefix}:{i}")) == ":1\r\n").count()
@@ -410,7 +410,7 @@ fn use_is_remembered_as_the_policy_has_it() {
     assert_eq!(bench.ask("OBJECT IDLETIME none"), "$-1\r\n");
     bench.ask("GET b");
     assert_eq!(bench.ask("OBJECT FREQ b"), ":6\r\n", "up to the first count every use counts");
-    // A factor of 0 counts each use, a decay of 2 takes one every two minutes.
+    // A factor of 0 counts every access. A decay time of 2 subtracts one every two minutes.
     bench.set("lfu-log-factor", "0");
     bench.set("lfu-decay-time", "2");
     for _ in 0..300 {
@@ -438,7 +438,7 @@ fn clients_that_hold_most_are_closed_while_all_hold_too_much() {
     let ids: Vec<SessionId> = (0..8).map(|_| bench.engine.open(false)).collect();
     bench.ask_as(ids[0], "CLIENT NO-EVICT ON");
     for (i, &id) in ids.iter().enumerate() {
-        // Requests that are not whole, the first the longest: it may not be closed for that.
+        // Incomplete requests. The first is the longest, but its client has NO-EVICT.
         bench
             .engine
             .receive(id, format!("*2\r\n$3\r\nGET\r\n$900000\r\n{}", "x".repeat(400_000 - i * 40_000)).as_bytes());
@@ -448,7 +448,7 @@ fn clients_that_hold_most_are_closed_while_all_hold_too_much() {
     assert_eq!(bench.figure("evicted_clients"), closed.len() as i64);
     let held = bench.figure("mem_clients_normal");
     assert!(held < (1 << 20) + 500_000, "{held}");
-    // A share of no limit is none.
+    // Without `maxmemory`, a percentage sets no limit.
     bench.set("maxmemory-clients", "1%");
     bench.engine.receive(bench.id, &b"x".repeat(70_000));
     assert!(!bench.engine.sessions.is_to_close(ids[7]));

@@ -1,7 +1,7 @@
-//! Hostile input through the whole engine, by the targets of tests/fuzz. Nothing may trap, nothing may grow without bound,
-//! and the next client is served as if nothing had been.
+//! Runs the targets of tests/fuzz under `cargo test`. Nothing may trap or grow without bound, and the next client must
+//! be served normally.
 //!
-//! Everything follows from the seed: a failure prints it, and running with it again shows the same.
+//! Runs are deterministic. A failure prints its seed and input.
 
 #[path = "fuzz/src/lib.rs"]
 #[allow(dead_code)]
@@ -28,8 +28,8 @@ fn drain(engine: &mut Engine, id: SessionId) -> Vec<u8> {
     }
 }
 
-/// What libFuzzer drives where it can (`npm test -- fuzz`), every machine does a little of: the seeds, what was once found,
-/// and random changes of both. With CACHELET_FUZZ_SEEDS naming a folder the seeds are written there, for libFuzzer.
+/// Runs each target on its seeds and saved findings, without needing libFuzzer (`npm test -- fuzz`). If
+/// CACHELET_FUZZ_SEEDS names a folder, the seeds are also written there for libFuzzer.
 #[test]
 fn nothing_traps_on_what_the_fuzzer_starts_from_and_has_found() {
     let folder = std::env::var_os("CACHELET_FUZZ_SEEDS").map(std::path::PathBuf::from);
@@ -49,7 +49,7 @@ fn nothing_traps_on_what_the_fuzzer_starts_from_and_has_found() {
     }
 }
 
-/// One random change.
+/// Applies one random mutation.
 fn change(input: &mut Vec<u8>, rng: &mut Rng) {
     let at = rng.below(input.len() + 1);
     match rng.below(5) {

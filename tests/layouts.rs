@@ -1,6 +1,5 @@
-//! Entries of the keyspace are laid out by hand: under an allocator that holds every release and every change of size
-//! against what was asked for, fills new memory and old with rubbish, and counts what is held, random commands on a small
-//! keyspace leave no byte out of place and none behind.
+//! Tests the manual memory layout of keyspace entries with random operations on a small keyspace. The allocator checks
+//! the layout of every free and reallocation, poisons new and freed memory, and counts live bytes to detect leaks.
 
 use cachelet::bytes::number::I64_TEXT;
 use cachelet::bytes::Rng;
@@ -10,12 +9,12 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::collections::HashMap;
 
-/// In front of each block: its size and alignment, and behind it a byte that must stay.
+/// Stores each block's size and alignment before it, and a canary byte after it.
 struct Checking;
 
 const RUBBISH: u8 = 0xA5;
 thread_local! {
-    /// Bytes that this thread holds: the harness beside it has some of its own.
+    /// This thread's live bytes. The test harness allocates on other threads.
     static HELD: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -35,10 +34,10 @@ fn must(holds: bool, what: &str) {
     }
 }
 
-// SAFETY: blocks come from the system's allocator, with room for what is kept about them, at the alignment asked for.
+// SAFETY: blocks come from the system allocator, with room for the header and canary, at the requested alignment.
 unsafe impl GlobalAlloc for Checking {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the outer layout has a size; what is written lies in it.
+        // SAFETY: the outer layout is not empty, and all writes are inside it.
         unsafe {
             let block = System.alloc(outer(layout));
             if block.is_null() {
@@ -53,7 +52,7 @@ unsafe impl GlobalAlloc for Checking {
     }
 
     unsafe fn dealloc(&self, at: *mut u8, layout: Layout) {
-        // SAFETY: each block given out has its front, and is given back whole.
+        // SAFETY: every block from `alloc` has a header, and is freed with its outer layout.
         unsafe {
             let (size, align) = at.cast::<(usize, usize)>().sub(1).read_unaligned();
             must((size, align) == (layout.size(), layout.align()), "released with another layout");
@@ -65,9 +64,9 @@ unsafe impl GlobalAlloc for Checking {
         }
     }
 
-    // Always moves: who kept the old address finds rubbish.
+    // Always moves the block, so that a stale pointer reads poisoned memory.
     unsafe fn realloc(&self, at: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        // SAFETY: as for both, and what is copied lies in both.
+        // SAFETY: as in `alloc` and `dealloc`. The copied range is inside both blocks.
         unsafe {
             let fresh = self.alloc(Layout::from_size_align(size, layout.align()).unwrap());
             if !fresh.is_null() {
@@ -82,7 +81,7 @@ unsafe impl GlobalAlloc for Checking {
 #[global_allocator]
 static CHECKING: Checking = Checking;
 
-/// What a key should hold: a string's bytes, or a list's elements; and when it expires.
+/// The expected contents of each key: a string's bytes or a list's elements, and the expiry time.
 type Model = HashMap<Vec<u8>, (Result<Vec<u8>, Vec<Vec<u8>>>, Option<i64>)>;
 
 fn word(rng: &mut Rng) -> Vec<u8> {
@@ -173,7 +172,7 @@ fn change(space: &mut Keyspace, model: &mut Model, rng: &mut Rng) {
         }
         8 => assert_eq!(keys.delete(&key), model.remove(&key).is_some()),
         9 => {
-            // Under another name, and in another database and back.
+            // Moves the value to another name in another database, and back.
             let taken = keys.take(&key);
             assert_eq!(taken.is_some(), model.contains_key(&key));
             if let Some((value, deadline)) = taken {
@@ -209,7 +208,7 @@ fn random_changes_keep_every_layout_and_leave_nothing_behind() {
             }
         }
         check(&mut space, &model);
-        // All that has an expiry goes.
+        // Expires every key that has a TTL.
         space.set_clock(3_000_000_000);
         while space.expire_some(100) {}
         model.retain(|_, (_, deadline)| deadline.is_none());

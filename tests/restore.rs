@@ -1,5 +1,5 @@
-//! Damaged payloads with a right checksum, restored into a running engine: an error, or a value that everything may be
-//! done with. Nothing may trap, and what commands say about the value has to agree.
+//! Restores corrupt payloads that have a valid checksum. Each must give an error or a usable value. Nothing may trap,
+//! and commands must agree about the value.
 
 #[path = "fuzz/src/payloads.rs"]
 #[allow(dead_code)]

@@ -1,5 +1,5 @@
-//! The promise of the SCAN family, through the whole engine: what is there from the first call to the last is
-//! returned, however much is written, renamed, expired or moved between the calls.
+//! The guarantee of the SCAN commands: an element that exists from the first call to the last is returned, whatever is
+//! written, renamed, expired or moved between the calls.
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId, Setup};
@@ -70,7 +70,7 @@ fn a_scan_of_keys_returns_all_that_stays() {
                     6 if client.ask(&format!("EXISTS come:{a}")) == ":1\r\n" => {
                         client.ask(&format!("RENAME come:{a} come:{b}"))
                     }
-                    // The value of a key that stays may change, and its type.
+                    // A key that exists throughout may still be overwritten.
                     _ => client.ask(&format!("SET stay:{} {b}", a % stay)),
                 };
             }
@@ -90,7 +90,7 @@ fn a_scan_of_a_set_returns_all_that_stays() {
     for seed in 0..10 {
         let mut rng = Rng::new(seed);
         let mut client = Client::new(seed);
-        // A small set becomes a table on the way.
+        // A small set is converted to a hash table during the scan.
         let stay = [1, 100, 600, 3_000][rng.below(4)];
         (0..stay).for_each(|n| drop(client.ask(&format!("SADD s stay:{n}"))));
         let (mut cursor, mut seen) = (0, HashMap::<String, usize>::new());

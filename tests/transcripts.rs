@@ -1,6 +1,7 @@
-//! Plays the transcripts through the engine: bytes in, bytes out, several connections, the clock by hand.
+//! Replays the transcripts against the engine, as raw bytes on several connections and with a manual clock.
 //!
-//! `TRANSCRIPT=lists SECTION=LPOS cargo test --test transcripts` plays the files and sections whose names hold that.
+//! `TRANSCRIPT=lists SECTION=LPOS cargo test --test transcripts` runs only the files and sections whose names contain
+//! those strings.
 
 #[path = "transcripts/format.rs"]
 mod format;
@@ -14,14 +15,14 @@ use frames::{escape, frame, matches, unescape, Frame};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// Any instant will do; transcripts only name those of 1970 and of the year 3021.
+/// Any present-day time works, because transcripts only use times in 1970 and 3021.
 const START_US: i64 = 1_700_000_000_000_000;
 
-/// One connection's end of the wire.
+/// The client side of one connection.
 #[derive(Default)]
 struct Connection {
     session: Option<SessionId>,
-    /// Bytes that are not a whole frame yet.
+    /// The bytes of an incomplete frame.
     rest: Vec<u8>,
     /// Frames that arrived in this step; `None` is the end of the connection.
     came: Vec<Option<Frame>>,
@@ -40,13 +41,14 @@ impl Player {
     fn new(piece: usize) -> Self {
         let setup = Setup { seed: 7, now_us: START_US, ..Setup::default() };
         let mut engine = Engine::new(cachelet::catalog::table(), setup);
-        // What is in use is said, not measured: transcripts name limits of which one byte is too little and gigabytes are enough.
+        // Memory use is a constant. Transcripts only set limits that are clearly too low (one byte) or high enough
+        // (gigabytes).
         engine.memory.set_source(
             &mut engine.keyspace,
             &mut engine.persist,
             Some(|| Usage { used: 1 << 20, peak: 1 << 20, limit: usize::MAX, ..Usage::default() }),
         );
-        // As the oracle is started.
+        // The reference server is started with this setting too.
         engine.configure("enable-debug-command", &[b"yes"]).expect("a parameter");
         Player { engine, now_us: START_US, connections: BTreeMap::new(), saved: BTreeMap::new(), piece }
     }
@@ -66,7 +68,7 @@ impl Player {
         session
     }
 
-    /// Takes what the engine has for every connection, as a host does.
+    /// Takes the engine's output for every connection, as a host does.
     fn drain(&mut self) {
         while let Some(session) = self.engine.next_listed() {
             let bytes = self.engine.sessions.output(session).to_vec();
@@ -89,7 +91,7 @@ impl Player {
         }
     }
 
-    /// Moves the clock and ticks whenever the engine asked for it on the way.
+    /// Advances the clock, and runs every tick that is due on the way.
     fn advance(&mut self, ms: i64) {
         let end = self.now_us + ms * 1000;
         while let Some(at) = self.engine.next_tick().map(|at| at * 1000).filter(|&at| at <= end) {
@@ -149,7 +151,7 @@ impl Player {
         bytes
     }
 
-    /// What differs from what a step asks for.
+    /// Appends to `report` how the received frames differ from those that the step expects.
     fn differences(&mut self, step: &Step, report: &mut String) {
         for (who, connection) in &self.connections {
             let wanted: Vec<&Line> = step.replies.iter().filter(|line| line.who == *who).collect();
@@ -230,7 +232,7 @@ fn every_transcript_plays_as_recorded() {
         let sections = format::parse(&text, &name);
         let (mut good, mut bad) = (0, 0);
         for section in sections.iter().filter(|section| section.title.contains(&title)) {
-            // However a network cuts the bytes, the replies are the same.
+            // The replies must not depend on how the input is split.
             let mut report = String::new();
             for piece in [usize::MAX, 1, 1000] {
                 let played = std::panic::catch_unwind(|| play(section, piece));
@@ -243,7 +245,7 @@ fn every_transcript_plays_as_recorded() {
                 }
             }
             if section.later {
-                // Once it plays, nothing may hold it back: what is not played may break again.
+                // A section that passes must lose its `@later`, or a regression would go unnoticed.
                 let plays = report.is_empty();
                 report = if plays { "    it plays by now: take its @later away\n".to_owned() } else { continue };
             }

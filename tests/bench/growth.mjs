@@ -1,15 +1,15 @@
-// How the cost of a call grows with what is there, from 100,000 to 10,000,000 items: processor time of Cachelet's server to redis-server's, for
-// the same calls. CACHELET_BENCH_SIZES=100000,1000000 measures fewer sizes.
+// How the cost of a command grows with the data, from 100,000 to 10,000,000 items: the CPU time of Cachelet's server
+// relative to redis-server's. CACHELET_BENCH_SIZES=100000,1000000 measures fewer sizes.
 import { createConnection } from "node:net";
 import { table } from "./measure.mjs";
 import { haveRedis, startCachelet, startRedis } from "./peers.mjs";
 
 const SIZES = (process.env.CACHELET_BENCH_SIZES ?? "100000,1000000,10000000").split(",").map(Number);
 
-/** Elements that one command brings, and commands that are sent at a time. */
+/** Elements per command while filling, and commands per pipeline while measuring. */
 const TOGETHER = 500;
 
-/** Least processor time that a measurement takes, in milliseconds. */
+/** The minimum CPU time of a measurement, in milliseconds. */
 const LEAST = 200;
 const MOST_CALLS = 500_000;
 
@@ -36,7 +36,10 @@ async function connect(port) {
 
 const elements = (from, count, make) => Array.from({ length: count }, (_, i) => make(from + i)).flat();
 
-/** What is there, made in commands of up to so many elements; and calls on it, the one with number `i`. `before` comes first. */
+/**
+ * Each group has a data set, which `fill` creates in batches, and `calls` that return the `i`th command to measure. The
+ * commands in `before` run first.
+ */
 const GROUPS = [
   {
     fill: (from, count) => [["RPUSH", "k", ...elements(from, count, (i) => `element:${i}`)]],
@@ -83,7 +86,7 @@ const GROUPS = [
   },
 ];
 
-/** Microseconds of processor time that a call takes a server. */
+/** Returns the server's CPU time per call, in microseconds. */
 async function cost(server, client, size, call) {
   const start = server.processorTime();
   let calls = 0;
@@ -120,7 +123,7 @@ export async function run() {
   const results = {};
   for (const group of GROUPS) {
     for (const size of SIZES) {
-      // Servers of their own: what was there before costs nothing.
+      // New servers, so that earlier data does not affect the result.
       const servers = [await startCachelet(), await startRedis()];
       const [ours, theirs] = [await measure(servers[0], size, group), await measure(servers[1], size, group)];
       servers.forEach((server) => server.stop());

@@ -1,5 +1,5 @@
-// What programs choose a cache for, beside what they use today: `wrap` for many callers beside cacheable and bentocache, both in memory; a
-// test suite of BullMQ in process beside one on redis-server; hot reads of a server by cachelet/remote beside ioredis.
+// Common uses of a cache, beside the usual alternatives: `wrap` with many callers beside cacheable and bentocache in
+// memory, BullMQ tests in process beside redis-server, and hot reads through cachelet/remote beside ioredis.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -15,10 +15,10 @@ import { connect } from "../../dist/remote/index.js";
 import { inTurns, ratio, table } from "./measure.mjs";
 import { haveRedis, startRedis } from "./peers.mjs";
 
-/** Who ask for the same value at once. */
+/** The number of callers that request the same value concurrently. */
 const CALLERS = 10_000;
 
-/** What only this measures is fetched when it does. */
+/** Only this benchmark needs these packages, so it installs them itself. */
 const PEERS = { cacheable: "2.5.0", bentocache: "1.6.1" };
 
 async function peers(folder) {
@@ -90,12 +90,12 @@ async function wraps(results) {
   }
 }
 
-/** A test as a suite of BullMQ has many: a queue with its worker and events, and some jobs. */
+/** A typical BullMQ test: a queue with its worker and events, and some jobs. */
 async function jobs(connection, name) {
   const queue = new Queue(name, { connection });
   const events = new QueueEvents(name, { connection });
   const worker = new Worker(name, async (job) => job.data * 2, { connection });
-  // Each job that is waited for listens for its end.
+  // Each waitUntilFinished() adds a listener.
   queue.setMaxListeners(0);
   await events.waitUntilReady();
   const added = await queue.addBulk(Array.from({ length: 20 }, (_, data) => ({ name: "double", data })));

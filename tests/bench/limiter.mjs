@@ -1,5 +1,5 @@
-// A rate limiter by EVALSHA, a sliding window of two counters: in process, pipelined RESP through the engine, and over TCP, beside
-// redis-server. In process and through the engine processor time counts, as in section resp; over TCP the clock.
+// A sliding-window rate limiter run by EVALSHA, beside redis-server. It is measured in process and as pipelined RESP
+// through the engine in CPU time, as in resp.mjs, and over TCP in wall-clock time.
 import { inTurns, median, processorTime, ratio, table } from "./measure.mjs";
 import { haveRedis, redisBenchmarkCommand, startCachelet, startRedis } from "./peers.mjs";
 import { encodeCommand } from "../../dist/resp/codec.js";
@@ -30,7 +30,7 @@ export async function run(options) {
       clients: 1,
     });
 
-  /** Requests a second of redis-server's processor time, or on the clock where the system does not tell it. */
+  /** redis-server's requests per second of CPU time, or of wall-clock time if the system does not report CPU time. */
   const theirs = (pipeline) => {
     if (!redis) return undefined;
     const requests = pipeline === 1 ? 30_000 : 200_000;

@@ -1,4 +1,5 @@
-// What one client's large work costs, and costs the others, beside redis-server: time on the clock, medians of three rounds.
+// How long one client's large command takes, and how long it delays other clients, beside redis-server. Times are
+// wall-clock medians of three rounds.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
@@ -17,7 +18,7 @@ async function timed(work) {
   return performance.now() - begun;
 }
 
-/** The longest PING of another client during some work. */
+/** Measures the slowest PING of another client while some work runs. */
 async function longestPing(port, work) {
   const other = await Raw.open(port);
   const state = { isDone: false };

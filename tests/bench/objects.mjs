@@ -1,5 +1,5 @@
-// What examples/cluster costs: requests to objects, rows written and processor time of workerd for 1,000 page views with five clicks each,
-// and what a month of a million views costs at Cloudflare's prices. And the memory that a shard takes.
+// What examples/cluster costs: requests to objects, rows written and workerd's CPU time for 1,000 page views with five
+// clicks each. Also prints the monthly price of a million views on Cloudflare, and the memory of a shard.
 //
 //   node tests/bench/objects.mjs
 import { cpSync, readdirSync, readFileSync } from "node:fs";
@@ -29,7 +29,7 @@ export class Cache extends Base {
     sql.exec = (...args) => {
       const cursor = exec.apply(sql, args);
       cursors.push(cursor);
-      // Its count is whole when its rows are read.
+      // A cursor's count is final only after its rows have been read.
       if (cursors.length > 100) counted.rows += cursors.splice(0, 50).reduce((sum, { rowsWritten }) => sum + rowsWritten, 0);
       return cursor;
     };
@@ -76,7 +76,7 @@ const miniflare = startWorker(await bundleWorker(source), {
 await miniflare.ready;
 const ask = (path, init) => miniflare.dispatchFetch(`http://game${path}`, init);
 
-/** Processor time and memory of this program's workerd. */
+/** The CPU time and memory of the workerd that this process started. */
 function workerd() {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
@@ -85,7 +85,7 @@ function workerd() {
       if (name === "workerd" && Number(fields[0]) === process.pid)
         return { ms: (Number(fields[10]) + Number(fields[11])) * 10, megabytes: (Number(fields[20]) * 4096) / 2 ** 20 };
     } catch {
-      // It ended meanwhile.
+      // The process has exited.
     }
   }
   throw new Error("there is no workerd");
@@ -101,7 +101,7 @@ async function view() {
   }
 }
 
-/** Visitors come side by side. */
+/** Visitors arrive concurrently. */
 async function views(count) {
   let left = count;
   await Promise.all(
@@ -122,7 +122,7 @@ console.log(
   `${VIEWS} views with ${CLICKS} clicks each: ${VIEWS * (CLICKS + 1)} requests to the Worker, ${requests} to objects, ${rows} rows written, ${ms} ms of processor time`,
 );
 
-// $ a million: 0.30 for requests of Workers, 0.15 of objects, 1 for rows, 0.02 for milliseconds of processor time.
+// Dollars per million: 0.30 for Worker requests, 0.15 for object requests, 1 for rows, 0.02 for CPU milliseconds.
 const million = 1e6 / VIEWS;
 const prices = {
   worker: (VIEWS * (CLICKS + 1) * million * 0.3) / 1e6,

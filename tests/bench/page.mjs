@@ -1,5 +1,5 @@
-// What it takes until somebody can type into the playground, and until the first reply: time, requests and bytes, over networks that Chromium
-// emulates, on a processor that it slows down. The site is served as static hosts do it: compressed.
+// Time, requests and bytes until the playground accepts input, and until its first reply. Chromium emulates slow
+// networks and throttles the CPU. The site is served compressed, as on a static host.
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { once } from "node:events";
@@ -19,7 +19,7 @@ const TYPES = {
   ".wasm": "application/wasm",
   ".json": "application/json",
 };
-/** Round trips in milliseconds, and megabits a second: as Lighthouse has them. */
+/** Lighthouse's presets: round-trip time in milliseconds, and megabits per second. */
 const NETWORKS = { "4G": [165, 9], "slow 4G": [562, 1.44] };
 
 /** Serves the site; files are compressed once. */
@@ -45,7 +45,7 @@ async function serve() {
   return server;
 }
 
-/** One first visit: [typing, first reply, requests, KB]. */
+/** Measures a first visit. Returns [ms until the prompt, ms until the first reply, requests, KB]. */
 async function visit(browser, url, width, [latency, megabits]) {
   const context = await browser.newContext({ viewport: { width, height: 640 }, serviceWorkers: "block" });
   const page = await context.newPage();

@@ -1,5 +1,5 @@
-// Replication: the first synchronisation of a million keys in every order of two servers, how long the master lets others wait
-// meanwhile, and what a replica costs its master.
+// Replication: the full synchronization of a million keys for each pair of server kinds, how long it delays the
+// master's other clients, and the CPU time that a replica costs its master.
 import { Raw } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, redisBenchmarkCommand, startCachelet, startRedis } from "./peers.mjs";
@@ -23,7 +23,9 @@ async function fill(server) {
   return link;
 }
 
-/** Has one server follow another: until it has all, and the longest time for which a PING of the master took meanwhile. */
+/**
+ * Connects a replica. Returns the duration of the full synchronization, and the slowest PING of the master during it.
+ */
 async function synchronise(master, replica) {
   const [asked, pinged] = [await Raw.open(replica.port), await Raw.open(master.port)];
   const begun = performance.now();

@@ -1,4 +1,4 @@
-// Sentinels: how long after its master is killed a group of three tells clients of a new one, beside three real sentinels.
+// The time from killing a master until three sentinels announce a new one, beside three Redis sentinels.
 import { startRedis } from "../clients/_redis.mjs";
 import { startGroup } from "../sentinel/groups.mjs";
 import { Raw } from "../clients/_server.mjs";

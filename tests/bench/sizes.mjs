@@ -1,5 +1,5 @@
-// A cache at its limit while the sizes of its values change: the share of writes that are refused, the hit ratio beside redis-server's
-// with the same maxmemory, and the longest call in processor time. A request is a GET, and a SET where that finds nothing.
+// A full cache whose value sizes change: the share of refused writes, the hit ratio beside redis-server's with the same
+// maxmemory, and the longest call in CPU time. Each request is a GET, followed by a SET on a miss.
 import { openSync } from "../../dist/platform/node.js";
 import { Server } from "./eviction.mjs";
 import { processorTime, table } from "./measure.mjs";
@@ -7,11 +7,11 @@ import { haveRedis, startRedis } from "./peers.mjs";
 import { drawn } from "./traces.mjs";
 
 const MB = 1 << 20;
-/** What a Worker's database has. */
+/** The default memory limit in a Worker. */
 const MEMORY = 96 * MB;
 const SEEDS = [1, 2];
 
-/** Sizes of values, phase by phase. */
+/** The range of value sizes in each phase. */
 const PHASES = {
   growing: [
     [20, 200],
@@ -38,11 +38,11 @@ const PHASES = {
   ],
 };
 
-/** Bytes that are asked for in a phase, and most requests for them. */
+/** The bytes requested per phase, and the maximum number of requests per phase. */
 const ASKED = 200 * MB;
 const MOST = 150_000;
 
-/** Requests, `[key, size]`, in phases that each ask for three times as many keys as fit. */
+/** Yields requests as `[key, size]`. Each phase draws from three times as many keys as fit. */
 function* changing(phases, seed) {
   for (const [phase, [least, most]] of phases.entries()) {
     const mean = (least + most) / 2;
@@ -57,7 +57,7 @@ function* changing(phases, seed) {
   }
 }
 
-/** Sessions of some hundred bytes, and for 20 of them a page of up to some hundred kilobytes. */
+/** Sessions of a few hundred bytes, with one page of up to a few hundred kilobytes per 20 sessions. */
 function* sessionsAndPages(seed) {
   const sessions = drawn(300_000, 200_000, 0.7, 10 * seed);
   const pages = drawn(sessions.length / 20, 1000, 0.7, 10 * seed + 1);
@@ -80,7 +80,7 @@ const valueOf = (size) => {
   return values.get(size);
 };
 
-/** Our engine in this program. */
+/** Runs the requests on Cachelet, in process. */
 function playHere(requests, policy) {
   const db = openSync({ memoryLimit: MEMORY, config: { maxmemory: MEMORY / 2, "maxmemory-policy": policy } });
   const result = { requests: 0, hits: 0, writes: 0, refused: 0, longest: 0, when: "" };
@@ -108,7 +108,7 @@ function playHere(requests, policy) {
   return result;
 }
 
-/** redis-server, 16 requests at a time. */
+/** Runs the requests on redis-server, 16 at a time. Returns the hit ratio in percent. */
 async function playThere(server, requests, policy) {
   await server.run([["FLUSHALL"], ["CONFIG", "SET", "maxmemory", MEMORY / 2, "maxmemory-policy", policy]]);
   let [count, hits, batch] = [0, 0, []];

@@ -1,5 +1,5 @@
-// What each family of commands weighs: the engine's gzip size, less that of a build without the family. Each is a build of its own, of
-// about two minutes: `node tests/bench/weights.mjs scripts cluster,sentinel` weighs the features of Cargo.toml that are named.
+// The size of each command family: the engine's gzipped size minus that of a build without the family. Each build takes
+// about two minutes. `node tests/bench/weights.mjs scripts cluster,sentinel` measures the named features of Cargo.toml.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

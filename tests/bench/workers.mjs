@@ -1,5 +1,5 @@
-// `cachelet serve --workers` under redis-benchmark: processor time of a GET over TCP with one and two workers, to redis-server's.
-// And the time from a worker's death to the first write that its replica accepts.
+// `cachelet serve --workers` under redis-benchmark: the CPU time of a GET over TCP with one and two workers, relative
+// to redis-server's. Also measures the time from a worker's crash to the first write that its replica accepts.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -50,7 +50,7 @@ export async function run() {
     for (let round = 0; round < ROUNDS; round++) {
       for (const [name, { port, processorTime }] of Object.entries(servers)) {
         const before = processorTime();
-        // It takes no cluster of one node for one.
+        // redis-benchmark does not accept a single node as a cluster.
         redisBenchmarkCommand(port, {
           command: ["GET", "key:{tag}:__rand_int__"],
           pipeline,

@@ -1,5 +1,6 @@
-// The rooms of js/, lowest first, and files with a place of their own: a file imports only from its own room and from those before it, and files never in a circle. Types
-// count as well. (tests/layers.rs holds the same for src/.)
+// Checks the layering of js/: a file imports only from its own layer and from lower ones, and there are no import
+// cycles. Type imports count too. `LAYERS` lists the directories and single files, lowest first. tests/layers.rs checks
+// the same for src/.
 import { readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { filesBelow, root } from "../../scripts/shell.mjs";
@@ -30,7 +31,7 @@ const ROOMS = [
   "cli",
 ];
 
-/** What the package is entered by, beside its rooms: may use all of them. */
+/** Entry points outside the layers, which may import from all of them. */
 const ENTRIES = ["cli.ts", "inline.ts", "rdb.ts", "slim.ts", "cloudflare.d.ts", "engine.d.ts", "wasm-modules.d.ts"];
 
 const files = filesBelow(join(root, "js"), (file) => file.endsWith(".ts")).map((file) => file.replaceAll("\\", "/"));
@@ -38,7 +39,7 @@ const imports = new Map(files.map((file) => [file, importsOf(file)]));
 const roomOf = (file) => (ROOMS.includes(file) ? file : file.split("/", 1)[0]);
 const problems = [];
 
-/** The files of js/ that a file names; what the build makes is not there. */
+/** Returns the files in js/ that a file imports, except those that only the build creates. */
 function importsOf(file) {
   const text = readFileSync(join(root, "js", file), "utf8");
   const named = [...text.matchAll(/(?:\bfrom |\bimport\(|^import )"(\.[^"]+)\.js"/gm)].map(

@@ -1,19 +1,19 @@
-//! A store in memory that forgets what was not synced, tears what is appended, and fails, as a seed says.
+//! An in-memory store with seeded faults: failed writes, torn appends, and the loss of unsynced writes in a crash.
 
 use cachelet::bytes::Rng;
 use cachelet::persist::{Operation, Store, Write};
 use std::collections::BTreeMap;
 
-/// The program is gone.
+/// The simulated process has crashed.
 pub struct Crash;
 
-/// See the module.
+/// The simulated store.
 pub struct Disk {
-    /// What it takes and promises.
+    /// The store's limits and capabilities.
     pub store: Store,
-    /// Some writes fail.
+    /// Whether writes sometimes fail.
     pub faulty: bool,
-    /// Operations so far.
+    /// The number of operations so far.
     pub operations: usize,
     limit: Option<usize>,
     rng: Rng,
@@ -54,7 +54,7 @@ impl Disk {
         objects.remove(name)
     }
 
-    /// Replaces an object by what `change` makes of it.
+    /// Modifies an object in place, to simulate corruption.
     pub fn damage(&mut self, name: &str, change: impl FnOnce(&mut Vec<u8>)) {
         self.safe = self.all();
         self.loose.clear();
@@ -65,7 +65,7 @@ impl Disk {
         Disk { safe: self.all(), loose: Vec::new(), rng: Rng::new(1), limit: None, ..*self }
     }
 
-    /// Counts an operation; the one at the limit does not come to its end.
+    /// Counts an operation, and returns whether the crash interrupts it.
     fn step(&mut self) -> bool {
         self.operations += 1;
         self.limit.is_some_and(|limit| self.operations > limit)
@@ -102,10 +102,10 @@ impl Disk {
                 return Err(Crash);
             }
             if fails {
-                // Whether it is durable or not, the program does not get to know.
+                // The process cannot know whether this write is durable.
                 return Ok(Err("an error of the device".into()));
             }
-            // The end of a log does not wait for what is put beside it.
+            // Syncing an append does not sync the objects that were put or deleted before it.
             let appends = |operation: &(Operation, String, Vec<u8>)| operation.0 == Operation::Append;
             let of_log = !write.operations.is_empty() && write.operations.iter().all(appends);
             let put: Vec<String> =
@@ -118,7 +118,7 @@ impl Disk {
         Ok(Ok(()))
     }
 
-    /// Forgets: where objects are written whole, the last writes; else, of each object for itself, the last ones.
+    /// Loses the last unsynced operations: of the whole store, or of each object separately if the store appends.
     pub fn crash(&mut self) {
         self.limit = None;
         let loose = std::mem::take(&mut self.loose);

@@ -1,4 +1,4 @@
-//! Commands of every family that writes, made from a seed, and what a keyspace looks like as one number.
+//! Seeded write commands of every family, and a digest of the keyspace.
 
 use cachelet::bytes::number::I64_TEXT;
 use cachelet::bytes::{hash_bytes, Rng};
@@ -13,7 +13,7 @@ pub fn words(line: &str) -> Vec<Vec<u8>> {
     line.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }
 
-/// Runs a command; its reply.
+/// Runs a command and returns its reply.
 pub fn call(engine: &mut Engine, session: u32, argv: &[Vec<u8>]) -> Vec<u8> {
     let bytes = argv.concat();
     let mut start = 0;
@@ -30,7 +30,7 @@ pub fn call(engine: &mut Engine, session: u32, argv: &[Vec<u8>]) -> Vec<u8> {
     out
 }
 
-/// What a keyspace held: for every key, and for every field of a hash, a hash of all it is, and when it expires.
+/// A hash and an expiry time for each key, or for each field or member of a hash, set or sorted set.
 pub type State = Vec<(u64, i64)>;
 
 /// The state of all databases.
@@ -55,7 +55,7 @@ pub fn state(engine: &Engine) -> State {
                 }
                 // A large set has no order.
                 ValueRef::Set(set) => set.iter().for_each(|member| add(&member.to_vec(), until)),
-                // One that has become small again is read back in the small form, as redis-server does it.
+                // A sorted set that has shrunk is reloaded as a listpack, as in Redis, so its dump can differ.
                 ValueRef::SortedSet(set) => set.iter().for_each(|(member, score)| {
                     add(&[&member.to_vec()[..], &score.to_bits().to_le_bytes()].concat(), until);
                 }),
@@ -66,12 +66,12 @@ pub fn state(engine: &Engine) -> State {
     state
 }
 
-/// The state as a number, whatever the order, without what has expired by `now`.
+/// An order-independent digest of the state, without the items that have expired by `now`.
 pub fn digest(state: &State, now: i64) -> u64 {
     state.iter().filter(|&&(_, at)| at > now).fold(0, |sum, &(hash, _)| sum.wrapping_add(hash))
 }
 
-/// See the module.
+/// A seeded generator of commands.
 pub struct History {
     rng: Rng,
     depth: usize,
@@ -159,7 +159,7 @@ const TEMPLATES: &[&str] = &[
     "DEBUG JMAP",
 ];
 
-/// Those that change all or switch the log come seldom.
+/// The number of templates at the end of the list that are rarely chosen, such as FLUSHDB and switching the log.
 const SELDOM: usize = 5;
 
 impl History {
@@ -167,7 +167,7 @@ impl History {
         History { rng: Rng::new(seed ^ 0x4157), depth: 0 }
     }
 
-    /// The next command. Now and then a transaction opens, and ends some commands later.
+    /// Returns the next command. Some are grouped into transactions.
     pub fn next(&mut self) -> Vec<Vec<u8>> {
         if self.depth > 0 {
             self.depth -= 1;
@@ -178,7 +178,7 @@ impl History {
             self.depth = 2 + self.rng.below(4);
             return words("MULTI");
         }
-        // A log that is switched within a transaction cuts it in two.
+        // Switching the log inside a transaction would split the transaction.
         let seldom = self.depth == 0 && self.rng.below(25) == 0;
         let common = TEMPLATES.len() - SELDOM;
         let at = if seldom { common + self.rng.below(SELDOM) } else { self.rng.below(common) };

@@ -1,7 +1,8 @@
-//! Crashes: a history of commands is run against a store that fails, tears and forgets, and is cut at every single
-//! operation of the store. What is read back must be the state after some prefix of the history that contains all that
-//! was acknowledged as durable. Time, faults and order come from the seed: a failing one is run again by
-//! `CACHELET_CRASH_SEED=n cargo test --test crash`, more of them by `CACHELET_CRASH_SEEDS=n`.
+//! Crash recovery. A history of commands runs against a faulty store, with a crash at each store operation in turn. The
+//! recovered data must be the state after a prefix of the history that includes every write acknowledged as durable.
+//!
+//! The seed determines time, faults and order. `CACHELET_CRASH_SEED=n cargo test --test crash` repeats one seed, and
+//! `CACHELET_CRASH_SEEDS=n` sets the number of seeds.
 
 mod disk;
 mod histories;
@@ -13,7 +14,7 @@ use cachelet::persist::{Erase, Mode, ReadResult, Report, Store, WriteError};
 use disk::{Crash, Disk};
 use histories::{digest, History, State};
 
-/// A store that appends, as files do; one that takes small objects in whole writes; one whose readers lag.
+/// A store that appends like files, one with small objects and no append, and an eventually consistent one.
 const STORES: [Store; 3] = [
     Store {
         object: 1 << 20,
@@ -50,18 +51,18 @@ const STORES: [Store; 3] = [
     },
 ];
 
-/// An engine with its disk: a program that runs until it crashes.
+/// One run of an engine, from recovery until it crashes.
 struct Life {
     engine: Engine,
     session: u32,
     now: i64,
-    /// What every state so far looked like; the first is what was read back.
+    /// Every state so far. The first is the recovered one.
     states: Vec<State>,
     /// The newest state that was acknowledged as durable.
     acknowledged: usize,
-    /// What became of the write under way, which the program has not heard yet.
+    /// The result of the write in progress, which has not been reported to the engine yet.
     unheard: Option<Result<(), String>>,
-    /// Objects that the store says it flushes by itself.
+    /// The number of objects that the store reports it is flushing in the background.
     flushing: u32,
 }
 
@@ -95,7 +96,7 @@ impl Life {
         self.note();
     }
 
-    /// Writes down what the state is now.
+    /// Records the current state.
     fn note(&mut self) {
         self.states.push(histories::state(&self.engine));
         self.look();
@@ -107,14 +108,14 @@ impl Life {
         }
     }
 
-    /// Carries out one write, if one is due, and hears of it.
+    /// Performs one write, if one is due, and reports its result to the engine.
     fn write(&mut self, disk: &mut Disk) -> Result<bool, Crash> {
         let begun = self.begin_write(disk)?;
         self.hear();
         Ok(begun)
     }
 
-    /// Carries out one write, if one is due and none is under way; the program goes on before it hears of it.
+    /// Performs one write, if one is due and none is in progress. The engine gets the result later, in [`Life::hear`].
     fn begin_write(&mut self, disk: &mut Disk) -> Result<bool, Crash> {
         if self.unheard.is_some() {
             return Ok(false);
@@ -129,7 +130,7 @@ impl Life {
         Ok(true)
     }
 
-    /// Hears of the write under way.
+    /// Reports the result of the write in progress to the engine.
     fn hear(&mut self) {
         if let Some(result) = self.unheard.take() {
             self.engine.wrote(result.map_err(WriteError::Other));
@@ -145,15 +146,15 @@ impl Life {
     }
 }
 
-/// What one run had to do.
+/// The counts of one run.
 #[derive(Default)]
 struct Tally {
     operations: usize,
     acknowledged: usize,
 }
 
-/// Runs the history of a seed until the disk has done `limit` operations and crashes; reads back, and checks; lives on
-/// from there for a second and a third time.
+/// Runs a seed's history until the disk crashes after `limit` operations, then recovers and checks the data. Continues
+/// from there for two more lives.
 fn run(seed: u64, limit: Option<usize>) -> Tally {
     let mut rng = Rng::new(seed);
     let store = STORES[rng.below(3)];
@@ -168,7 +169,7 @@ fn run(seed: u64, limit: Option<usize>) -> Tally {
     let mut tally = Tally::default();
     for life in 0..3 {
         disk.faulty = rng.below(3) == 0;
-        // Stores in browsers answer when other commands have run; files answer at once.
+        // Browser stores complete a write after other commands have run. Files complete it at once.
         let slow = rng.below(2) == 0;
         let (mut alive, _) = Life::open(&mut disk, &config, now, false)
             .unwrap_or_else(|text| panic!("seed {seed}, crash at {limit:?}, life {life}: {text}"));
@@ -184,7 +185,7 @@ fn run(seed: u64, limit: Option<usize>) -> Tally {
                     }
                     7 => {
                         let line = ["BGSAVE", "BGREWRITEAOF", "BGSAVE SCHEDULE", "SAVE"][rng.below(4)];
-                        // It may wait, and must not keep the others waiting.
+                        // The command may block, so it gets its own session.
                         let own = std::mem::replace(&mut alive.session, 0);
                         alive.session = alive.engine.open(true);
                         alive.command(&histories::words(line));
@@ -210,7 +211,7 @@ fn run(seed: u64, limit: Option<usize>) -> Tally {
         let seen = digest(&read.states[0], now);
         let found = alive.states.iter().rposition(|state| digest(state, now) == seen);
         let good = found.is_some_and(|at| {
-            // The same state may have been there before and after.
+            // A state can occur more than once, so its last occurrence counts.
             at >= alive.acknowledged
         });
         assert!(
@@ -245,7 +246,7 @@ fn after_a_crash_at_any_operation_of_the_store_a_prefix_with_all_that_was_acknow
     assert!(acknowledged > 0, "nothing was ever acknowledged");
 }
 
-/// A disk with a snapshot, and a log behind it of several frames.
+/// Returns a disk with a snapshot and a log of several frames, and the states on the way there.
 fn kept(store: Store) -> (Disk, Vec<State>) {
     let config = [("appendfsync", "always"), ("appendonly", "yes")];
     let mut disk = Disk::new(store, 5, None);
@@ -274,8 +275,8 @@ fn kept(store: Store) -> (Disk, Vec<State>) {
     (disk, states)
 }
 
-/// Opens a disk of which something was damaged: it is refused with the object's name, or what is read is some earlier state and
-/// says what was cut; salvaged, it always opens, and says what went.
+/// Opens a corrupt disk, and returns whether it was refused. Either the error names the object, or an earlier state is
+/// loaded and the truncation is reported. Salvage mode must always open it, and report what was lost.
 fn open_damaged(disk: &Disk, states: &[State], object: &str, what: &str) -> bool {
     let known = |state: &State| states.iter().any(|known| digest(known, 0) == digest(state, 0));
     let now = 1_700_000_001_000;

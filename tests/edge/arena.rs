@@ -1,5 +1,5 @@
-//! A memory that ends: the allocator of WebAssembly over a fixed piece of address space, for one thread, counted as there. Other
-//! threads, and this one outside of [`within`], have the system's.
+//! A bounded heap for one thread: the WebAssembly build's allocator and accounting, over a fixed region of memory.
+//! Other threads, and this one outside [`within`], use the system allocator.
 
 use cachelet::memory::{Chunked, Counted, Ground, Heap, Usage, RESERVE};
 use dlmalloc::Dlmalloc;
@@ -9,14 +9,14 @@ use std::ptr::null_mut;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Most bytes there can be.
+/// The size of the region in bytes.
 const SIZE: usize = 32 << 20;
 const PAGE: usize = 64 << 10;
 
 #[repr(align(65536))]
 struct Space(UnsafeCell<[u8; SIZE]>);
 
-// SAFETY: dlmalloc alone hands out what is in it.
+// SAFETY: only dlmalloc hands out this memory.
 unsafe impl Sync for Space {}
 
 static SPACE: Space = Space(UnsafeCell::new([0; SIZE]));
@@ -63,13 +63,13 @@ unsafe impl dlmalloc::Allocator for Memory {
 
 struct Dl(UnsafeCell<Dlmalloc<Memory>>);
 
-// SAFETY: only the thread that is within uses it.
+// SAFETY: only the thread that is inside `within` uses it.
 unsafe impl Sync for Dl {}
 
 impl Dl {
     #[allow(clippy::mut_from_ref)]
     fn get(&self) -> &mut Dlmalloc<Memory> {
-        // SAFETY: one thread, and no call of it is made from within another.
+        // SAFETY: there is one thread, and the allocator is never reentered.
         unsafe { &mut *self.0.get() }
     }
 }
@@ -90,7 +90,7 @@ fn is_to_fail(size: usize) -> bool {
         && UNTIL_FAILURE.replace(UNTIL_FAILURE.get().and_then(|left| left.checked_sub(1))) == Some(0)
 }
 
-// SAFETY: handed on unchanged, or refused.
+// SAFETY: each call is forwarded to dlmalloc unchanged, or fails.
 unsafe impl GlobalAlloc for Dl {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if is_to_fail(layout.size()) {
@@ -118,7 +118,7 @@ unsafe impl Heap for Dl {
     }
 }
 
-// SAFETY: the space is handed out from its start on without gaps, so that all chunks stand one behind another.
+// SAFETY: the space is handed out from its start without gaps, so all chunks are contiguous.
 unsafe impl Chunked for Dl {
     fn extent(&self) -> std::ops::Range<usize> {
         let start = SPACE.0.get() as usize;
@@ -126,7 +126,7 @@ unsafe impl Chunked for Dl {
     }
 }
 
-/// The heap, for an engine that moves what is in it.
+/// The heap, for the engine's compaction.
 pub fn ground() -> &'static dyn Ground {
     &HEAP
 }
@@ -146,7 +146,7 @@ fn is_ours(block: *mut u8) -> bool {
     (block as usize).wrapping_sub(SPACE.0.get() as usize) < SIZE
 }
 
-// SAFETY: a block goes back to where it came from, which its address says.
+// SAFETY: a block's address identifies the allocator that it came from, and it is returned to that one.
 unsafe impl GlobalAlloc for Split {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         unsafe {
@@ -176,7 +176,7 @@ unsafe impl GlobalAlloc for Split {
     }
 }
 
-/// Sets where this thread allocates back as it was, however what runs ends.
+/// Restores this thread's previous allocator when dropped, also during a panic.
 struct Back(bool);
 
 impl Drop for Back {
@@ -185,49 +185,49 @@ impl Drop for Back {
     }
 }
 
-/// Waits until no other test uses this memory, which there is once.
+/// Waits for exclusive use of the arena, which all tests share.
 pub fn alone() -> MutexGuard<'static, ()> {
     static ALONE: Mutex<()> = Mutex::new(());
     ALONE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs `work` on this memory.
+/// Runs `work` with allocations in the arena.
 pub fn within<R>(work: impl FnOnce() -> R) -> R {
     let _back = Back(WITHIN.replace(true));
     work()
 }
 
-/// Runs `work`, which is called within, on the system's.
+/// Runs `work` with the system allocator, from inside [`within`].
 pub fn without<R>(work: impl FnOnce() -> R) -> R {
     let _back = Back(WITHIN.replace(false));
     work()
 }
 
-/// Lets memory come to `bytes` in all. What was taken before stays.
+/// Lets the heap grow to `bytes` in total. Memory that it already has is not taken back.
 pub fn set_ceiling(bytes: usize) {
     CEILING.store(bytes.min(SIZE), Relaxed);
     HEAP.refill();
 }
 
-/// What the host does after each call: fills the reserve again if it can be had.
+/// Refills the emergency reserve if possible, as the host does after each call.
 pub fn settle() {
     if HEAP.is_exhausted() {
         HEAP.refill();
     }
 }
 
-/// Makes the memory as new; nothing may be in it any more. Returns what still was.
+/// Resets the arena, which must be empty. Returns the number of bytes that were leaked.
 pub fn reset() -> usize {
     let left = HEAP.usage().used;
     HEAP.release();
     HEAP.release_aside();
-    // SAFETY: nobody holds anything of it.
+    // SAFETY: no block of the arena is in use.
     unsafe { *HEAP.heap().0.get() = Dlmalloc::new_with_allocator(Memory) };
     TAKEN.store(0, Relaxed);
     left
 }
 
-/// An engine's source of figures.
+/// The memory statistics for an engine.
 pub fn usage() -> Usage {
     settle();
     Usage { heap: TAKEN.load(Relaxed), total: TAKEN.load(Relaxed), limit: CEILING.load(Relaxed), ..HEAP.usage() }

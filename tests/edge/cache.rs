@@ -1,12 +1,12 @@
-//! A full cache: with a policy that may evict every key, whatever comes is stored, however the sizes of values change.
+//! A full cache with an allkeys policy accepts every write, however the sizes of the values change.
 
 use super::{arena, Host};
 use cachelet::bytes::Rng;
 
-/// A run of values: how many, and between which sizes.
+/// A number of values, and their minimum and maximum size.
 type Phase = (usize, usize, usize);
 
-/// What a memory of 16 MB, half of which is for keys, goes through.
+/// Workloads for a 16 MB heap with a `maxmemory` of 8 MB.
 const TRACES: &[(&str, &[Phase])] = &[
     (
         "growing",
@@ -41,7 +41,7 @@ const TRACES: &[(&str, &[Phase])] = &[
     ),
 ];
 
-/// One key in so many is no string.
+/// One key in this many is not a string.
 const OTHERS: usize = 8;
 
 fn command(rng: &mut Rng, number: usize, value: Vec<u8>) -> Vec<Vec<u8>> {
@@ -76,7 +76,7 @@ fn play(seed: u64, policy: &str, phases: &[Phase]) -> usize {
                 shown.as_ref().is_some_and(|text| !text.starts_with('-')),
                 "value {number} of {most} at most: {shown:?}"
             );
-            // What was just written is there, unless chance decides.
+            // The key that was just written must exist, unless eviction is random.
             if number % 100 == 0 && line[0] == b"SET" && policy == "allkeys-lru" {
                 let reply = arena::within(|| host.call(0, &[b"GET".to_vec(), line[1].clone()]))
                     .expect("room for a short request");
@@ -84,7 +84,7 @@ fn play(seed: u64, policy: &str, phases: &[Phase]) -> usize {
             }
         }
     }
-    // A lower limit holds nothing up, either.
+    // Writes also succeed after the limit is lowered.
     arena::within(|| host.engine.configure("maxmemory", &[b"3000000"])).expect("a parameter");
     for size in [10, 100, 1_000_000, 10, 30_000, 1000].into_iter().cycle().take(600) {
         number += 1;
@@ -113,7 +113,7 @@ fn with_a_policy_whatever_comes_is_stored_however_sizes_change() {
     }
 }
 
-/// Words as a client sends them.
+/// Encodes a command as RESP.
 fn resp(words: &[&[u8]]) -> Vec<u8> {
     let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
     for word in words {
@@ -124,7 +124,7 @@ fn resp(words: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
-/// Hands in `input` as a socket brings it; all that is answered.
+/// Passes `input` to the engine in blocks, as a socket would, and returns all output.
 fn send(host: &mut Host, input: &[u8]) -> Vec<u8> {
     let (id, mut answer) = (host.sessions[1], arena::without(Vec::new));
     for block in input.chunks(super::REQUEST) {
@@ -147,9 +147,9 @@ const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 #[test]
 fn without_a_policy_a_full_cache_refuses_what_grows_by_an_answer_and_reads_what_it_has() {
     let _alone = arena::alone();
-    // Made at its first use, for good.
+    // The CRC table is allocated on first use and never freed, so create it outside the arena.
     cachelet::rdb::crc64(0, b"");
-    // A thread of its own: what the engine keeps for its thread is gone with it.
+    // A separate thread, so that the engine's thread-local buffers are freed at the end.
     std::thread::spawn(fill_without_a_policy).join().expect("what is printed above");
     assert_eq!(arena::reset(), 0, "bytes that nobody freed");
 }

@@ -1,4 +1,4 @@
-//! Commands that need memory, in words with places to be filled in; and who is to blame when one ends the process.
+//! Templates for commands that need memory, and handlers that name the running command if the process aborts.
 
 use cachelet::bytes::Rng;
 use std::cell::RefCell;
@@ -6,9 +6,9 @@ use std::cell::RefCell;
 /// How many lines at the start of [`LINES`] fill memory.
 const GROWING: usize = 12;
 
-/// `<l>` is one of five keys for lists, `<s300>` one of 300 for strings; `<v>` is a value, mostly small, `<n>` a number, `<m>` a member;
-/// `<w>` is one of a few names, most of them long, and now and then a key has such a name too;
-/// `<m*>` are up to 500 members, `<p*>` pairs of score and member, `<f*>` of field and value, `<g*>` places on the globe.
+/// Placeholders: `<l>` is one of five list keys, and `<s300>` one of 300 string keys. `<v>` is a value, usually small,
+/// `<n>` a number and `<m>` a member. `<w>` is one of a few names, most of them long, and keys sometimes get such a
+/// name too. `<m*>` is up to 500 members, `<p*>` score-member pairs, `<f*>` field-value pairs and `<g*>` geo positions.
 const LINES: &str = "\
 SET <s300> <v>
 SET <s300> <v>
@@ -239,7 +239,7 @@ KEYS <w>*
 SORT <e> ALPHA BY <w>* GET <w>*
 ";
 
-/// A value: mostly short, now and then of some hundred kilobytes.
+/// A random value: usually short, sometimes a few hundred kilobytes.
 pub fn value(rng: &mut Rng) -> Vec<u8> {
     let most = [50, 500, 5000, 60_000, 400_000][rng.below(5)];
     let letter = b'a' + rng.below(26) as u8;
@@ -301,7 +301,7 @@ fn line(template: &str, rng: &mut Rng) -> Vec<Vec<u8>> {
     words
 }
 
-/// Some command.
+/// A random command.
 pub fn command(rng: &mut Rng) -> Vec<Vec<u8>> {
     let lines: Vec<&str> = LINES.lines().collect();
     // Half of them fill memory.
@@ -310,12 +310,12 @@ pub fn command(rng: &mut Rng) -> Vec<Vec<u8>> {
     line(template, rng)
 }
 
-/// A DUMP of some key.
+/// A DUMP of a random key.
 pub fn dump(rng: &mut Rng) -> Vec<Vec<u8>> {
     line(["DUMP <s300>", "DUMP <l>", "DUMP <e>", "DUMP <h>", "DUMP <z>", "DUMP <x>", "DUMP <b>"][rng.below(7)], rng)
 }
 
-/// A command that makes room.
+/// A command that frees memory.
 pub fn removal(rng: &mut Rng) -> Vec<Vec<u8>> {
     line(["DEL <s300> <l>", "UNLINK <e> <h>", "DEL <n100000>", "LPOP <l> 1000", "ZPOPMIN <z> 100"][rng.below(5)], rng)
 }
@@ -324,7 +324,7 @@ thread_local! {
     static SAID: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// Notes what is run next.
+/// Records the next command, for the report of a crash.
 pub fn say(seed: u64, words: &[Vec<u8>]) {
     let shown = words.iter().take(8).map(|word| String::from_utf8_lossy(&word[..word.len().min(24)]));
     let text = format!("seed {seed}: {} ({} words)", shown.collect::<Vec<_>>().join(" "), words.len());
@@ -348,7 +348,7 @@ extern "C" fn aborted(_: i32) {
     });
 }
 
-/// Has an abort say what was running, and what panics say so on a memory that does not end.
+/// Makes aborts and panics print the running command. They use the system allocator for that.
 pub fn watch() {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
@@ -357,6 +357,6 @@ pub fn watch() {
             hook(info);
         });
     }));
-    // SAFETY: the process is at its end; what the handler does could at worst end it otherwise.
+    // SAFETY: the handler runs only while the process aborts, so at worst it changes how the process ends.
     unsafe { signal(SIGABRT, aborted) };
 }

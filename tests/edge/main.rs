@@ -1,7 +1,8 @@
-//! The end of memory: an engine on WebAssembly's own allocator with a ceiling of a few megabytes, under a mix of commands that need
-//! more than there is. Nothing may end it; it has to go on reading and deleting, and to take writes again once there is room.
+//! Running out of memory: an engine on the WebAssembly build's allocator, limited to a few megabytes, runs commands
+//! that need more than that. It must not crash, must keep serving reads and deletions, and must accept writes again
+//! once memory is free.
 //!
-//! An allocation that fails where nothing expects it aborts the process, as it ends an instance of WebAssembly: what is printed then
+//! An unhandled allocation failure aborts the process, just as it would trap a WebAssembly instance. The output then
 //! names the seed and the command. `CACHELET_EDGE=first-last` runs other seeds.
 
 mod arena;
@@ -18,7 +19,7 @@ use cachelet::rdb::file::FileWriter;
 use cachelet::resp::{Args, Span};
 use std::collections::HashMap;
 
-/// Bytes of a request that the door always has room for.
+/// The request size in bytes for which the wasm boundary always has a buffer.
 const REQUEST: usize = 64 << 10;
 const NOW: i64 = 1_700_000_000_000_000;
 const STORE: Store = Store {
@@ -33,17 +34,17 @@ const STORE: Store = Store {
     in_browser: false,
 };
 
-/// What a run came to.
+/// The counts of one run.
 #[derive(Debug, Default)]
 pub struct Counts {
     run: usize,
     refused: usize,
     failed: usize,
-    /// Requests and transfers for which there was no memory at the door.
+    /// Requests for which no request buffer could be allocated.
     outside: usize,
 }
 
-/// An engine as its host drives it.
+/// Drives an engine as the JavaScript host does.
 pub struct Host {
     engine: Engine,
     rng: Rng,
@@ -73,14 +74,14 @@ impl Host {
             engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
             engine.end_recovery(recovery, NOW);
         }
-        // A client in the program, three over sockets, and one that nothing but the test speaks through.
+        // One in-process client, three socket clients, and one for the test's own checks.
         let sessions = [true, false, false, false, true].map(|internal| engine.open(internal)).to_vec();
         let rng = Rng::new(seed);
         let (request, spans) = (Vec::with_capacity(REQUEST), Vec::with_capacity(1024));
         Host { engine, rng, sessions, request, spans, out: Vec::new(), now: NOW, keeps, counts: Counts::default() }
     }
 
-    /// Makes room for a request, as the door does.
+    /// Grows the request buffers, as the wasm boundary does. Returns false if there is no memory for them.
     fn has_room(&mut self, size: usize, count: usize) -> bool {
         let (request, spans, engine) = (&mut self.request, &mut self.spans, &mut self.engine);
         request.clear();
@@ -97,7 +98,7 @@ impl Host {
         there_is
     }
 
-    /// Runs one command as the typed client does; its reply. Nothing where memory has no room for the request itself.
+    /// Runs one command as the in-process client does. Returns its reply, or `None` if the request itself does not fit.
     fn call(&mut self, at: usize, words: &[Vec<u8>]) -> Option<Vec<u8>> {
         let size: usize = words.iter().map(Vec::len).sum();
         if !self.has_room(size, words.len()) {
@@ -129,7 +130,7 @@ impl Host {
         reply
     }
 
-    /// Hands in a request as a socket does.
+    /// Passes a request to the engine as a socket would.
     fn receive(&mut self, at: usize, words: &[Vec<u8>]) {
         let bytes = arena::without(|| {
             let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
@@ -150,7 +151,7 @@ impl Host {
         self.after();
     }
 
-    /// What a host does between calls: takes what is to be sent and to be written, opens closed sessions anew.
+    /// The host's work between calls: takes pending output and store writes, and replaces closed sessions.
     fn after(&mut self) {
         arena::settle();
         while let Some(id) = self.engine.next_listed() {
@@ -170,7 +171,7 @@ impl Host {
         arena::settle();
     }
 
-    /// Writes all keys as a file, piece by piece, up to one for which there is no memory.
+    /// Exports an RDB file piece by piece, until it is complete or memory runs out.
     fn export(&mut self) {
         let mut writer = FileWriter::default();
         while writer.next(&self.engine.keyspace, REQUEST).is_some_and(|piece| !piece.is_empty()) {}
@@ -188,7 +189,7 @@ fn words(line: &str) -> Vec<Vec<u8>> {
     line.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }
 
-/// One life at the edge.
+/// Runs one seed.
 fn live(seed: u64, commands: usize) -> Counts {
     let mut rng = Rng::new(seed * 7919);
     let keeps = rng.below(3) == 0;
@@ -208,7 +209,7 @@ fn live(seed: u64, commands: usize) -> Counts {
     let evicts = config.contains(&("maxmemory-policy", "allkeys-lru"));
     config.push(("enable-debug-command", "yes"));
     let mut host = arena::within(|| Host::open(seed, ceiling, keeps, &config));
-    // What was acknowledged of a few keys that nothing else touches.
+    // The acknowledged values of a few keys that no other command touches.
     let mut known: HashMap<usize, Vec<u8>> = HashMap::new();
     let run = |host: &mut Host, line: &[Vec<u8>]| {
         load::say(seed, line);
@@ -242,7 +243,7 @@ fn live(seed: u64, commands: usize) -> Counts {
             continue;
         }
         if rng.below(40) == 0 {
-            // What is dumped is restored elsewhere, more than once.
+            // Restores a dump under several other keys.
             let reply = run(&mut host, &load::dump(&mut rng)).unwrap_or_default();
             if let Some(from) = reply.starts_with(b"$").then(|| reply.iter().position(|&byte| byte == b'\n')).flatten()
             {
@@ -270,14 +271,14 @@ fn live(seed: u64, commands: usize) -> Counts {
             }
         }
         if number % 50 == 0 {
-            // A session that only listens runs nothing else.
+            // A subscribed session cannot run other commands, so sessions are reset regularly.
             let at = [0, 2, 3][rng.below(3)];
             arena::within(|| host.receive(at, &words(["RESET", "UNSUBSCRIBE", "HELLO 3"][rng.below(3)])));
             load::say(seed, &words("(tick)"));
             arena::within(|| host.pass(20_000));
         }
         if number % 1000 == 999 {
-            // As full as it is: it is written to a file as far as there is room, and reads and deletes go on.
+            // However full the heap is, an export runs as far as memory allows, and reads and deletions work.
             let reply = run(&mut host, &words("DEBUG RELOAD")).expect("room for a short request");
             assert!(reply == b"+OK\r\n" || reply.starts_with(b"-OOM"), "{}", String::from_utf8_lossy(&reply));
             arena::within(|| host.export());
@@ -319,7 +320,7 @@ fn check(host: &mut Host, seed: u64, key: usize, known: &HashMap<usize, Vec<u8>>
     }
     let line = words(&format!("GET known:{key}"));
     load::say(seed, &line);
-    // A reply may be too large for what is left; then it says so.
+    // The reply may not fit in the free memory, and is then an error.
     if let Some(reply) = arena::within(|| host.call(4, &line)).filter(|reply| reply.starts_with(b"$")) {
         let from = reply.iter().position(|&byte| byte == b'\n').unwrap() + 1;
         assert!(reply[from..reply.len() - 2] == known[&key][..], "seed {seed}: known:{key}");
@@ -330,13 +331,13 @@ fn check(host: &mut Host, seed: u64, key: usize, known: &HashMap<usize, Vec<u8>>
 fn at_the_end_of_memory_nothing_ends_and_nothing_acknowledged_is_lost() {
     let _alone = arena::alone();
     load::watch();
-    // Made at its first use, for good.
+    // The CRC table is allocated on first use and never freed, so create it outside the arena.
     cachelet::rdb::crc64(0, b"");
     let seeds = std::env::var("CACHELET_EDGE").unwrap_or_else(|_| "1-8".into());
     let (first, last) = seeds.split_once('-').expect("first-last");
     let mut total = Counts::default();
     for seed in first.parse().unwrap()..=last.parse::<u64>().unwrap() {
-        // A thread of its own: what the engine keeps for its thread is gone with it.
+        // A separate thread, so that the engine's thread-local buffers are freed at the end.
         let counts = std::thread::spawn(move || live(seed, 3000)).join().unwrap_or_else(|_| panic!("seed {seed}"));
         assert_eq!(arena::reset(), 0, "seed {seed}: bytes that nobody freed");
         println!("{seed}: {counts:?}");

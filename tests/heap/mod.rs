@@ -1,4 +1,4 @@
-//! A counting heap for tests: what this thread's allocations hold, with what dlmalloc would add to each.
+//! A test allocator that counts each thread's live bytes, including the overhead that dlmalloc would add.
 
 use cachelet::memory::Usage;
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -14,7 +14,7 @@ struct PerThread;
 #[global_allocator]
 static HEAP: PerThread = PerThread;
 
-/// A word of the allocator's own, rounded up to two, four at least.
+/// The size of dlmalloc's chunk: one word of header, rounded up to a multiple of two words, and at least four words.
 fn chunk(layout: Layout) -> usize {
     const WORD: usize = size_of::<usize>();
     (layout.size() + WORD).next_multiple_of(2 * WORD).max(4 * WORD)
@@ -23,13 +23,13 @@ fn chunk(layout: Layout) -> usize {
 fn count(more: usize, less: usize) {
     let used = USED.get().wrapping_add(more).wrapping_sub(less);
     USED.set(used);
-    // A thread may free what another allocated: then it holds less than nothing.
+    // A thread may free another thread's blocks, so its count can wrap below zero.
     if used < usize::MAX / 2 && used > PEAK.get() {
         PEAK.set(used);
     }
 }
 
-// SAFETY: every call is handed on to the system's allocator, unchanged.
+// SAFETY: every call is forwarded to the system allocator unchanged.
 unsafe impl GlobalAlloc for PerThread {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(chunk(layout), 0);
@@ -42,13 +42,13 @@ unsafe impl GlobalAlloc for PerThread {
     }
 
     unsafe fn realloc(&self, at: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        // SAFETY: the caller keeps the size within what a layout may have.
+        // SAFETY: the caller guarantees that the size is valid for a layout.
         count(chunk(unsafe { Layout::from_size_align_unchecked(size, layout.align()) }), chunk(layout));
         unsafe { System.realloc(at, layout, size) }
     }
 }
 
-/// What this thread holds, as an engine's source of figures.
+/// This thread's memory statistics, for an engine.
 pub fn usage() -> Usage {
     Usage {
         used: USED.get(),

@@ -1,5 +1,5 @@
-// Firefox for tests, over WebDriver BiDi: https://w3c.github.io/webdriver-bidi/. Its pages are those of pages.mjs. It makes no calls
-// home, and each tab has a process of its own: a page that is held up must not hold others.
+// Drives Firefox over WebDriver BiDi: https://w3c.github.io/webdriver-bidi/. Its pages extend the class in pages.mjs.
+// Background network requests are disabled. Each tab has its own process, so that a blocked page does not block others.
 import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -89,7 +89,7 @@ class FirefoxPage extends Page {
   reload() {
     return this.#send("browsingContext.reload", { wait: "complete" });
   }
-  /** Brings it to the front, and hides the others. */
+  /** Brings the page to the front, which hides the others. */
   show() {
     return this.#send("browsingContext.activate");
   }
@@ -115,7 +115,7 @@ class FirefoxPage extends Page {
   }
 }
 
-/** Runs a function in the browser's own window, where its internals can be had. */
+/** Runs a function in the browser's own window, which has access to Firefox's internals. */
 async function within({ browser, context }, work) {
   const { contexts } = await browser.send("browsingContext.getTree", { "moz:scope": "chrome", maxDepth: 0 });
   const target = { context: contexts[0].context };
@@ -125,7 +125,7 @@ async function within({ browser, context }, work) {
     awaitPromise: true,
     target,
   });
-  // Older ones run it where pages are, too.
+  // Older versions run the function in a content page instead.
   if (/ReferenceError: (?:Services|ChromeUtils) is not defined/.test(exceptionDetails?.text)) {
     throw new Skipped("this Firefox does not let tests into its own window");
   }
@@ -133,7 +133,7 @@ async function within({ browser, context }, work) {
   return result.value;
 }
 
-/** Deletes what the tests' sites have stored, as the user does. */
+/** Clears the storage of the test sites, as a user would. */
 export const clear = (page) =>
   within(page, () =>
     new Promise((done) =>
@@ -151,12 +151,12 @@ export const processOf = (page) =>
       ).NavigableManager.getBrowsingContextById(id).currentWindowGlobal.osPid,
   );
 
-/** Ends a page's process. */
+/** Kills a page's process. */
 export async function crash(page) {
   process.kill(await processOf(page), "SIGKILL");
 }
 
-/** Starts it with a profile in a folder. */
+/** Starts Firefox with the profile in this directory. */
 export async function launchIn(profile, extraPreferences = {}) {
   mkdirSync(profile, { recursive: true });
   writeFileSync(
@@ -237,7 +237,7 @@ export async function launchIn(profile, extraPreferences = {}) {
   return browser;
 }
 
-/** Starts it with a profile of its own, which goes with it. */
+/** Starts Firefox with a temporary profile, which `close` deletes. */
 export async function launch() {
   const profile = mkdtempSync(join(tmpdir(), "cachelet-firefox-"));
   const browser = await launchIn(profile);
@@ -248,7 +248,7 @@ export async function launch() {
   return { ...browser, close };
 }
 
-/** As a program that can be killed: `kill` ends it as a crash does, with everything it has started. */
+/** Starts Firefox for crash tests. `kill` kills it together with all its child processes. */
 export async function startIn(profile) {
   const context = await launchIn(profile);
   return { context, kill: context.kill };

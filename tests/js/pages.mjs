@@ -1,9 +1,10 @@
-// Pages of browsers that Playwright does not drive, with what the suites use of its pages. A driver makes a class of its own that
-// knows how its browser is told: `run(source, given)` calls a function of one text in the page, and answers the text that it promises.
+// The part of Playwright's Page API that the suites use, for browsers that Playwright does not drive. Each driver
+// subclasses `Page`. Its `run(source, given)` calls a function in the page with one string, and resolves to the string
+// that the function returns.
 import { EventEmitter } from "node:events";
 import { until } from "../support/wait.mjs";
 
-/** How a value crosses as text: JSON, in which what is undefined stays so and what is no data becomes an empty object. */
+/** Serializes a value as JSON. `undefined` is preserved, and class instances become empty objects. */
 const write = (value) =>
   JSON.stringify(value, (_, one) => {
     if (one === undefined) return { $: "undefined" };
@@ -60,32 +61,32 @@ export class Page extends EventEmitter {
     return new Promise((done) => this.once(name, done));
   }
 
-  /** Gives the page a function that tells this program something; it promises nothing but to have said it. */
+  /** Gives the page a function that sends a value to `work`. Unlike in Playwright, the page gets no result. */
   async exposeFunction(name, work) {
     this.#exposed.set(name, work);
     await this.expose(name);
   }
 
-  /** What a page said through such a function. */
+  /** Called by the driver when the page calls an exposed function. */
   told(name, text) {
     void this.#exposed.get(name)?.(JSON.parse(text));
   }
 
   async close() {
-    // As in Playwright it may be closed twice.
+    // As in Playwright, a page may be closed twice.
     if (this.#isClosed) return;
     this.#isClosed = true;
     await this.end();
   }
 }
 
-/** A program's process group, which ends as a crash would end it, and with this program. */
+/** Manages a child's process group, which gets SIGKILL on `kill()` or when this process exits. */
 export function ending(child) {
   const end = () => {
     try {
       process.kill(-child.pid, "SIGKILL");
     } catch {
-      // It is gone.
+      // The group has already exited.
     }
   };
   process.once("exit", end);

@@ -1,13 +1,14 @@
-// Ports for servers that tests start. One that the system chose may be given out again before its server listens, so these lie below the
-// system's own. A process takes them out of blocks, and owns a block by listening on its first port.
+// Allocates ports for the servers that tests start. The system can reassign an ephemeral port before a server listens
+// on it, so these ports lie below the ephemeral range. A process takes them from blocks, and reserves a block by
+// listening on its first port.
 import { createServer } from "node:net";
 
 const FIRST = 11_000;
 const BLOCK = 50;
-/** A cluster's bus is so far behind its node's port. No block lies there. */
+/** The offset of a cluster bus port from its node's port. No block overlaps the bus ports. */
 const BUS = 10_000;
 
-/** A server that listens on a port; undefined where that is taken. */
+/** Resolves to a server that listens on the port, or to undefined if the port is taken. */
 const listen = (port) =>
   new Promise((answer) => {
     const server = createServer().listen(port, "127.0.0.1");
@@ -21,7 +22,7 @@ async function isFree(port) {
 
 let [next, end] = [0, 0];
 
-/** The first of so many ports in a row that nobody listens on, nor on those of their bus. */
+/** Returns the first of `count` consecutive free ports, whose cluster bus ports are free too. */
 export async function freePort(count = 1) {
   for (let tries = 0; tries < 1000; tries++) {
     if (next + count > end) {

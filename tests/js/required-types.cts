@@ -1,4 +1,4 @@
-// The types of a program that requires the package. Compiled, not run: see tests/packaging/types.mjs.
+// The types that a CommonJS program sees. Compiled, not run: see tests/packaging/types.mjs.
 import { type Cachelet, open, openSync, ReplyError } from "cachelet";
 import inline = require("cachelet/inline");
 import { restHandler } from "cachelet/http";

@@ -1,5 +1,5 @@
-// What the types of cachelet/slim say. Compiled, not run, against the installed package: see tests/packaging/types.mjs. A line
-// below @ts-expect-error that compiles is a failure.
+// The types of cachelet/slim. Compiled, not run, against the installed package: see tests/packaging/types.mjs. The test
+// fails if a line below @ts-expect-error compiles.
 import { restHandler } from "cachelet/http";
 import { openSessions } from "cachelet/session";
 import { loadEngine, open, openSync, type Cachelet, type Portable } from "cachelet/slim";
@@ -22,7 +22,7 @@ export async function slim(): Promise<void> {
   await own.xread({ s: "0" });
   // @ts-expect-error and in chains
   db.pipeline().pfadd("h", "a");
-  // It is a client for all that takes one.
+  // A slim client is accepted wherever a client is expected.
   restHandler(db, { token: value ?? String(raw) + sum });
   const shared = await openShared("app", { storage: indexedDB("app"), module: await loadEngine() });
   await shared.close();

@@ -1,4 +1,4 @@
-// WebKitGTK for tests, in windows of our own (webkit-view.py) on a screen that nobody sees. Its pages are those of pages.mjs.
+// Drives WebKitGTK through webkit-view.py, on a virtual display. Its pages extend the class in pages.mjs.
 import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { ask, find } from "../../scripts/shell.mjs";
 import { ending, Page } from "./pages.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
-// Debian's own: its libraries are not for others.
+// Debian's Python, because other installations cannot import its GTK bindings.
 const python = "/usr/bin/python3";
 const screens = find("Xvfb");
 if (!screens || ask(python, ["-c", "import gi; gi.require_version('WebKit2', '4.1')"]) === null) {
@@ -52,13 +52,13 @@ class WebKitPage extends Page {
   }
 }
 
-/** Deletes what sites have stored, as the user does. */
+/** Clears the storage of all sites, as a user would. */
 export const clear = (page) => page.ask("clear");
 
-/** Ends a page's process. */
+/** Kills a page's process. */
 export const crash = (page) => page.ask("crash");
 
-/** Starts it with a profile in a folder. */
+/** Starts WebKit with the profile in this directory. */
 export async function launchIn(profile) {
   mkdirSync(profile, { recursive: true });
   const screen = spawn(screens, ["-displayfd", "3", "-screen", "0", "1280x900x24", "-nolisten", "tcp"], {
@@ -132,7 +132,7 @@ export async function launchIn(profile) {
   };
 }
 
-/** Starts it with a profile of its own, which goes with it. */
+/** Starts WebKit with a temporary profile, which `close` deletes. */
 export async function launch() {
   const profile = mkdtempSync(join(tmpdir(), "cachelet-webkit-"));
   const browser = await launchIn(profile);
@@ -143,7 +143,7 @@ export async function launch() {
   return { ...browser, close };
 }
 
-/** As a program that can be killed: `kill` ends it as a crash does, with everything it has started. */
+/** Starts WebKit for crash tests. `kill` kills it together with all its child processes. */
 export async function startIn(profile) {
   const context = await launchIn(profile);
   return { context, kill: context.kill };

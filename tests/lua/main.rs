@@ -1,6 +1,8 @@
-//! The machine beside a real Lua 5.1, and beside redis-server for what only that has. Both run the same generated
-//! programs and must print the same lines. `npm test -- lua` runs a short row; `CACHELET_LUA_LINES=1000000 npm test --
-//! lua` a long one. `CACHELET_LUA_SEED` chooses another row.
+//! Compares Cachelet's Lua VM with Lua 5.1, and with redis-server for the features that only Redis has. Both sides run
+//! the same generated programs and must print the same lines.
+//!
+//! `npm test -- lua` is a short run, and `CACHELET_LUA_LINES=1000000 npm test -- lua` a long one. `CACHELET_LUA_SEED`
+//! selects other programs.
 
 use cachelet::lua::{Machine, Outcome, Value};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -8,7 +10,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Lines that may differ: what the real one's contains, and why.
+/// Lines that may differ: a substring of the reference's line, and the reason.
 const DIFFERENCES: &[(&str, &str)] = &[
     ("nesting of [[...]] is deprecated", "lua5.1 rejects [[ in a long string, but Redis accepts it"),
     (
@@ -19,7 +21,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
 
 const PRELUDE: &str = include_str!("prelude.lua");
 
-/// Programs by name, each a generator of its own, with how many lines it prints for a step, about.
+/// The generator programs: name, source, and the approximate number of lines printed per step.
 const PROGRAMS: [(&str, &str, u64); 9] = [
     ("expressions", include_str!("expressions.lua"), 1),
     ("formats", include_str!("formats.lua"), 1),
@@ -33,7 +35,7 @@ const PROGRAMS: [(&str, &str, u64); 9] = [
 ];
 const LIBRARIES: (&str, &str, u64) = ("libraries", include_str!("libraries.lua"), 1);
 
-/// Globals of their own for programs that run where those are protected. What they print is what they return.
+/// Gives a program writable globals where the real ones are protected. `print` collects the lines that it returns.
 const SANDBOX: &str = r#"local lines = {}
 local env = setmetatable({print = function(s) lines[#lines + 1] = s end}, {__index = function(_, k) return rawget(_G, k) end})
 env.loadstring = function(s, n) local f, m = loadstring(s, n) if f then setfenv(f, env) end return f, m end
@@ -44,7 +46,7 @@ fn setting(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
 
-/// Says how two texts differ; how many lines that are not explained.
+/// Prints how two outputs differ, and returns the number of unexplained lines.
 fn compare(name: &str, seed: u64, real: &[u8], ours: &[u8]) -> usize {
     let (mut failed, mut explained) = (0, 0);
     let lines = |text: &[u8]| String::from_utf8_lossy(text).lines().map(str::to_owned).collect::<Vec<_>>();
@@ -68,7 +70,7 @@ fn compare(name: &str, seed: u64, real: &[u8], ours: &[u8]) -> usize {
     failed
 }
 
-/// What a program prints here, run as the main program of a Lua is.
+/// Runs a program on Cachelet's VM as a standalone Lua would, and returns what it prints.
 fn print(source: &str) -> Vec<u8> {
     let mut machine = Machine::new(1 << 30);
     let (globals, print) = (machine.globals(), machine.host_function(0));
@@ -125,7 +127,7 @@ fn programs_print_what_lua_prints() {
     assert_eq!(failed, 0, "lines differ");
 }
 
-/// A redis-server of this test's own, which ends with it.
+/// A redis-server that is killed when dropped.
 struct Server {
     child: Child,
     stream: BufReader<TcpStream>,
@@ -156,7 +158,7 @@ impl Server {
         }
     }
 
-    /// What a script returns: a string.
+    /// Runs a script that returns a string.
     fn eval(&mut self, script: &str) -> Vec<u8> {
         let request = format!("*3\r\n$4\r\nEVAL\r\n${}\r\n{script}\r\n$1\r\n0\r\n", script.len());
         self.stream.get_mut().write_all(request.as_bytes()).expect("it reads");
@@ -177,7 +179,7 @@ impl Drop for Server {
     }
 }
 
-/// What a program returns here, in globals that are protected as those of scripts.
+/// Runs a script on Cachelet's VM with protected globals, as EVAL does, and returns its result.
 fn evaluate(script: &str) -> Vec<u8> {
     let mut machine = Machine::new(1 << 30);
     let globals = machine.globals();
@@ -202,7 +204,7 @@ fn scripts_return_what_redis_returns() {
     let lines = setting("CACHELET_LUA_LINES", 20_000) / 2;
     let first = setting("CACHELET_LUA_SEED", 1);
     let mut failed = 0;
-    // Half of the lines are for the libraries: nothing else has them.
+    // The Redis libraries get half of the lines, because no other reference has them.
     let shares = PROGRAMS.map(|program| (program, lines / 2 / PROGRAMS.len() as u64));
     for ((name, program, weight), share) in shares.into_iter().chain([(LIBRARIES, lines / 2)]) {
         let mut left = share / weight;

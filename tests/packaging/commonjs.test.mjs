@@ -1,4 +1,4 @@
-// require("cachelet") in Node: the same databases, stores and servers as through import, and the same error classes.
+// require("cachelet") in Node provides the same databases, stores, servers and error classes as import.
 import { strict as assert } from "node:assert";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,4 +1,4 @@
-// The projects under examples/, as whoever copies them has them: installed, type-checked and run.
+// Installs, type-checks and runs the projects under examples/, as a user who copies them would.
 // needs: chromium, recent-node
 import { strict as assert } from "node:assert";
 import { spawn } from "node:child_process";

@@ -1,5 +1,5 @@
-// CacheletObject shares its names with the classes that users derive from it. What it has beyond the first release begins with `cachelet`,
-// which users leave alone.
+// CacheletObject shares its member names with users' subclasses. To avoid collisions, every member added after the
+// first release must start with `cachelet`.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../scripts/shell.mjs";

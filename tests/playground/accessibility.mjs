@@ -1,4 +1,4 @@
-// What keeps somebody out of a page, by WCAG 2.2 AA and best practices, as axe-core finds it.
+// Finds accessibility violations with axe-core, by WCAG 2.2 AA and its best practices.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 

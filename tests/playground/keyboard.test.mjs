@@ -1,5 +1,5 @@
-// Every lesson of the playground, done by keyboard alone in a real Chromium, with the solutions that the lessons bring: at a desk, where
-// axe-core looks at each, and on a phone without a network.
+// Completes every playground lesson with the keyboard alone in Chromium, using the lessons' own solutions: on a
+// desktop, where axe-core checks each lesson, and on a phone that is offline.
 // needs: chromium
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -9,9 +9,9 @@ import { barriers } from "./accessibility.mjs";
 import { launch } from "../js/chromium.mjs";
 import { lessons } from "./lessons/play.mjs";
 
-/** Longest wait for anything, in milliseconds: machines may be slow. */
+/** Generous, because machines may be slow. */
 const PATIENCE = 120_000;
-/** What moves the clock, largest first. */
+/** The buttons that advance the clock, with their seconds, largest first. */
 const CLOCK = [
   [3600, "+1 h"],
   [60, "+1 min"],
@@ -37,13 +37,13 @@ function isStepInView() {
   return step.top >= panel.top && (step.bottom <= panel.bottom || step.top < panel.top + 10);
 }
 
-/** Somebody who has a keyboard and nothing else. */
+/** A user who has only a keyboard. */
 class Learner {
   constructor(page) {
     this.page = page;
   }
 
-  /** Walks to an element as Tab does, or Shift+Tab, and back from there. */
+  /** Presses `key`, Tab or Shift+Tab, until the element has the focus. */
   async reach(selector, key = "Tab") {
     const isThere = () => this.page.evaluate((selector) => document.activeElement.matches(selector), selector);
     for (let presses = 0; !(await isThere()); presses++) {
@@ -62,7 +62,7 @@ class Learner {
     if ((await this.page.getAttribute(button, "aria-pressed")) !== "true") await this.press(button, "Shift+Tab");
   }
 
-  /** Does what a line of a solution says. */
+  /** Performs one line of a solution. */
   async perform(line) {
     const [, console = "A", bare] = NAMED.exec(line);
     const [, control, what] = /^(wait|kill|unplug|start|cut|join|traffic|reprice|burst)\b ?(.*)$/.exec(bare) ?? [];
@@ -73,7 +73,7 @@ class Learner {
           await this.press(`#time button[data-name="${name}"]`);
       }
     } else if (control) {
-      // What can happen to one of several servers stands there while its console is chosen.
+      // A server's controls are shown only while its console is selected.
       if (what) await this.choose(what);
       await this.press(`#time button[data-name="${control}"]`);
     } else {
@@ -88,7 +88,7 @@ class Learner {
     }
   }
 
-  /** Does a lesson, and begins the next if there is one; `look` is called once its first step is on the way. */
+  /** Completes a lesson and opens the next one, if any. `look` is called after the first step is solved. */
   async learn(lesson, look = async () => {}) {
     const { page } = this;
     await page.locator("#task h2", { hasText: lesson.title }).waitFor();
@@ -105,7 +105,7 @@ class Learner {
           ),
         );
       if (at === 0) await look();
-      // Enter at the prompt goes on; so does the button.
+      // Both Enter at the prompt and the button continue to the next step.
       if (await page.evaluate(() => document.activeElement.id === "line")) await page.keyboard.press("Enter");
       else await this.press(".praise button", "Shift+Tab");
     }
@@ -119,7 +119,7 @@ class Learner {
   }
 }
 
-/** A first visit, from which the learner goes to the first lesson. */
+/** Opens the first lesson from the home page. */
 async function begin(page) {
   await page.waitForSelector("#figures:not(:empty)", { state: "attached" });
   const learner = new Learner(page);
@@ -137,7 +137,7 @@ test("every lesson is done by keyboard alone at a desk, and keeps nobody out, in
   const learner = await begin(page);
   const found = {};
   for (const [at, lesson] of lessons.entries()) {
-    // Every other one in the dark: page.test.mjs looks at each kind of view in both.
+    // Lessons alternate between light and dark mode. page.test.mjs checks each kind of view in both.
     await page.emulateMedia({ colorScheme: at % 2 === 0 ? "light" : "dark" });
     await learner.learn(lesson, async () => {
       const all = await barriers(page, ["#task", "#view"]);

@@ -1,5 +1,5 @@
-// The playground in a real Chromium: time, crashes, links, frames, and whether each view is there for everybody. keyboard.test.mjs does the
-// lessons. CACHELET_SCREENSHOT=folder keeps a picture of every view.
+// The playground in Chromium: time, crashes, share links, embedding and the accessibility of each view.
+// keyboard.test.mjs completes the lessons. CACHELET_SCREENSHOT=folder saves a picture of every view.
 // needs: chromium
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -450,7 +450,7 @@ for (const colorScheme of ["light", "dark"]) {
       await page.click("#zrange .try");
       await page.frameLocator("#beside iframe").locator("#figures:not(:empty)").waitFor({ state: "attached" });
       await look("console beside a command", page.frames().at(-1));
-      // One command is as good as hundreds, which take long to look at.
+      // One command represents the hundreds of others, which would take long to check.
       await page.evaluate(() =>
         [...document.querySelectorAll("details[hidden], #all tr:nth-child(n + 9)")].forEach((one) => one.remove()),
       );

@@ -1,8 +1,10 @@
-// The kinds of project that people add the package to. Each is installed and built with its tools as published, and must answer.
+// The kinds of project that users add the package to. Each is installed and built with its published tools, and must
+// get a reply from the database.
 //
-// `packages` are installed beside cachelet; `files` are written; `build` is run; then either `run` prints "PONG 1", or a page does as its
-// title: one of the folder `site`, or one that the command `serve` has on the port of CACHELET_PORT; or `check` tries the project in a
-// way of its own. `downloads` lists the engines that the page must download, and `emits` those that `site` must contain.
+// `packages` are installed beside cachelet, `files` are written, and `build` is run. Then `run` must print "PONG 1", or
+// a page must show it as its title. That page is in the folder `site`, or is served by the command `serve` on the port
+// CACHELET_PORT. Alternatively, `check` tests the project in its own way. `downloads` lists the engines that the page
+// must download, and `emits` those that `site` must contain.
 import { adapterProjects } from "./adapters.mjs";
 import { bundlerProjects } from "./bundlers.mjs";
 import * as nextCache from "./next-cache.mjs";

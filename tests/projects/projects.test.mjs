@@ -1,6 +1,7 @@
-// Makes a project of each kind in an empty folder, installs the packed package there and sees it answer: `node tests/projects/projects.test.mjs
-// [word...]`. Prints how long it took from the empty folder to the first reply, and the bytes that a site emits and downloads.
-// CACHELET_TARBALL is the path of another packed package to install, for comparisons.
+// Creates a project of each kind in an empty folder, installs the packed package there and checks that it replies:
+// `node tests/projects/projects.test.mjs [word...]`. Prints the time from the empty folder to the first reply, and the
+// bytes that a site emits and downloads. CACHELET_TARBALL is the path of another packed package to install, for
+// comparisons.
 // needs: chromium, recent-node
 import { spawn } from "node:child_process";
 import {
@@ -49,14 +50,14 @@ export async function useRecentNode() {
   process.env.PATH = dirname(await recentNode()) + delimiter + process.env.PATH;
 }
 
-/** Tries the kinds; how many held. */
+/** Tests the named kinds of project, and counts passes and failures. */
 export async function tryAll(names) {
   const browser = await launch();
   const counts = { passed: 0, failed: 0 };
   try {
     for (const name of names) {
       const begun = performance.now();
-      // Far from this project, whose packages a lookup would find otherwise.
+      // Outside this repository, so that module resolution cannot find its packages.
       const folder = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-project-")));
       const { PATH } = process.env;
       const { text, sizes = "" } = await project(kinds[name], folder, browser).catch((error) => ({
@@ -128,7 +129,7 @@ export async function install(folder, packages = {}) {
   );
 }
 
-/** A command's output; throws it where the command fails. */
+/** Returns a command's output, or throws an error that contains it if the command fails. */
 export function shell(cwd, command, port = "") {
   const child = spawn(command, {
     cwd,
@@ -151,7 +152,7 @@ export function shell(cwd, command, port = "") {
     try {
       process.kill(-child.pid, "SIGKILL");
     } catch {
-      // It is gone.
+      // The process has already exited.
     }
   };
   const timer = setTimeout(end, 240_000);
@@ -184,7 +185,7 @@ async function fromFiles(site, browser) {
   }
 }
 
-/** What `visit` comes to while a command serves on the port that it is given. */
+/** Returns the result of `visit`, which runs while a command serves on the port that it is given. */
 export async function served(folder, command, visit) {
   const port = await freePort();
   const running = shell(folder, `npx --no-install ${command}`, String(port));

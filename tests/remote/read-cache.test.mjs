@@ -1,4 +1,4 @@
-// cachelet/remote against both servers: replies are kept until their keys change.
+// The read cache of cachelet/remote, against Redis and Cachelet: replies are cached until their keys change.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -27,7 +27,7 @@ after(async () => {
 
 for (const name of ["redis-server", "cachelet"]) {
   const url = (rest = "") => `redis://127.0.0.1:${ports[name]}${rest}`;
-  /** Two clients, one of which keeps nothing, and how often the server ran a command. */
+  /** Returns a caching client, one without a cache, and a function that counts the server's calls of a command. */
   const begin = async (context, database = "") => {
     const [db, other] = [await connect(url(database)), await connect(url(database), { kept: 0 })];
     context.after(() => Promise.all([db.close(), other.close()]));
@@ -41,7 +41,7 @@ for (const name of ["redis-server", "cachelet"]) {
     const { db, other, count } = await begin(context);
     await other.set("a", "1");
     await other.hset("h", { f: "1" });
-    // From when the server has agreed to tell of changes.
+    // Caching starts once the server has enabled tracking.
     await until(async () => {
       const gets = await count("get");
       await Promise.all([db.get("a"), db.get("a")]);
@@ -50,7 +50,7 @@ for (const name of ["redis-server", "cachelet"]) {
     });
     const gets = await count("get");
     for (let i = 0; i < 100; i++) assert.equal(await db.get("a"), "1");
-    // A server that was silent for long is asked again, as on a machine that stood still.
+    // The client asks again after a long silence from the server, which a stalled machine can cause.
     assert.ok((await count("get")) < gets + 10);
     const all = await db.hgetall("h");
     all.f = "changed by its reader";

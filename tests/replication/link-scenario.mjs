@@ -1,7 +1,10 @@
-// Has a database ask another server through a link; runs in Node, Deno and workerd alike.
+// Makes a database send commands to another server over a link. Runs in Node, Deno and workerd.
 const text = new TextDecoder();
 
-/** What a database of `cachelet` answers to inline commands, sent over a stream in memory. `dial` replaces the platform's sockets. */
+/**
+ * Sends inline commands to a new database over an in-memory stream, and returns its output. `dial` replaces the
+ * platform's sockets.
+ */
 export async function told(cachelet, lines, dial) {
   const db = await cachelet.open({ config: { "enable-debug-command": "yes" }, ...(dial ? { dial } : {}) });
   const { readable, writable } = cachelet.streamTo(db.instance);

@@ -1,4 +1,4 @@
-// Links: the engine asks for a connection to another server, and each platform makes it.
+// Links are outgoing connections: the engine requests one, and the platform opens it.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** A list grows over a link, and the client's next command waits for the reply. */
+/** Pushes to a list over a link. The client's next command must wait for that reply. */
 const lines = (name) => [`DEBUG LINK 127.0.0.1 ${server.port} RPUSH ${name} a b`, "PING"];
 const reply = ":2\r\n+PONG\r\n+OK\r\n";
 
@@ -43,7 +43,7 @@ test("a server that hangs up, with its reply or without one, ends the link and n
       told(cachelet, [`DEBUG LINK 127.0.0.1 ${rude.address().port} ${at % 2 ? "ECHO a" : "PING"}`]),
     ),
   );
-  // What Node would throw comes a turn later.
+  // An uncaught socket error would be thrown in a later turn of the event loop.
   await sleep(100);
   rude.close();
   assert.deepEqual(

@@ -1,5 +1,5 @@
-// A program whose database follows a real server: reads from memory, writes that the master does and that are there when their promise
-// resolves.
+// An in-process database that replicates a Redis server. Reads are local. Writes are forwarded to the master, and are
+// visible locally when their promise resolves.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

@@ -1,5 +1,5 @@
-// Replication with real servers: Cachelet and redis-server follow each other, in chains, over links that are cut, and hold the same
-// data once they are still.
+// Replication between Cachelet and real servers, in both directions, in chains and across disconnections. All servers
+// must have the same data once writes stop.
 // needs: redis-server, redis70-server, valkey-server
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ test("a database follows a redis-server: what is there, and what follows", async
   const master = await redis();
   await writeTo(master, seed);
   const replica = await cachelet("--replicaof", "127.0.0.1", master.port);
-  // What is right is what a replica of the master's own kind has: 7.4.1 does not tell of all that it does to fields that expire.
+  // A Redis replica is the reference, because 7.4.1 does not replicate all changes to expiring hash fields.
   const twin = await redis("--replicaof", "127.0.0.1", master.port);
   for (const one of [replica, twin]) await connected(one);
   await settled(twin, replica);
@@ -129,7 +129,7 @@ test("a replica that is killed goes on from its log, without a snapshot", async 
   await connected(before);
   await writeTo(master, seed + 80, 500, { timedFields: false });
   await settled(master, before);
-  // Written every second at the latest.
+  // The log is written at least once a second.
   await until("the log is durable", async () =>
     /aof_pending_bio_fsync:0/.test(await before.call("INFO", "persistence")),
   );
@@ -192,7 +192,7 @@ test("who has to know a snapshot's length gets one that redis-server loads, whil
   socket.on("data", (more) => (bytes = Buffer.concat([bytes, more])));
   socket.write("SYNC\r\n");
   const size = await until("the length is there", () => /^\n+\$(\d+)\r\n/.exec(bytes.toString("latin1", 0, 10_000)));
-  // It is of the instant at which it was asked for.
+  // The snapshot must show the data at the time of the SYNC.
   for (let at = 0; at < 500; at++) await master.call("SET", `key:${at * 97}`, "changed");
   const end = size[0].length + Number(size[1]);
   await until("the stream follows", () => bytes.includes("key:48403", end));
@@ -233,7 +233,7 @@ test("what WAIT 1 acknowledged is at the replica with the highest offset when th
       if ((await master.call("WAIT", 1, 1000)) !== "0") acknowledged = number;
     }
   };
-  // It ends with its connection.
+  // The loop ends when its connection closes.
   void count().catch(() => {});
   await until("writes are acknowledged", () => acknowledged > 100);
   await master.stop("SIGKILL");
@@ -255,7 +255,8 @@ test("Valkey follows, and is followed", async () => {
 
 test("redis-server 7.0 follows, and is followed", async () => {
   const { redis: older } = served(old);
-  // Their digests have scores in other digits: the ends of a chain are compared. The last one has the middle one's snapshot.
+  // Redis 7.0 formats scores differently in its digest, so only the ends of a chain are compared. The last server loads
+  // the middle one's snapshot.
   for (const [first, middle, last] of [
     [await cachelet(), await older(), await cachelet()],
     [await older(), await cachelet(), await older()],

@@ -1,4 +1,4 @@
-// Servers of both kinds that follow each other, and clients that write whatever comes to their minds.
+// Helpers for replication tests: Cachelet and Redis servers, and clients that send random writes.
 import { readFileSync } from "node:fs";
 import { after } from "node:test";
 import { hasMixedScores, LEFT_OUT } from "../js/oracle/differences.mjs";
@@ -11,7 +11,10 @@ export { until };
 
 const text = (reply) => (reply instanceof Uint8Array ? Buffer.from(reply).toString("latin1") : String(reply));
 
-/** Starts servers that are ended behind the tests of a file: `redis(...options)`, which may be another program, and `cachelet(...options)`. */
+/**
+ * Returns `redis(...options)` and `cachelet(...options)`, which start servers that stop after the file's tests.
+ * `program` replaces redis-server.
+ */
 export function served(program) {
   const { servers, redis } = servedRedis(program);
   const started = [];
@@ -30,13 +33,13 @@ export function served(program) {
 const named = (kind, server) =>
   Object.assign(server, { kind, call: (...args) => server.link.call(...args).then(text) });
 
-/** INFO's fields of replication. */
+/** Returns the fields of INFO replication. */
 export async function standing(server) {
   const lines = (await server.call("INFO", "replication")).split("\r\n").filter((line) => line.includes(":"));
   return Object.fromEntries(lines.map((line) => [line.slice(0, line.indexOf(":")), line.slice(line.indexOf(":") + 1)]));
 }
 
-/** Has `replica` follow `master`; resolves when it is connected. */
+/** Makes `replica` replicate `master`, and waits until it is connected. */
 export async function follow(replica, master) {
   await replica.call("REPLICAOF", "127.0.0.1", master.port);
   await connected(replica);
@@ -48,7 +51,7 @@ export const connected = (replica) =>
     async () => (await standing(replica)).master_link_status === "up",
   );
 
-/** Waits until all servers have the first one's data; says what differs where they never do. */
+/** Waits until all servers have the first one's data. On a timeout, the error lists the differences. */
 export async function settled(master, ...replicas) {
   const digest = (server) => server.call("DEBUG", "DIGEST");
   for (const replica of replicas) {
@@ -82,7 +85,7 @@ async function differences(master, replica) {
   return found.slice(0, 10);
 }
 
-/** A value in words; of a hash each field with its expiry. */
+/** Describes a value for an error message. For a hash, lists each field with its expiry time. */
 async function described(link, key) {
   const type = text(await link.call("TYPE", key));
   const shown = async () => {
@@ -121,9 +124,9 @@ const isData = ({ name, group, flags }) =>
 const data = declarations.filter((command) => isData(command) || /^(flushdb|flushall|swapdb)$/.test(command.name));
 
 /**
- * Commands on data that begin with a seed: those of 7.4, or with `newer` all that 7.4 can replay. Without `timedFields` no field of a
- * hash gets an expiry: 7.4.1 does not tell its replicas of all that it does to those. `plainNumbers` leaves out
- * hexadecimal and padded numbers, which Redis 7.4 accepts as scores and Valkey 9 rejects.
+ * A seeded generator of data commands: those of Redis 7.4, or with `newer`, all whose effects 7.4 can replay. Without
+ * `timedFields`, no hash field gets a TTL, because 7.4.1 does not replicate all changes to such fields. `plainNumbers`
+ * leaves out hexadecimal and padded numbers, which Redis 7.4 accepts as scores and Valkey 9 rejects.
  */
 export function writer(seed, { newer = false, timedFields = true, plainNumbers = false } = {}) {
   // Redis 7.4 has no equivalent of JSON, of the newer stream state, or of the options that trim around it.

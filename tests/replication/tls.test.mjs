@@ -1,4 +1,4 @@
-// Replication and sentinels by TLS, as `tls-replication` has it, with real servers.
+// Replication and Sentinel with `tls-replication`, between Cachelet and Redis.
 // needs: openssl, redis-server
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -53,7 +53,7 @@ test("by TLS: both kinds of servers follow each other, and both kinds of sentine
   const port = await switched(sentinels, master.tlsPort);
   const next = replicas.find(({ tlsPort }) => tlsPort === port);
   await until("it is the master", async () => {
-    // Who changes roles sends its clients away.
+    // A server disconnects its clients when its role changes.
     const link = await Link.open(next.port);
     const role = await link.call("ROLE").catch(() => []);
     link.close();

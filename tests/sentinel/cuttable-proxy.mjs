@@ -1,12 +1,13 @@
-// A cable to a server on this machine, which can be cut: connections stay then, and nothing passes until it is mended.
+// A TCP proxy that simulates a network partition. After `cut()`, connections stay open but deliver nothing until
+// `mend()`.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { freePort } from "../clients/_server.mjs";
 
-/** Passes what comes to its own `port` on to the server at `target`. */
+/** Forwards connections from its own `port` to the local port `target`. */
 export async function cableTo(target) {
   const sockets = new Set();
-  /** What waits while the cable is cut. */
+  /** The writes and closes that are held back during a partition. */
   let held;
   const pass = (step) => (held ? held.push(step) : step());
   const port = await freePort();

@@ -1,4 +1,4 @@
-// Sentinels of both kinds in groups: they fail over masters of both kinds, and clients of three libraries go on writing.
+// Groups of Cachelet and Redis sentinels fail over masters of both kinds, while three client libraries keep writing.
 // needs: python, redis-server
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -19,7 +19,7 @@ import { sleep } from "../support/wait.mjs";
 
 const { redis, cachelet } = served();
 const running = [];
-// Their masters' ports may be other servers' next.
+// Sentinels must stop, because later tests may reuse the ports of their masters.
 afterEach(() => Promise.all(running.splice(0).map((one) => one.stop())));
 
 const group = async (...args) => {
@@ -28,7 +28,7 @@ const group = async (...args) => {
   return sentinels;
 };
 
-/** INFO of replication through a connection of its own: who changes roles sends its clients away. Nothing where that fails. */
+/** Returns INFO replication, or "" on failure. It uses a new connection, because a role change disconnects clients. */
 async function roleOf(port, password) {
   const link = await Link.open(port).catch(() => undefined);
   try {
@@ -41,14 +41,14 @@ async function roleOf(port, password) {
   }
 }
 
-/** Clients that count up until they are stopped; `written()` says how far each is. */
+/** Starts clients that each increment a counter until they are stopped. `counts` has their latest values. */
 function writers(ports) {
   const counts = { ioredis: 0, "node-redis": 0, "redis-py": 0 };
   const sentinels = ports.map((port) => ({ host: "127.0.0.1", port }));
   let isOver = false;
   const write = async (name, incr) => {
     while (!isOver) {
-      // What fails while there is no master is written again.
+      // Writes fail while there is no master, and are retried.
       counts[name] = Number(await incr().catch(() => counts[name]));
       await sleep(50);
     }
@@ -70,7 +70,7 @@ function writers(ports) {
   );
   return {
     counts,
-    /** Waits until each has written some more. */
+    /** Waits until every client has made more writes. */
     goOn: async () => {
       const before = { ...counts };
       for (const name of Object.keys(counts))
@@ -186,7 +186,7 @@ for (const kind of ["cachelet", "redis"]) {
     const [master, replica, dir] = [await redis(), await cachelet(), folder()];
     await follow(replica, master);
     const at = (name) => join(dir, name);
-    // One that fails by 1 is run again.
+    // A script that exits with 1 is retried.
     writeFileSync(at("notify"), `#!/bin/sh\necho "$@" >> ${at("events")}\ntest "$1" != +switch-master || exit 3\n`, {
       mode: 0o755,
     });
@@ -238,7 +238,7 @@ test("masters and replicas are called by their names where sentinels resolve tho
   assert.match(sentinel.file(), /^sentinel monitor mymaster localhost /m);
 });
 
-/** What both kinds answer alike; words are parted by blanks. */
+/** Commands that both kinds of sentinel must answer identically. Arguments are separated by spaces. */
 const LINES = `
 ROLE | SENTINEL | SENTINEL foo | SENTINEL MASTER | SENTINEL MASTER nope | SENTINEL REPLICAS nope | SENTINEL SENTINELS nope
 SENTINEL GET-MASTER-ADDR-BY-NAME nope | SENTINEL GET-MASTER-ADDR-BY-NAME m | SENTINEL CKQUORUM nope | SENTINEL CKQUORUM m
@@ -263,7 +263,7 @@ SELECT 1 | RESET | SUBSCRIBE | CLIENT NO-TOUCH on | COMMAND COUNT | ACL WHOAMI
 `;
 
 test("commands and their errors are answered as by a real sentinel", async () => {
-  // A master that takes connections and says nothing: by one that speaks the two would meet.
+  // A master that accepts connections but never replies. Through a real one, the sentinels would discover each other.
   const silent = createServer((socket) => socket.on("error", () => {})).listen(0, "127.0.0.1");
   await once(silent, "listening");
   after(() => silent.close());

@@ -1,4 +1,4 @@
-// Groups of sentinels, Cachelet's and real ones, that watch one master.
+// Starts groups of Cachelet and Redis sentinels that monitor one master.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -14,7 +14,10 @@ export const until = (what, holds) => poll(what, holds, { timeoutMs: 300_000 });
 const text = (reply) =>
   reply instanceof Uint8Array ? Buffer.from(reply).toString() : Array.isArray(reply) ? reply.map(text) : reply;
 
-/** Starts a sentinel of one kind, `cachelet` or `redis`, with these lines of configuration behind `sentinel`, and `more` of others. */
+/**
+ * Starts a `cachelet` or `redis` sentinel. Each of `lines` is configured with the prefix `sentinel`, and each of `more`
+ * as it is.
+ */
 export async function startSentinel(kind, lines, more = []) {
   const port = await freePort();
   const file = join(folder(), "sentinel.conf");
@@ -47,7 +50,7 @@ export async function startSentinel(kind, lines, more = []) {
     });
     return text(reply);
   };
-  /** Names and values in turn as an object. */
+  /** Converts a flat list of names and values to an object. */
   const fields = (list) => Object.fromEntries(list.flatMap((name, at) => (at % 2 === 0 ? [[name, list[at + 1]]] : [])));
   return {
     kind,
@@ -57,7 +60,7 @@ export async function startSentinel(kind, lines, more = []) {
     file: () => readFileSync(file, "utf8"),
     master: async () => fields(await call("SENTINEL", "MASTER", "mymaster")),
     replicas: async () => (await call("SENTINEL", "REPLICAS", "mymaster")).map(fields),
-    /** The port of whom it takes for the master. */
+    /** The port of the master, according to this sentinel. */
     address: async () => Number((await call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))[1]),
     signal: (signal) => running.child.kill(signal),
     stop: async (signal = "SIGKILL") => {
@@ -70,8 +73,8 @@ export async function startSentinel(kind, lines, more = []) {
 }
 
 /**
- * Starts a sentinel of each kind that watches the same master as `mymaster`; resolves when all know each other and its replicas. `more()` has
- * other lines for one of them.
+ * Starts one sentinel for each entry of `kinds`, monitoring the master as `mymaster`. Resolves when all know each other
+ * and the replicas. `more()` returns additional configuration lines for each sentinel.
  */
 export async function startGroup(
   kinds,
@@ -92,7 +95,7 @@ export async function startGroup(
     ...lines,
   ];
   const group = await Promise.all(kinds.map(async (kind) => startSentinel(kind, config, await more())));
-  // A machine with much to do stops processes for seconds: no reason here to watch for half a minute without acting.
+  // A busy machine can pause a process for seconds, which must not cause 30 seconds of TILT mode.
   for (const sentinel of group) await sentinel.call("SENTINEL", "DEBUG", "tilt-trigger", 60_000, "tilt-period", 1000);
   for (const sentinel of group) {
     await until(`a ${sentinel.kind} sentinel knows all`, async () => {
@@ -104,7 +107,7 @@ export async function startGroup(
   return group;
 }
 
-/** Waits until all sentinels name the same new master; answers its port. */
+/** Waits until all sentinels name the same new master, and returns its port. */
 export const switched = (sentinels, old) =>
   until("all name a new master", async () => {
     const ports = await Promise.all(sentinels.map((sentinel) => sentinel.address()));

@@ -1,4 +1,4 @@
-// What clients change while `cachelet serve` runs, kept where Redis keeps it: users by ACL SAVE, parameters by CONFIG REWRITE.
+// `cachelet serve` persists runtime changes as Redis does: users with ACL SAVE, and parameters with CONFIG REWRITE.
 // needs: redis-server
 import assert from "node:assert/strict";
 import {
@@ -26,7 +26,7 @@ const file = (name, text) => {
   writeFileSync(path, text);
   return path;
 };
-/** Starts a server for `work`, and ends it. */
+/** Starts a server, runs `work` and stops the server. */
 const served = async (options, work) => {
   const server = await startServer(options);
   const raw = await Raw.open(server.port);
@@ -66,7 +66,7 @@ for (const [name, runner] of [
           [await ada.call("AUTH", "ada", "first"), await eve.call("AUTH", "eve", "second")],
           ["OK", "OK"],
         );
-        // What is wrong changes nothing.
+        // An invalid file changes nothing.
         writeFileSync(path, "user ada on\nuser ada off\nuse x\nuser bob +nothing\n");
         assert.equal(
           await ask("ACL", "LOAD"),

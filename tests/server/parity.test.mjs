@@ -1,4 +1,5 @@
-// What an administrator finds in the place of a redis-server: its parameters, figures and commands by name, and the redis.conf that was there.
+// Cachelet as a replacement for redis-server: it has the same parameters, INFO fields and command names, and accepts an
+// existing redis.conf.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -35,7 +36,7 @@ test("CONFIG SET takes and refuses the same values of every parameter that chang
   const [there, here] = (await ask("CONFIG", "GET", "*")).map((pairs) =>
     Object.fromEntries(names(pairs).map((name, index) => [name, String(pairs[2 * index + 1])])),
   );
-  // Where the server listens is said at its start.
+  // The listening addresses are set only at startup.
   const apart = /^(?:port|bind|tls-port)$/;
   const different = [];
   for (const name of Object.keys(there).filter((name) => name in here && !apart.test(name))) {
@@ -191,7 +192,7 @@ test("commands that a redis.conf renames or takes away are gone by their old nam
   await own.stop();
 });
 
-/** What stands in the redis.conf of 7.4's distribution, and so in those of Debian and of the container image, without the comments. */
+/** The redis.conf that ships with Redis 7.4, without comments. Debian's and the container image's are based on it. */
 const distributed = `bind 127.0.0.1 -::1
 protected-mode yes
 tcp-backlog 511

@@ -1,5 +1,5 @@
-// `cachelet serve` as people run it: in a pipe, in a terminal that is closed, under a parent that does not look after it,
-// ended while it starts. What it was told is there at the next start.
+// `cachelet serve` as a process: in a pipeline, in a terminal that is closed, under a parent that does not reap it, and
+// stopped during startup. Its data must be there at the next start.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,7 +14,7 @@ import { sleep, until } from "../support/wait.mjs";
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));
-/** What a test that failed may have left: processes with the moment of their start, since numbers are given out again. */
+/** Processes that a failed test may leave behind, with their start times, because process IDs are reused. */
 const started = new Map();
 after(() => {
   for (const [pid, start] of started) if (isRunning(pid) && startTime(pid) === start) process.kill(pid, "SIGKILL");
@@ -22,7 +22,7 @@ after(() => {
 });
 const fresh = () => mkdtempSync(join(root, "db-"));
 
-/** The number of a process that writes it to a file; whole, since 0 would be this one's whole group. */
+/** Reads a pidfile once it is complete. A process ID of 0 would signal this process's whole group. */
 const pidIn = async (path) => {
   let pid = 0;
   await until(
@@ -32,7 +32,7 @@ const pidIn = async (path) => {
   started.set(pid, startTime(pid));
   return pid;
 };
-/** What a later start finds under a key. */
+/** Starts a new server on the store, and returns the value of a key. */
 const found = async (storage, key) => {
   const server = await startServer({ args: ["--storage", storage] });
   const raw = await Raw.open(server.port);
@@ -47,7 +47,9 @@ for (const [name, runner] of [
   ["Deno", [deno, "run", "-A"]],
 ]) {
   describe(`a server in ${name}`, () => {
-    /** Starts one by a line of the shell, in which `"$@"` is the server; it has snapshots only, so that its end must write. */
+    /**
+     * Starts a server from a shell command, in which `"$@"` is the server. It has no log, so it must save on shutdown.
+     */
     const inShell = async (line, storage) => {
       const port = await freePort();
       const server = [
@@ -73,7 +75,7 @@ for (const [name, runner] of [
         detached: true,
         env: { ...process.env, LOG: `${storage}.log` },
       });
-      // A server writes its number when it listens.
+      // A server writes its pidfile once it listens.
       const pid = await pidIn(`${storage}.pid`);
       const raw = await Raw.open(port);
       assert.equal(await raw.call("SET", "a", "1"), "OK");
@@ -166,7 +168,7 @@ for (const [name, runner] of [
         assert.equal(await first.call("CONFIG", "SET", "tcp-keepalive", "60"), "OK");
         const second = await Raw.open(server.port);
         await second.call("PING");
-        /** Seconds until a client's connection is asked; of the kernel's list, whose clock runs at 100 Hz there. */
+        /** Seconds until a connection's next keepalive probe, from /proc/net/tcp, which counts in 1/100 s. */
         const left = (raw) => {
           const hex = (port) => port.toString(16).toUpperCase().padStart(4, "0");
           const line = readFileSync("/proc/net/tcp", "utf8")
@@ -194,7 +196,7 @@ for (const [name, runner] of [
         );
         started.set(child.pid, startTime(child.pid));
         const ended = once(child, "exit");
-        // As soon as the port is there.
+        // Sends SHUTDOWN as soon as the port accepts connections.
         for (let isSent = false; !isSent;) {
           const socket = connect(port, "127.0.0.1").on("error", () => {});
           isSent = await new Promise((done) =>

@@ -1,4 +1,5 @@
-// TLS and Unix sockets, set as Redis' own parameters say, for ioredis and `cachelet cli`; with a server in Node and in Deno.
+// TLS and Unix sockets, configured with Redis' parameters, for ioredis and `cachelet cli`. The server runs in Node and
+// in Deno.
 // needs: openssl
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

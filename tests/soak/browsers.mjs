@@ -1,4 +1,4 @@
-// IndexedDB in a page and OPFS in a worker of it, in a Chromium that is killed with everything it has started.
+// The soak driver for IndexedDB in a page and OPFS in its worker. Chromium is killed with all its child processes.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
@@ -93,7 +93,7 @@ export async function start(kind, folder, seed) {
     const session = await context.newCDPSession(page);
     return {
       async ask(name, ...args) {
-        // What a user does who clears a site's data. durable() returns when the database has noticed.
+        // Clears the site's data, as a user would. durable() returns when the database has noticed.
         if (name === "clear")
           await session.send("Storage.clearDataForOrigin", { origin: new URL(url).origin, storageTypes: "all" });
         return page.evaluate(([name, args]) => window.ask(name, args), [name === "clear" ? "durable" : name, args]);

@@ -1,12 +1,13 @@
-// Chains of two and three servers in every order that has a Cachelet in it: `node tests/soak/chains.test.mjs`, some minutes. Clients write
-// random commands while links are cut and the last server stands still past a small backlog. Then all digests are equal.
+// Replication chains of two and three servers, in every order that includes Cachelet. `node tests/soak/chains.test.mjs`
+// takes a few minutes. Clients send random writes while links are cut and the last server is paused until its small
+// backlog overflows. Afterwards all digests must be equal.
 // needs: redis-server, redis70-server, valkey-server
 import { test } from "node:test";
 import { referenceServer } from "../../scripts/servers.mjs";
 import { follow, served, settled, write, writer } from "../replication/servers.mjs";
 
 const { redis, cachelet } = served();
-/** With the version of RDB that each writes, and the newest that it reads. */
+/** Each server with the RDB version that it writes, and the newest that it reads. */
 const ours = { name: "Cachelet", start: cachelet, writes: 10, reads: 12 };
 const old = { name: "7.0", start: served(await referenceServer("redis70")).redis, writes: 10, reads: 10 };
 const kinds = [
@@ -39,7 +40,7 @@ for (const order of [...pairs, ...longer(pairs)].filter((chain) => chain.include
     await cut();
     await writeSome();
     process.kill(pid, "SIGCONT");
-    // The digest of 7.0 has scores in other digits: a 7.4 that follows it speaks for it.
+    // Redis 7.0 formats scores differently in its digest, so a 7.4 replica of it is compared instead.
     const speakers = await Promise.all(
       chain.map((server, at) => (order[at] === old ? redis("--replicaof", "127.0.0.1", server.port) : server)),
     );

@@ -1,13 +1,14 @@
-// What a soak writes. Several lanes write at once, each to keys of its own: step by step, where each step is a transaction that also notes
-// its number. So the number that is found in a store says what else has to be in it. Runs in every runtime.
+// The workload of the soak test, which runs in every runtime. Several writers, called lanes, run concurrently, each on
+// its own keys. Each step is a transaction that also stores its number, so the number found in a store determines what
+// else it must contain.
 import { contentsOf } from "../released/read.mjs";
 
 export const LANES = ["a", "b", "c", "d"];
 
-/** When the keys expire that do: not while anybody looks. */
+/** An expiry time that no test reaches. */
 const FAR = Date.UTC(2120, 0, 1);
 
-/** Numbers below `limit`, one after the other, that `seed` decides. */
+/** Returns a seeded generator of integers below `limit`. */
 export function chances(seed) {
   let state = seed | 0;
   return (limit) => {
@@ -57,7 +58,9 @@ export function commandsOf(lane, number, seed) {
   return [...commands, ["SET", `${lane}:at`, number]];
 }
 
-/** Does the steps `from` to `to` of a lane, one after the other; how far it came with what is acknowledged, and why no further. */
+/**
+ * Runs the steps `from` to `to` of a lane in order. Returns the last acknowledged step, and the error that stopped it.
+ */
 async function advance(client, lane, from, to, seed) {
   let done = from - 1;
   try {
@@ -73,8 +76,8 @@ async function advance(client, lane, from, to, seed) {
 }
 
 /**
- * What a program that is soaked is asked for, by name; `db` is open. Where others may take the data away at any time, `durable()` alone says
- * that it is there.
+ * The functions that a driver can call on the open database `db`. With `isTakenAway`, the store can be cleared at any
+ * time, so a step counts as acknowledged only after `durable()`.
  */
 export const services = (db, seed, isTakenAway = false) => {
   const client = db.portable();
@@ -87,7 +90,7 @@ export const services = (db, seed, isTakenAway = false) => {
         (error) => ({ done: from - 1, error: `${error.name}: ${error.message}` }),
       );
     },
-    /** Which step of a lane it holds, acknowledged or not. */
+    /** The last step of a lane that the database contains, acknowledged or not. */
     at: async (lane) => Number((await client.get(`${lane}:at`)) ?? -1),
     contents: () => contentsOf(db, 1),
     snapshot: () => client.call("BGSAVE").catch((error) => error.message),

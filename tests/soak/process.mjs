@@ -1,4 +1,5 @@
-// A program that is soaked, in Node or Deno: a database in a directory or in Deno KV, which does what lines on its input ask for.
+// The Node or Deno process of a soak test. It opens a database in a directory or in Deno KV, and runs the requests on
+// its standard input, one per line.
 //
 //   process.mjs KIND PATH SEED
 import process from "node:process";
@@ -13,7 +14,7 @@ const storage =
     : (await import("../../dist/storage/files.js")).files(path);
 const tell = (message) => process.stdout.write(`${JSON.stringify(message)}\n`);
 try {
-  // Whoever soaks has ended the last owner itself; a start would wait for a sign of it.
+  // The test has killed the previous owner. Without `takeOver`, opening Deno KV would wait for that owner's heartbeat.
   const db = await open({ storage, config: { appendfsync: "always", save: "2 100" }, takeOver: kind === "deno-kv" });
   const asked = services(db, Number(seed));
   tell({ id: 0 });

@@ -1,4 +1,4 @@
-// Files in Node and Deno, and Deno KV: a program is started, asked and killed.
+// The soak driver for files in Node and Deno, and for Deno KV. It starts, calls and kills process.mjs.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
@@ -13,7 +13,7 @@ const commands = {
   "deno-kv": [deno, "run", "-A", "--quiet", "--unstable-kv"],
 };
 
-/** Starts the program on what is in `folder`. */
+/** Starts the process on the store in `folder`. */
 export async function start(kind, folder, seed) {
   const [command, ...before] = commands[kind];
   const child = spawn(

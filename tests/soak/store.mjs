@@ -1,7 +1,7 @@
-// One store, soaked: lives of a program, each of which is written to, troubled and ended at moments that the seed decides; then what was
-// acknowledged has to be there, in the next.
+// The soak test of one store. It repeatedly starts a process, writes to it, injects faults and ends it, at times chosen
+// by the seed. Each such run is called a life. The next one must find every acknowledged write.
 //
-//   store.mjs KIND SECONDS SEED    prints what came of it, as JSON on the last line
+//   store.mjs KIND SECONDS SEED    prints the result as JSON on the last line
 import { spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,17 +14,17 @@ import { kinds } from "./kinds.mjs";
 import { chances, commandsOf, LANES } from "./operations.mjs";
 import { sleep } from "../support/wait.mjs";
 
-/** How long a program may need to take writes again after trouble, and to start; milliseconds. */
+/** How long a process may take to start, or to accept writes again after a fault. */
 const PATIENCE = 20_000;
 
-/** What was promised, or a failure where nothing comes of it. */
+/** Rejects if the promise does not settle in time. */
 function inTime(promised) {
   let timer;
   const late = new Promise((_, reject) => (timer = setTimeout(() => reject(new Error("no answer")), PATIENCE / 2)));
   return Promise.race([promised, late]).finally(() => clearTimeout(timer));
 }
 
-/** A folder with little room, where that can be had. */
+/** Creates a directory, on a small tmpfs if mounting is permitted. */
 function disk(megabytes) {
   const path = mkdtempSync(join(tmpdir(), "cachelet-soak-"));
   const isSmall = spawnSync("mount", ["-t", "tmpfs", "-o", `size=${megabytes}m`, "none", path]).status === 0;
@@ -51,7 +51,7 @@ function disk(megabytes) {
   };
 }
 
-/** A database in memory that is what the store should be: all steps of each lane up to `at`. */
+/** An in-memory model of the store, which has run the steps of each lane up to `at`. */
 class Expected {
   #db = openDatabase();
 
@@ -59,7 +59,7 @@ class Expected {
     this.at = { ...at };
   }
 
-  /** How it differs from contents that hold the steps up to `found`. */
+  /** Advances the model to the steps in `found`, and returns its differences from `contents`. */
   async differences(contents, found, seed) {
     for (const [lane, last] of Object.entries(found)) {
       for (; this.at[lane] < last;) {
@@ -68,7 +68,7 @@ class Expected {
         multi.exec();
       }
     }
-    // An encoding is chosen anew when a value is loaded.
+    // Loading a value can change its encoding.
     const plain = ({ 0: keys = {} }) => ({
       0: Object.fromEntries(Object.entries(keys).map(([name, { encoding, ...key }]) => [name, key])),
     });
@@ -103,9 +103,9 @@ async function soak(kind, seconds, seed) {
   const refusals = new Map();
   const all = (value) => Object.fromEntries(lanes.map((lane) => [lane, value]));
   let place;
-  /** Per lane: the last step that is acknowledged, and the last that may be there. */
+  /** For each lane, the last acknowledged step and the last step sent. */
   let acknowledged, sent;
-  /** What the store may be. After its data was cleared, it goes on with nothing. */
+  /** The models that the store may match. After a clearing, the model starts empty. */
   let expected;
   const renew = () => {
     place?.remove();
@@ -115,7 +115,7 @@ async function soak(kind, seconds, seed) {
     expected = [new Expected(all(-1))];
   };
   renew();
-  /** What was done to the last life, and to this one. */
+  /** The faults and events of the current life, or of the previous one during startup. */
   let past = [];
   const report = (what) => {
     const line = `life ${result.lives} (${past.join(", ")}): ${what}`;
@@ -123,12 +123,12 @@ async function soak(kind, seconds, seed) {
     console.log(`${kind}, ${line}`);
   };
 
-  /** Holds what is there against what was acknowledged; false where it does not fit. */
+  /** Returns whether the contents match the acknowledged writes. */
   async function check(contents) {
     const found = Object.fromEntries(lanes.map((lane) => [lane, Number(contents[0]?.[`${lane}:at`]?.value ?? -1)]));
     const told = [];
     for (const one of expected) {
-      // A lane that nobody wrote to since the data was cleared is not there.
+      // A lane that has not written since the clearing has no keys.
       const isThere = Object.fromEntries(
         lanes.map((lane) => [
           lane,
@@ -169,7 +169,7 @@ async function soak(kind, seconds, seed) {
         life = await start(kind, place.path, seed);
       } catch (error) {
         if (/deleted the database because it was corrupt/.test(error.message)) {
-          // The browser's doing, which it tells the first to open it.
+          // The browser deleted the store, and reports that to the first open.
           result.deleted++;
           renew();
         } else if (Date.now() < late) await sleep(200);
@@ -197,7 +197,7 @@ async function soak(kind, seconds, seed) {
     let isPaused = false;
     /** Lanes whose last step is not settled. */
     const busy = new Set();
-    /** Acknowledgements since the last trouble. */
+    /** Acknowledgements since the last fault. */
     let fresh = all(0);
     const writing = lanes.map(async (lane, number) => {
       const own = chances(seed + result.lives * 31 + number);
@@ -214,7 +214,7 @@ async function soak(kind, seconds, seed) {
         let why;
         try {
           const { done, error } = await inTime(life.ask("advance", lane, at + 1, to));
-          // What came before it may be there without being acknowledged.
+          // An earlier step may be stored although it was never acknowledged.
           if (done > at) {
             result.acknowledged += done - at;
             fresh[lane] += done - at;
@@ -228,7 +228,7 @@ async function soak(kind, seconds, seed) {
         result.refused++;
         const kindOf = why.replace(/\d+/g, "N").slice(0, 160);
         refusals.set(kindOf, (refusals.get(kindOf) ?? 0) + 1);
-        // Whether the step that failed was done is for the database to say.
+        // Only the database knows whether the failed step took effect.
         for (let known = false; !known && !isOver;) {
           await sleep(50);
           const there = await inTime(life.ask("at", lane)).catch(() => undefined);
@@ -245,7 +245,7 @@ async function soak(kind, seconds, seed) {
       isPaused = true;
       for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late;) await sleep(5);
     };
-    /** Whether every lane is acknowledged something again. */
+    /** Waits until every lane gets a write acknowledged again, and reports a timeout. */
     const goesOn = async (after) => {
       fresh = all(0);
       for (const late = Date.now() + PATIENCE; !lanes.every((lane) => fresh[lane] > 0); await sleep(20)) {
@@ -267,7 +267,7 @@ async function soak(kind, seconds, seed) {
       past.push("disk full");
       place.fill();
       await sleep(300 + random(1500));
-      // Killed while there is no room, or after there is again.
+      // The process is killed either while the disk is full or after space was freed.
       if (random(2) === 0 && heals) {
         place.free();
         past.push("room again");
@@ -312,5 +312,5 @@ async function soak(kind, seconds, seed) {
 
 const [kind, seconds, seed] = process.argv.slice(2);
 console.log(JSON.stringify(await soak(kind, Number(seconds), Number(seed))));
-// Drivers leave servers behind.
+// Drivers leave servers open, which would keep this process alive.
 process.exit(0);

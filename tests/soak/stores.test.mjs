@@ -1,6 +1,6 @@
-// `npm run soak [-- store ...] [--minutes N] [--seed N]`: writes to each kind of store for so long, side by side, while its program is killed,
-// its disk is full and its data is cleared at moments that the seed decides; ten minutes by default. What was acknowledged has to be there.
-// Prints how often that was put to the test and what was lost, and exits with 1 where something was wrong.
+// `npm run soak [-- store ...] [--minutes N] [--seed N]` writes to each kind of store concurrently, for ten minutes by
+// default. At times chosen by the seed, the process is killed, its disk is filled or its data is cleared. No
+// acknowledged write may be lost. Prints the numbers of faults and of lost writes, and exits with 1 on any problem.
 // needs: chromium
 import { spawn } from "node:child_process";
 import process from "node:process";
@@ -27,7 +27,7 @@ if (unknown.length > 0) {
   process.exit(2);
 }
 
-/** Soaks one store in a process of its own; what came of it. */
+/** Runs the soak test of one store in its own process, and returns the result. */
 async function soaked(kind) {
   const child = spawn(
     process.execPath,

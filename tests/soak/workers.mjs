@@ -1,4 +1,4 @@
-// A Durable Object and Workers KV in workerd, which is killed and started again on the same folder.
+// The soak driver for a Durable Object and Workers KV. workerd is killed and restarted on the same folder.
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -43,7 +43,7 @@ export default {
 
 let bundle;
 
-/** Starts workerd on what is in `folder`. */
+/** Starts workerd on the storage in `folder`. */
 export async function start(kind, folder, seed) {
   bundle ??= await bundleWorker(source);
   const miniflare = startWorker(bundle, {

@@ -1,9 +1,12 @@
-// Certificates for tests, by an authority that nobody else knows.
+// TLS certificates for tests, signed by a temporary certificate authority.
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** Makes an authority in `folder`, `ca.crt`, and by it certificates for this machine: `server.crt` and `client.crt`, with keys beside them. */
+/**
+ * Creates the authority `ca.crt` in `folder`, and `server.crt` and `client.crt` for this machine, each with its key
+ * file.
+ */
 export function certify(folder) {
   const openssl = (...args) =>
     execFileSync(process.env.CACHELET_OPENSSL ?? "openssl", args, { cwd: folder, stdio: ["ignore", "pipe", "pipe"] });

@@ -2,29 +2,29 @@
 
 use super::frames::unescape;
 
-/// A stretch of a transcript that starts with nothing: no keys, no connections.
+/// A part of a transcript that starts with no keys and no connections.
 pub struct Section {
     pub title: String,
     pub line: usize,
     pub resp3: bool,
-    /// Not for this engine yet.
+    /// Marked `@later`: the engine is not expected to pass it yet.
     pub later: bool,
     pub steps: Vec<Step>,
 }
 
-/// What happens.
+/// The action of a step.
 pub enum Action {
-    /// A request, word by word.
+    /// Sends a command.
     Send(Vec<Vec<u8>>),
-    /// Bytes as they are.
+    /// Sends raw bytes.
     Raw(Vec<u8>),
-    /// The clock moves by milliseconds.
+    /// Advances the clock by this many milliseconds.
     Clock(i64),
     Open,
     Close,
 }
 
-/// Something that happens, and what must arrive because of it.
+/// An action, and the replies that it must cause.
 pub struct Step {
     pub line: usize,
     pub text: String,
@@ -33,7 +33,7 @@ pub struct Step {
     pub replies: Vec<Line>,
 }
 
-/// A line that asks for a frame.
+/// An expected frame.
 pub struct Line {
     pub who: String,
     pub rule: String,
@@ -52,7 +52,7 @@ pub fn parse(text: &str, file: &str) -> Vec<Section> {
 }
 
 fn read(line: &str, number: usize, sections: &mut Vec<Section>) -> Option<()> {
-    // Rows about other servers, and reasons, say nothing about this engine.
+    // Comments, reasons and lines about other servers do not apply to this engine.
     let others = ["#", "reason ", "@ours ", "  7.4 ("];
     if line.trim().is_empty() || others.iter().any(|start| line.starts_with(start)) {
         return Some(());

@@ -1,21 +1,21 @@
-//! RESP frames as bytes, and the rules by which a transcript's lines compare with them. The JavaScript side
-//! (`tests/js/oracle/frames.mjs`) holds the same rules.
+//! Parses RESP frames, and matches them against the lines of a transcript. `tests/js/oracle/frames.mjs` implements the
+//! same rules.
 
-/// One reply or push, cut out of a stream.
+/// One reply or push message.
 #[derive(Clone, Debug)]
 pub struct Frame {
     pub kind: u8,
-    /// What stands in the first line behind the type byte.
+    /// The rest of the first line, after the type byte.
     pub head: Vec<u8>,
-    /// The text of a blob; of a line type the head; nothing for aggregates and nulls.
+    /// The contents of a blob, or the head of a one-line type. `None` for aggregates and null blobs.
     pub body: Option<Vec<u8>>,
-    /// Elements of an aggregate, keys and values of a map in turn.
+    /// The elements of an aggregate. A map's keys and values alternate.
     pub items: Option<Vec<Frame>>,
     /// The whole frame as sent.
     pub text: Vec<u8>,
 }
 
-/// The frame at the start of `bytes`; `None` when it is not whole.
+/// Parses the frame at the start of `bytes`. Returns `None` if it is incomplete.
 pub fn frame(bytes: &[u8]) -> Option<Frame> {
     let line = bytes.windows(2).position(|pair| pair == b"\r\n")?;
     let (kind, head) = (bytes[0], bytes[1..line].to_vec());
@@ -46,7 +46,7 @@ pub fn frame(bytes: &[u8]) -> Option<Frame> {
     Some(Frame { kind, head, body, items, text: bytes.get(..end)?.to_vec() })
 }
 
-/// Bytes as a line of a transcript holds them.
+/// Escapes bytes for a transcript line.
 pub fn escape(bytes: &[u8]) -> String {
     let mut out = String::new();
     for &byte in bytes {
@@ -62,7 +62,7 @@ pub fn escape(bytes: &[u8]) -> String {
     out
 }
 
-/// The byte at the start of escaped `text` and how many bytes of text stand for it.
+/// Decodes the first byte of escaped `text`. Also returns the length of its escaped form.
 fn unescape_one(text: &[u8]) -> (u8, usize) {
     if text[0] != b'\\' || text.len() == 1 {
         return (text[0], 1);
@@ -96,7 +96,7 @@ pub fn unescape(text: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Whether what arrived (`None`: the connection was closed) is what a line asks for by `rule`.
+/// Whether a frame matches the expected line under `rule`. `None` means that the connection was closed.
 pub fn matches(rule: &str, want: &str, came: Option<&Frame>) -> bool {
     if want == "(closed)" {
         return came.is_none();
@@ -193,7 +193,7 @@ fn glob(mut pattern: &[u8], mut text: &[u8]) -> bool {
         if stepped {
             return true;
         }
-        // Let the last star swallow one byte more.
+        // Backtracks: the last star consumes one more byte.
         match retry {
             Some((after, rest)) if !rest.is_empty() => {
                 retry = Some((after, &rest[1..]));

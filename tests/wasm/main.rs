@@ -1,4 +1,4 @@
-//! The door, tested where it stands: in Node and in a headless Chromium, through wasm-bindgen.
+//! Tests the wasm boundary in Node and in headless Chromium, through wasm-bindgen-test.
 #![cfg(target_arch = "wasm32")]
 
 use cachelet::wasm::{
@@ -13,10 +13,10 @@ fn open(databases: usize) -> Door {
     Door::new(1, 2, NOW, databases as f64, 0.0, false)
 }
 
-/// Puts arguments into the shared buffers, as the facade does.
+/// Writes arguments into the shared buffers, as the JavaScript host does.
 fn put(door: *mut u8, words: &[&str]) {
     let bytes = words.concat();
-    // SAFETY: `door` comes from a living Door, and the buffers have the room that was asked for.
+    // SAFETY: `door` comes from a live `Door`, and the buffers have the requested capacity.
     unsafe {
         let request = door_request(door, bytes.len());
         std::ptr::copy_nonoverlapping(bytes.as_ptr(), request, bytes.len());
@@ -30,10 +30,10 @@ fn put(door: *mut u8, words: &[&str]) {
     }
 }
 
-/// Runs one command through the shared buffers; the raw reply.
+/// Runs one command through the shared buffers, and returns the raw reply.
 fn call(door: *mut u8, session: u32, words: &[&str], now: f64) -> String {
     put(door, words);
-    // SAFETY: `door` comes from a living Door.
+    // SAFETY: `door` comes from a live `Door`.
     unsafe {
         let length = door_call(door, session, words.len(), now);
         String::from_utf8_lossy(std::slice::from_raw_parts(door_reply(door), length)).into_owned()
@@ -44,7 +44,7 @@ fn call(door: *mut u8, session: u32, words: &[&str], now: f64) -> String {
 fn a_command_goes_in_and_its_reply_comes_out() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
-    // SAFETY: `door` comes from a living Door, here and below.
+    // SAFETY: `door` comes from a live `Door`, here and below.
     let session = unsafe { door_open(door, true, NOW) };
     assert_eq!(call(door, session, &["SET", "a", "hello"], NOW), "+OK\r\n");
     assert_eq!(call(door, session, &["get", "a"], NOW), "$5\r\nhello\r\n");
@@ -97,9 +97,9 @@ fn large_arguments_get_room_and_figures_are_true() {
     assert_eq!(js_sys::Reflect::get(&owner.figures(), &"keys".into()).unwrap(), 1);
 }
 
-/// The words that both sides write: see src/wasm/fast_path.rs.
+/// Reads one of the words that the engine and the host share. See src/wasm/fast_path.rs.
 fn mail(door: *mut u8, word: usize) -> u32 {
-    // SAFETY: `door` comes from a living Door.
+    // SAFETY: `door` comes from a live `Door`.
     unsafe { *door_words(door).cast::<u32>().add(word) }
 }
 
@@ -172,7 +172,7 @@ fn the_platform_lends_chance_for_secrets_and_a_clock_for_slow_commands() {
     assert_ne!(call(door, session, &["SLOWLOG", "LEN"], NOW), ":0\r\n");
 }
 
-/// A figure of INFO memory.
+/// Returns a numeric field of INFO memory.
 fn memory(door: *mut u8, session: u32, name: &str) -> usize {
     let text = call(door, session, &["INFO", "memory"], NOW);
     let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
@@ -188,7 +188,7 @@ fn what_the_allocator_holds_is_known_to_the_byte() {
     // On a busy machine, a slow command would be recorded, which takes memory.
     let unmeasured = ["CONFIG", "SET", "slowlog-log-slower-than", "-1", "latency-tracking", "no"];
     assert_eq!(call(door, session, &unmeasured, NOW), "+OK\r\n");
-    // The first round makes what stays: the segments of the database, the room for the request and for the longest reply.
+    // The first round makes the permanent allocations: the database's segments, and the request and reply buffers.
     for _ in 0..2 {
         call(door, session, &["SET", "big", &value], NOW);
         call(door, session, &["DEL", "big"], NOW);

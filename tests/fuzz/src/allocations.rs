@@ -1,9 +1,9 @@
-//! A bound on single allocations: nothing that a few hundred bytes ask for may need more. The system gives the memory; what
-//! asks for too much ends the program, and so counts as a finding.
+//! Limits the size of a single allocation. A fuzz input of a few hundred bytes must never need more, so a larger
+//! request aborts the process and counts as a finding.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 
-/// In bytes. SRANDMEMBER may answer 64 MB, and a vector doubles.
+/// In bytes. SRANDMEMBER may reply with 64 MB, and a vector doubles when it grows.
 const MOST: usize = 160 << 20;
 
 struct Bounded;
@@ -15,7 +15,7 @@ fn check(size: usize) {
     }
 }
 
-// SAFETY: every call is handed on to the system's allocator, unchanged.
+// SAFETY: every call is forwarded to the system allocator unchanged.
 unsafe impl GlobalAlloc for Bounded {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         check(layout.size());

@@ -1,5 +1,5 @@
-//! Every command, with arguments chosen to hurt, over a keyspace that holds all types, for sessions of both protocols and
-//! one in this program. What the bytes stand for is chosen by the bytes, so that a fuzzer steers.
+//! Fuzzes every command with edge-case arguments, on a keyspace with all types, through RESP2, RESP3 and in-process
+//! sessions. The input bytes select commands and arguments, so the fuzzer controls both.
 
 use super::payloads;
 use cachelet::catalog;
@@ -7,7 +7,7 @@ use cachelet::engine::{Engine, SessionId, Setup};
 use cachelet::resp::{Args, Span};
 use std::sync::OnceLock;
 
-/// Arguments that have hurt somebody before, and the names of keys and members that are there.
+/// Edge-case arguments, and the names of existing keys and members.
 const WORDS: &[&str] = &[
     "",
     "0",
@@ -110,7 +110,7 @@ const WORDS: &[&str] = &[
     "~*",
 ];
 
-/// Commands that end or hold what this runs on, or lift the limits that it is to be held in.
+/// Commands that would stop or pause the engine, or lift the limits that the fuzzer relies on.
 fn is_left_out(name: &str) -> bool {
     matches!(name, "shutdown" | "quit" | "client|pause" | "config|set" | "debug")
 }
@@ -120,7 +120,7 @@ struct Known {
     words: Vec<&'static str>,
 }
 
-/// The commands with the words of their grammars.
+/// The commands, with the keywords of their grammars.
 fn known() -> &'static [Known] {
     static KNOWN: OnceLock<Vec<Known>> = OnceLock::new();
     KNOWN.get_or_init(|| {
@@ -134,7 +134,7 @@ fn known() -> &'static [Known] {
     })
 }
 
-/// What is left of the input; zeros behind its end.
+/// The unread input. Reading past its end yields zeros.
 pub struct Input<'a>(pub &'a [u8]);
 
 impl<'a> Input<'a> {
@@ -145,14 +145,14 @@ impl<'a> Input<'a> {
         usize::from(*first)
     }
 
-    /// The next bytes.
+    /// Takes up to `most` bytes.
     pub fn bytes(&mut self, most: usize) -> &'a [u8] {
         let (taken, rest) = self.0.split_at(most.min(self.0.len()));
         self.0 = rest;
         taken
     }
 
-    /// Any command, with arguments.
+    /// Decodes a command with its arguments.
     pub fn command(&mut self) -> Vec<Vec<u8>> {
         let which = self.byte() << 8 | self.byte();
         let command = &known()[which % known().len()];
@@ -163,7 +163,7 @@ impl<'a> Input<'a> {
         words
     }
 
-    /// One argument, which may be one of `words`.
+    /// Decodes one argument, which may be one of `words`.
     pub fn argument(&mut self, words: &[&str]) -> Vec<u8> {
         match self.byte() % 8 {
             0 if !words.is_empty() => words[self.byte() % words.len()].into(),
@@ -186,7 +186,7 @@ impl<'a> Input<'a> {
     }
 }
 
-/// Runs a command; session 0 is the one in this program.
+/// Runs a command. Session 0 is the in-process one.
 pub fn run_words(engine: &mut Engine, id: SessionId, words: &[Vec<u8>]) {
     let (mut bytes, mut spans) = (Vec::new(), Vec::new());
     for word in words {
@@ -204,7 +204,7 @@ pub fn run_words(engine: &mut Engine, id: SessionId, words: &[Vec<u8>]) {
     engine.sent(id, engine.sessions.output(id).len());
 }
 
-/// The input is commands: whose, which, and each argument's kind and value.
+/// The input encodes commands: the session, the command, and each argument's kind and value.
 pub fn run(data: &[u8]) {
     const START: i64 = 1_700_000_000_000_000;
     let mut engine = Engine::new(catalog::table(), Setup { seed: 1, now_us: START, ..Setup::default() });
@@ -238,7 +238,7 @@ pub fn run(data: &[u8]) {
     }
     engine.tick();
     sessions.into_iter().for_each(|id| engine.close(id));
-    // Nobody answers where REPLICAOF or MIGRATE call.
+    // Fails the connections that REPLICAOF or MIGRATE requested.
     while let Some(id) = engine.next_listed() {
         if engine.sessions.take_address(id).is_some() {
             engine.close(id);
@@ -248,7 +248,7 @@ pub fn run(data: &[u8]) {
     assert_eq!(engine.sessions.iter().count(), 0);
 }
 
-/// A few commands each; the fuzzer finds the others.
+/// Inputs of a few commands each.
 pub fn seeds() -> Vec<Vec<u8>> {
     (0..=255u8)
         .step_by(8)

@@ -1,18 +1,18 @@
-//! RDB files: refused with a place within the file, or read into keys that are written out again and read once more.
+//! Fuzzes RDB files. A file is either rejected with an offset inside it, or loaded, exported and loaded again.
 
 use cachelet::catalog;
 use cachelet::engine::{Engine, Setup};
 use cachelet::rdb;
 use cachelet::rdb::file::{FileWriter, MAGIC};
 
-/// Most bytes that a piece of a file has here.
+/// The maximum size of the pieces in which a file is read.
 const PIECE: usize = 64;
 
 fn engine() -> Engine {
     Engine::new(catalog::table(), Setup { seed: 1, now_us: 1_700_000_000_000_000, ..Setup::default() })
 }
 
-/// Reads a file in pieces of `size` bytes; whether it was sound.
+/// Imports a file in pieces of `size` bytes. Returns whether it was valid.
 fn import(engine: &mut Engine, file: &[u8], size: usize, replaces: bool) -> bool {
     let session = engine.open(true);
     engine.loading.begin_import(&mut engine.keyspace, &engine.shared, session, replaces);
@@ -55,8 +55,8 @@ fn keys(engine: &Engine) -> usize {
     (0..engine.keyspace.databases()).map(|db| engine.keyspace.database(db).len()).sum()
 }
 
-/// The first byte says how the rest is read: bit 0 puts an end with its checksum behind it, bit 1 has keys replaced, the others are
-/// the size of the pieces. An odd size also skips unsupported keys.
+/// The first byte controls how the rest is read. Bit 0 appends the EOF opcode and a checksum, bit 1 replaces existing
+/// keys, and the other bits give the size of the pieces. An odd size also skips unsupported keys.
 pub fn run(input: &[u8]) {
     let Some((&how, body)) = input.split_first() else { return };
     let mut file = body.to_vec();
@@ -70,14 +70,14 @@ pub fn run(input: &[u8]) {
         let written = export(&first);
         let mut second = engine();
         assert!(import(&mut second, &written, 1000, false), "{}", written.escape_ascii());
-        // What was due meanwhile is neither written nor kept.
+        // Expired keys are neither exported nor loaded.
         assert_eq!(keys(&second), keys(&first));
         assert_eq!(export(&second).len(), written.len());
     }
     super::serves_the_next(&mut first);
 }
 
-/// Files of all types of values, and what may stand between keys.
+/// Files with every type of value, and with the opcodes that can appear between keys.
 pub fn seeds() -> Vec<Vec<u8>> {
     let mut seeds = Vec::new();
     let file = |how: u8, rest: &[&[u8]]| [&[how], &MAGIC[..], &rest.concat()].concat();

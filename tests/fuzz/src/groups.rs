@@ -1,5 +1,5 @@
-//! What servers say to each other: replication, the cluster's bus, and sentinels. A working group gets odd orders, damaged
-//! messages and broken connections. No engine may trap, and each still answers.
+//! Fuzzes the protocols between servers: replication, the cluster bus and Sentinel. A working group gets unusual
+//! commands, corrupt messages and broken connections. No engine may trap, and each must still reply.
 
 use super::commands::{run_words, Input};
 use super::network::{Corruption, Network, Options};
@@ -11,7 +11,7 @@ const PORT: u16 = 6379;
 
 const SERVER: [(&str, &str); 2] = [("proto-max-bulk-len", "1mb"), ("repl-diskless-sync-delay", "0")];
 
-/// Orders, in which `IP` and `ID` stand for those of some engine, and `?` for any argument.
+/// Command templates. `IP` and `ID` stand for those of some engine, and `?` for any argument.
 const REPLICATION: &[&str] = &[
     "SET b ?",
     "SET b 1 PX ?",
@@ -112,7 +112,7 @@ fn populate(network: &mut Network) {
     }
 }
 
-/// What a new client is answered.
+/// Runs a command on a new connection, and returns the reply.
 fn ask(engine: &mut Engine, line: &str) -> String {
     let id = engine.open(false);
     engine.receive(id, format!("{line}\r\n").as_bytes());
@@ -121,7 +121,7 @@ fn ask(engine: &mut Engine, line: &str) -> String {
     reply
 }
 
-/// Lets time pass until an engine's reply has these words.
+/// Advances the clock until an engine's reply contains `wanted`.
 fn until(network: &mut Network, at: usize, line: &str, wanted: &str) {
     for _ in 0..50 {
         if ask(&mut network.servers[at], line).contains(wanted) {
@@ -136,7 +136,7 @@ fn node_id(engine: &mut Engine) -> String {
     ask(engine, "CLUSTER MYID").lines().last().unwrap_or_default().into()
 }
 
-/// A master, and replicas that each follow the one before.
+/// A master and a chain of replicas.
 fn chain(length: usize) -> Network {
     let mut network = empty_network();
     (0..length).for_each(|_| start(&mut network, false, &SERVER));
@@ -175,7 +175,7 @@ fn watched() -> Network {
     network
 }
 
-/// One of the orders, filled in.
+/// Picks a command template and fills it in.
 fn order(orders: &[&str], input: &mut Input, engines: &mut [Engine]) -> Vec<Vec<u8>> {
     let line = orders[input.byte() % orders.len()];
     let filled = line.split(' ').map(|word| match word {
@@ -187,7 +187,7 @@ fn order(orders: &[&str], input: &mut Input, engines: &mut [Engine]) -> Vec<Vec<
     filled.collect()
 }
 
-/// The first byte chooses the group; the rest is what happens to it.
+/// The first byte selects the group, and the rest encodes commands and faults.
 pub fn run(data: &[u8]) {
     let mut input = Input(data);
     let (mut network, orders) = match input.byte() % 3 {
@@ -233,7 +233,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
-/// Some steps for each group; the fuzzer finds the others.
+/// Inputs of a few steps for each group.
 pub fn seeds() -> Vec<Vec<u8>> {
     super::commands::seeds()
 }

@@ -1,8 +1,8 @@
-//! Strings that say they are HyperLogLogs, sparse and dense.
+//! Fuzzes strings that have a HyperLogLog header, sparse and dense.
 
 use super::payloads::Client;
 
-/// The input is the string, header completed where it is too short for one of its own.
+/// Uses the input as the whole string, and as the registers after a sparse and a dense header.
 pub fn run(data: &[u8]) {
     let mut client = Client::new(1);
     client.line("PFADD other a b c");
@@ -29,7 +29,7 @@ pub fn run(data: &[u8]) {
     assert_eq!(client.line("PING"), b"+PONG\r\n");
 }
 
-/// Both forms as a server makes them, and the sparse one without its header.
+/// A valid sparse value with and without its header, and a sequence of sparse opcodes.
 pub fn seeds() -> Vec<Vec<u8>> {
     let mut client = Client::new(1);
     for number in 0..40 {

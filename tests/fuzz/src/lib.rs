@@ -1,5 +1,5 @@
-//! What hostile bytes are fed to, each a plain function: libFuzzer drives them from `targets/`, and `cargo test` feeds
-//! them seeds, what the fuzzer once found, and random changes of both (tests/hostile.rs).
+//! The fuzz targets, as plain functions. libFuzzer calls them from `targets/`. `cargo test` runs them on the seeds, on
+//! saved findings and on random mutations (tests/hostile.rs).
 
 pub mod allocations;
 pub mod commands;
@@ -19,7 +19,7 @@ pub mod scripts;
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId};
 
-/// Asserts that a client who comes now is answered as if nothing had been.
+/// Asserts that a new client is still served normally.
 fn serves_the_next(engine: &mut Engine) {
     let fresh = engine.open(false);
     engine.receive(fresh, b"PING\r\n");
@@ -30,15 +30,15 @@ fn serves_the_next(engine: &mut Engine) {
 
 /// One target.
 pub struct Target {
-    /// Its name: that of its program.
+    /// The name of its binary.
     pub name: &'static str,
     /// Takes any bytes, and panics only for a bug.
     pub run: fn(&[u8]),
-    /// Inputs that lead deep from the start.
+    /// Initial inputs that reach deep into the code.
     pub seeds: fn() -> Vec<Vec<u8>>,
 }
 
-/// All of them.
+/// All targets.
 pub const TARGETS: &[Target] = &[
     Target { name: "requests", run: requests::run, seeds: requests::seeds },
     Target { name: "commands", run: commands::run, seeds: commands::seeds },

@@ -1,8 +1,8 @@
-//! Glob patterns: the work is bounded by pattern × text, where a matcher that goes back star by star takes a lifetime.
+//! Fuzzes glob patterns. The work must be bounded by pattern × text, whereas naive backtracking is exponential.
 
 use cachelet::bytes::glob;
 
-/// The first byte says where the rest is cut in pattern and text, and whether case counts.
+/// The first byte selects where the rest is split into pattern and text, and whether case matters.
 pub fn run(data: &[u8]) {
     let Some((cut, bytes)) = data.split_first() else { return };
     let (pattern, text) = bytes.split_at(bytes.len() * usize::from(cut >> 1) / 128);
@@ -10,7 +10,7 @@ pub fn run(data: &[u8]) {
     assert_eq!(matched, glob::matches(pattern, text, cut & 1 == 1));
     let bound = (pattern.len() as u64 + 1) * (text.len() as u64 + 1);
     assert!(work <= bound, "{work} bytes of pattern looked at, of {bound}");
-    // A pattern that is its text's literal matches it.
+    // A fully escaped copy of the text must match it.
     let literal: Vec<u8> = text.iter().flat_map(|byte| [b'\\', *byte]).collect();
     assert!(glob::matches(&literal, text, false));
 }

@@ -1,12 +1,12 @@
-//! Payloads for RESTORE, checksum repaired: an error, or a value that everything may be done with, whose commands agree
-//! about it, and that dumps and restores to the same.
+//! Fuzzes RESTORE payloads with a valid checksum. Each must give an error or a usable value: commands agree about its
+//! size, and it survives another DUMP and RESTORE.
 
 use cachelet::bytes::Rng;
 use cachelet::catalog;
 use cachelet::engine::{Engine, SessionId, Setup};
 use cachelet::rdb;
 
-/// One client of an engine of its own.
+/// A client with its own engine.
 pub struct Client {
     engine: Engine,
     id: SessionId,
@@ -21,7 +21,7 @@ impl Client {
         Client { engine, id }
     }
 
-    /// The reply to a command.
+    /// Runs a command and returns its reply.
     pub fn run(&mut self, words: &[&[u8]]) -> Vec<u8> {
         let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
         for word in words {
@@ -41,7 +41,7 @@ impl Client {
         }
     }
 
-    /// The reply to a command of words parted by single blanks.
+    /// Runs a command whose arguments are separated by single spaces.
     pub fn line(&mut self, line: &str) -> Vec<u8> {
         let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
         self.run(&words)
@@ -54,7 +54,7 @@ impl Client {
         std::str::from_utf8(&reply[1..end]).ok().and_then(|text| text.parse().ok()).unwrap_or_else(|| panic!("{line}"))
     }
 
-    /// The bytes that DUMP answers.
+    /// Returns the payload of DUMP.
     pub fn dump(&mut self, key: &str) -> Vec<u8> {
         let reply = self.line(&format!("DUMP {key}"));
         let start = reply.iter().position(|&byte| byte == b'\n').expect("a length") + 1;
@@ -62,7 +62,7 @@ impl Client {
     }
 }
 
-/// The payload of this body, with version and checksum.
+/// Appends the RDB version and checksum to a body.
 pub fn with_footer(body: &[u8]) -> Vec<u8> {
     let mut payload = body.to_vec();
     // Type 22 differs between Redis and Valkey, and only the later versions of Redis have key metadata.
@@ -88,7 +88,7 @@ pub const KEYS: &[(&str, &str)] = &[
     ("log", "PFADD log e{}"),
 ];
 
-/// What is done with a value, by type.
+/// The commands to run on a value, by type.
 pub const USES: &[(&str, &[&str])] = &[
     (
         "string",
@@ -181,9 +181,9 @@ pub const USES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Does what can be done with the value at `k`.
+/// Checks the value at `k`, and runs random commands on it.
 pub fn use_value(client: &mut Client, rng: &mut Rng) {
-    // Fields that are due go now, however many they are; else they would while we look.
+    // Reclaims all expired fields now. Otherwise they would disappear between the checks.
     client.line("HRANDFIELD k");
     let kind = String::from_utf8(client.line("TYPE k")).expect("a type");
     let kind = kind[1..].trim_end().to_owned();
@@ -202,7 +202,7 @@ pub fn use_value(client: &mut Client, rng: &mut Rng) {
         _ => ("STRLEN k", "GET k"),
     };
     assert_eq!(client.number(count), client.number(walk), "{kind}");
-    // What was dumped restores, and to the same size.
+    // A dump of the value must restore to the same size.
     let payload = client.dump("k");
     assert_eq!(client.run(&[b"RESTORE", b"copy", b"0", &payload, b"REPLACE"]), b"+OK\r\n", "{kind}");
     assert_eq!(client.number(count), client.number(&count.replace(" k", " copy")), "{kind}");
@@ -244,7 +244,7 @@ pub fn bodies(client: &mut Client, rng: &mut Rng) -> Vec<Vec<u8>> {
     bodies
 }
 
-/// Restores a body and uses what comes of it; whether it was taken.
+/// Restores a body and uses the resulting value. Returns whether it was accepted.
 pub fn restore(client: &mut Client, rng: &mut Rng, body: &[u8]) -> bool {
     let reply = client.run(&[b"RESTORE", b"k", b"0", &with_footer(body), b"REPLACE"]);
     let taken = reply == b"+OK\r\n";
@@ -262,12 +262,12 @@ fn fresh(data: &[u8], body: &[u8]) {
     restore(&mut Client::new(seed), &mut Rng::new(seed), body);
 }
 
-/// The input is a body: a type and what follows it.
+/// The input is a body: an RDB type and its value.
 pub fn any(data: &[u8]) {
     fresh(data, data);
 }
 
-/// A length as RDB writes it, six, fourteen or thirty-two bits.
+/// Writes an RDB length of 6, 14 or 32 bits.
 fn length(out: &mut Vec<u8>, len: usize) {
     match len {
         0..=63 => out.push(len as u8),
@@ -279,7 +279,7 @@ fn length(out: &mut Vec<u8>, len: usize) {
 /// Types whose value is one packed string: zipmap, ziplists, intset, listpacks.
 const PACKED: [u8; 9] = [9, 10, 11, 12, 13, 16, 17, 20, 23];
 
-/// The input is a type and the bytes of its packed form, whatever its kind.
+/// The input is an index into [`PACKED`], followed by the bytes of the packed string.
 pub fn packed(data: &[u8]) {
     let Some((kind, pack)) = data.split_first() else { return };
     let mut body = vec![PACKED[*kind as usize % PACKED.len()]];
@@ -296,18 +296,18 @@ pub fn packed(data: &[u8]) {
 /// The types of streams.
 const STREAMS: [u8; 5] = [15, 19, 21, 26, 27];
 
-/// The input is a stream: how many nodes the rest is cut from, then their entries, counters and groups as they come.
+/// The input is an index into [`STREAMS`], followed by the serialized stream.
 pub fn stream(data: &[u8]) {
     let Some((kind, rest)) = data.split_first() else { return };
     fresh(data, &[&[STREAMS[*kind as usize % STREAMS.len()]], rest].concat());
 }
 
-/// Bodies as a server makes them.
+/// Valid bodies of every type.
 pub fn body_seeds() -> Vec<Vec<u8>> {
     (0..3).flat_map(|seed| bodies(&mut Client::new(seed), &mut Rng::new(seed))).collect()
 }
 
-/// The packed strings in them, behind the index of their type.
+/// The packed strings of valid bodies, each after the index of its type.
 pub fn packed_seeds() -> Vec<Vec<u8>> {
     let packed = |body: Vec<u8>| {
         let kind = PACKED.iter().position(|kind| *kind == body[0])?;
@@ -319,13 +319,13 @@ pub fn packed_seeds() -> Vec<Vec<u8>> {
         Some([&[kind as u8], &body[skip..]].concat())
     };
     let mut seeds: Vec<Vec<u8>> = body_seeds().into_iter().filter_map(packed).collect();
-    // What no server writes any more: a zipmap {a: b}, a ziplist [1, "a"].
+    // Legacy encodings that no current server writes: a zipmap {a: b} and a ziplist [1, "a"].
     seeds.push(b"\x00\x01\x01a\x01\x00b\xff".to_vec());
     seeds.push(b"\x01\x10\0\0\0\x0c\0\0\0\x02\0\0\xf2\x02\x01a\xff".to_vec());
     seeds
 }
 
-/// Streams as a server makes them.
+/// Valid streams.
 pub fn stream_seeds() -> Vec<Vec<u8>> {
     let streams = body_seeds().into_iter().filter(|body| STREAMS.contains(&body[0]));
     streams

@@ -1,11 +1,11 @@
-//! Requests as bytes of a socket: however they are cut, the parser finds the same requests or the same fault, and the
-//! engine answers and goes on.
+//! Fuzzes raw socket input. However the bytes are split, the parser must find the same requests or the same error, and
+//! the engine must keep serving.
 
 use cachelet::catalog;
 use cachelet::engine::{Engine, Setup};
 use cachelet::resp::{Parsed, Parser};
 
-/// What a parser made of bytes handed to it in pieces: each request's arguments, and the fault that ended it.
+/// Parses input that arrives in pieces. Returns each request's arguments, and the error that ended parsing.
 fn parse(pieces: &[&[u8]]) -> (Vec<Vec<Vec<u8>>>, Option<String>) {
     const MOST: usize = 1 << 20;
     let (mut parser, mut kept, mut found) = (Parser::default(), Vec::new(), Vec::new());
@@ -29,7 +29,7 @@ fn parse(pieces: &[&[u8]]) -> (Vec<Vec<Vec<u8>>>, Option<String>) {
     (found, None)
 }
 
-/// The first byte says where the rest is cut.
+/// The first byte selects the size of the pieces.
 pub fn run(data: &[u8]) {
     let Some((cut, bytes)) = data.split_first() else { return };
     let size = 1 + usize::from(*cut) % 17;
@@ -49,7 +49,7 @@ pub fn run(data: &[u8]) {
     super::serves_the_next(&mut engine);
 }
 
-/// Requests of both kinds, and what is nearly one.
+/// RESP and inline requests, and some malformed ones.
 pub fn seeds() -> Vec<Vec<u8>> {
     let texts: [&[u8]; 6] = [
         b"\x05*3\r\n$3\r\nSET\r\n$1\r\na\r\n$2\r\n12\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\n",

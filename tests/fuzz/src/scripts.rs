@@ -1,12 +1,12 @@
-//! Lua: sources as text, and patterns. A program ends the same way whether it runs at once or is stopped every few steps.
+//! Fuzzes Lua source code and patterns. A program must have the same result whether it runs at once or in slices.
 
 use cachelet::lua::{Machine, Outcome, Value};
 
-/// Steps and bytes that a program gets: enough for its loops to be left.
+/// The step and memory limits of a program, which end infinite loops.
 const STEPS: u64 = 20_000;
 const BYTES: usize = 4 << 20;
 
-/// What a program comes to when it runs for so many steps at a time.
+/// Runs a program `slice` steps at a time. Returns its result or error, or `None` if it reached a limit.
 fn end(source: &[u8], arguments: &[&[u8]], slice: u64) -> Option<Vec<u8>> {
     let mut machine = Machine::new(BYTES);
     let (globals, host) = (machine.globals(), machine.host_function(1));
@@ -41,18 +41,18 @@ fn end(source: &[u8], arguments: &[&[u8]], slice: u64) -> Option<Vec<u8>> {
 fn check(source: &[u8], arguments: &[&[u8]]) {
     let at_once = end(source, arguments, STEPS);
     let in_slices = end(source, arguments, 13);
-    // How much is collected, and so what memory is left, may depend on where it was stopped.
+    // Garbage collection depends on the slices, so only one of the runs may reach a limit.
     if let (Some(one), Some(other)) = (at_once, in_slices) {
         assert_eq!(one.escape_ascii().to_string(), other.escape_ascii().to_string());
     }
 }
 
-/// Any bytes as a program.
+/// Runs the input as a program.
 pub fn sources(data: &[u8]) {
     check(data, &[]);
 }
 
-/// The first byte says where the rest is cut in pattern and text.
+/// The first byte selects where the rest is split into pattern and text.
 pub fn patterns(data: &[u8]) {
     let Some((cut, bytes)) = data.split_first() else { return };
     let (pattern, text) = bytes.split_at(bytes.len() * usize::from(*cut) / 256);

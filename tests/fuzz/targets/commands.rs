@@ -1,4 +1,4 @@
-//! Every command with arguments chosen to hurt.
+//! Every command with edge-case arguments.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| cachelet_fuzz::commands::run(data));

@@ -1,4 +1,4 @@
-//! Replicas, cluster nodes and sentinels whose messages are damaged.
+//! Replicas, cluster nodes and sentinels whose messages are corrupted.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| cachelet_fuzz::groups::run(data));

@@ -1,4 +1,4 @@
-//! Strings that say they are HyperLogLogs.
+//! Strings that have a HyperLogLog header.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| cachelet_fuzz::hyperloglogs::run(data));

@@ -1,4 +1,4 @@
-//! Patterns of Lua.
+//! Lua patterns.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| cachelet_fuzz::scripts::patterns(data));

@@ -1,7 +1,7 @@
-// What a server tells of its commands, as tests/facts/commands.json keeps it: how they are called, which keys they name, what their
-// arguments look like. Summaries are left out: ours are written for the manual.
+// Records a server's command metadata in tests/facts/commands.json: arity, flags, key specifications and arguments.
+// Summaries are left out, because Cachelet has its own.
 //
-//   node tests/js/oracle/facts.mjs      renew the file from a redis-server 7.4
+//   node tests/js/oracle/facts.mjs      regenerate the file from redis-server 7.4
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -11,7 +11,7 @@ import { encode } from "./transcript.mjs";
 
 const FILE = new URL("../../facts/commands.json", import.meta.url);
 
-/** A reply as plain data; a flat map as an object where it is one: names and values in turn. */
+/** Converts a reply frame to arrays, numbers and strings. */
 const plain = (frame) => (frame.items ? frame.items.map(plain) : frame.type === ":" ? Number(frame.head) : frame.body);
 const object = (list) =>
   Object.fromEntries(Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]]));
@@ -75,7 +75,7 @@ function command([name, arity, flags, first_key, last_key, step, acl, tips, spec
 
 const byName = (a, b) => (a.name < b.name ? -1 : 1);
 
-/** The facts of a server on this port, as text. */
+/** Returns the command metadata of the server on this port, as JSON text. */
 export async function factsOf(port) {
   const server = new Theirs(port);
   await server.open(1);
@@ -86,7 +86,7 @@ export async function factsOf(port) {
   return `[\n${all.map((one) => JSON.stringify(one)).join(",\n")}\n]\n`;
 }
 
-/** The facts that tests go by. */
+/** Returns the recorded metadata that the tests compare against. */
 export const keptFacts = () => readFileSync(FILE, "utf8");
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,11 +1,12 @@
-// Where further servers differ from Redis 7.4, which the other tables are written for. These rows count only when such a server is asked.
+// How other reference servers differ from Redis 7.4, which the main tables describe. These rows apply only when such a
+// server is the reference.
 
 import { AFTER_SORT } from "./differences.mjs";
 import { shortestReply } from "./doubles.mjs";
 import { adaptToRedis8, REDIS_8_8 } from "./redis8.mjs";
 import { VALKEY_9_1 } from "./valkey.mjs";
 
-/** Redis 7.0, Debian's. */
+/** Redis 7.0, as shipped by Debian. */
 const REDIS_7_0 = [
   { commands: ["object|encoding"], rule: "encoding", reason: "7.2 and later keep short lists and sets as listpacks" },
   {
@@ -186,7 +187,7 @@ const REDIS_7_0 = [
   },
 ];
 
-/** The rows for a server by its name and version, and how its replies are spelled as those of 7.4. */
+/** Returns the rows for a server's name and version, and any function that converts its replies to the form of 7.4. */
 export function further(name, version) {
   if (name === "redis" && version.startsWith("7.0.")) return { rows: REDIS_7_0, spelling: shortestReply };
   if (name === "redis" && version.startsWith("8."))

@@ -20,8 +20,10 @@ export async function knownCommands(theirs) {
   return known;
 }
 
-/** The tokens in a server's documentation of a command, a flat map of names and values: options of later versions are not
- *  among them. */
+/**
+ * Collects the option tokens from a command's entry in COMMAND DOCS, which is a flat map. Options that this server's
+ * version lacks are therefore absent.
+ */
 function tokensOf(docs, tokens = new Set()) {
   for (let i = 0; i + 1 < docs.items.length; i += 2) {
     const [name, value] = [docs.items[i].body, docs.items[i + 1]];
@@ -31,5 +33,5 @@ function tokensOf(docs, tokens = new Set()) {
   return tokens;
 }
 
-/** What stands under a name in a flat map. */
+/** Looks up a name in a flat map. */
 const under = (map, name) => map.items[map.items.findIndex((item) => item.body === name) + 1];

@@ -1,7 +1,10 @@
-// Databases whose store the browser takes away while they are open: the site's data is deleted, another tab deletes the database, the
-// connection is closed. Runs in Node, with pages of a real browser.
+// Open databases that lose their store: the site's data is cleared, another tab deletes the database, or the browser
+// closes the connection. Runs in Node, with pages of a real browser.
 
-/** Whether this browser keeps a file locked that a worker, gone since, made after its site's data was deleted. */
+/**
+ * Whether this browser keeps a file locked after its worker has ended, if the file was created after site data was
+ * cleared.
+ */
 async function keepsLocks(page, clear) {
   const lock = () =>
     page.evaluate(() => {
@@ -22,7 +25,7 @@ async function keepsLocks(page, clear) {
   return (await lock()) !== "locked";
 }
 
-/** `kinds` are those of stores that the page knows. */
+/** `kinds` names the stores that the page supports. */
 export const takenAway =
   ({ context, url, clear, kinds }) =>
   (test) => {
@@ -227,7 +230,8 @@ export const takenAway =
         kind,
         async (t, { page, ask, isThere }) => {
           await clear(page);
-          // Files are written at once, so the command that finds them closed, as Firefox has them, says so.
+          // OPFS writes are synchronous, so the command itself fails if the browser has closed the files, as Firefox
+          // does.
           const told = await ask("call", "SET", "b", "2").catch((error) => error.message);
           t.ok(told === "OK" || (kind === "opfs" && /^StorageError: .*SyncAccessHandle is closed/.test(told)), told);
           await ask("durable");

@@ -1,4 +1,4 @@
-// cachelet/cache, over the client in the program and over its portable twin.
+// cachelet/cache, on the synchronous client and on the async one.
 import { createCache } from "cachelet/cache";
 
 export default (test) => {
@@ -7,7 +7,7 @@ export default (test) => {
     const db = await t.open({ now: () => clock.now });
     return { clock, db, cache: createCache(db, options) };
   }
-  /** Numbers its results, when it is let. */
+  /** A loader that numbers its results. It waits for `load.until` before it returns. */
   function loader() {
     const load = async () => {
       load.count++;

@@ -1,10 +1,10 @@
-// The portable client over worker threads: what is split, what is refused, what waits.
+// The async client over worker threads: commands that are split, cross-slot errors and blocking commands.
 export default (test) => {
-  /** Opens a cluster, which is closed behind the test. */
+  /** Defines a test with a cluster, which is closed afterwards. */
   const withCluster = (name, body, options = {}) =>
     test(name, async (t) => {
       if (t.runtime === "workerd") t.skip("Workers have no threads");
-      // By a name that no bundler follows.
+      // A variable keeps bundlers from following the import.
       const entry = "cachelet/cluster";
       const { openCluster } = await import(entry);
       const open = (more) => openCluster({ workers: 3, ...options, ...more });
@@ -74,7 +74,7 @@ export default (test) => {
       await Promise.all(jobs),
       names.slice(0, 9).map((name) => [name, `job of ${name}`]),
     );
-    // By a script at another thread than the channel's, too.
+    // Scripts also publish from threads that do not own the channel.
     const publish = cluster.script("return redis.call('PUBLISH', 'news', KEYS[1])", { keys: 1 });
     for (const name of names.slice(0, 9)) await publish(name);
     await cluster.publish("news", "x".repeat(600_000));

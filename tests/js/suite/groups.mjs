@@ -1,7 +1,7 @@
-// Groups of servers in one program, on a network in memory and with time that passes when it is told to.
+// Replication, Sentinel and cluster groups in one process, on an in-memory network with a manual clock.
 import { Network } from "../../../node_modules/cachelet/dist/database/network.js";
 
-/** Longest time that anything may take there, in milliseconds. */
+/** The longest wait, in simulated milliseconds. */
 const PATIENCE = 60_000;
 
 class Group {
@@ -11,12 +11,12 @@ class Group {
     this.t = t;
   }
 
-  /** A server at 10.0.0.`at`. */
+  /** Starts a server at 10.0.0.`at`. */
   start(at, port, options) {
     return this.t.open({ seed: [1, at], ...this.network.place(`10.0.0.${at}`, port), ...options });
   }
 
-  /** Lets time pass until something holds; how much did. */
+  /** Advances the clock until `holds` returns true. Returns the elapsed time. */
   until(holds, why) {
     const begun = this.network.now;
     while (!holds()) {

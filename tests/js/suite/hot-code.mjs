@@ -1,5 +1,6 @@
-// Runtimes compile again what runs often. WebKitGTK 2.50 then forgets keys of a quick build: where a `select` tests a 64-bit value for
-// zero, its register allocator may copy only the lower half. A failure that goes away with JSC_airUseGreedyRegAlloc=0 is of this kind.
+// Runs commands often enough for the optimizing compiler to recompile them. WebKitGTK 2.50 then loses keys in a quick
+// build: if a `select` tests a 64-bit value for zero, its register allocator may copy only the lower half. A failure
+// that disappears with JSC_airUseGreedyRegAlloc=0 has this cause.
 const COUNT = 20_000;
 
 export default (test) => {

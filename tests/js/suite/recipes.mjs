@@ -1,4 +1,4 @@
-// The recipes of examples/recipes, which package.mjs lays beside the suites.
+// The recipes in examples/recipes, which package.mjs copies next to the suites.
 import { chatRoom } from "../../recipes/chat.mjs";
 import { fixedWindow } from "../../recipes/fixed-window.mjs";
 import { leaderboard } from "../../recipes/leaderboard.mjs";
@@ -153,9 +153,9 @@ export default (test) => {
     const databases = await Promise.all([1, 2, 3].map(async () => (await t.open()).portable()));
     const lock = redlock(databases, { ttl: 600_000, patience: 600_000 });
     const fences = [];
-    // None of them knows the scripts.
+    // None of the databases has the scripts cached.
     for (const db of databases) await db.scriptFlush();
-    // Each time another one does not answer: its counter stays behind.
+    // A different database is down in each round, so its counter falls behind.
     for (let away = 0; away < 6; away++) {
       const reachable = databases.map((db, at) =>
         at === away % 3 ? { script: () => () => Promise.reject(new Error("it is away")) } : db,
@@ -190,7 +190,7 @@ export default (test) => {
     const db = (await t.open()).portable();
     const jobs = workQueue(db, { visibilityTimeout: 1 });
     await jobs.add({ n: 1 });
-    // A worker that took a job and was never heard of again.
+    // A worker that took a job and then crashed.
     await db.xgroupCreate("jobs", "workers", "0");
     await db.xreadgroup("workers", "dead", { jobs: ">" });
     await jobs.add({ n: 2 });

@@ -1,9 +1,9 @@
-// Slots that a program hands out itself, and moves between its databases.
+// Hash slots that an application assigns itself, and migrates between its databases.
 import { Slots } from "../../../node_modules/cachelet/dist/database/slots.js";
 
 const TAGS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
-/** A connection as a server would make one: what it is told comes as text. */
+/** Opens a connection as a server would. `heard` collects its output as a string. */
 function connect(db) {
   const client = { heard: "", say: (line) => client.connection.receive(new TextEncoder().encode(`${line}\r\n`)) };
   client.connection = db.instance.connect({

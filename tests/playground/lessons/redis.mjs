@@ -1,5 +1,5 @@
-// A redis-server as the machine of a lesson. Checks ask and want an answer at once, so a thread has the sockets (servers.mjs), and this
-// one sleeps until it has answered.
+// Runs a lesson on redis-server. A lesson's checks are synchronous, so a worker thread (servers.mjs) owns the sockets,
+// and this thread blocks until it responds.
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import { splitLine } from "../../../dist/resp/split.js";
 import { nodeReader } from "../../../dist/resp/nodes.js";
@@ -7,7 +7,7 @@ import { encodeCommand } from "../../../dist/resp/codec.js";
 import { Machine } from "../../../www/learn/machine.js";
 import { textOf } from "../../../www/learn/replies.js";
 
-/** The thread. */
+/** The handle of the worker thread. */
 export class Servers {
   #signal = new Int32Array(new SharedArrayBuffer(4));
 
@@ -20,11 +20,11 @@ export class Servers {
     });
   }
 
-  /** What a function of servers.mjs answers. */
+  /** Calls a function of servers.mjs, and returns its result. */
   call(name, ...args) {
     Atomics.store(this.#signal, 0, 0);
     this.port.postMessage([name, ...args]);
-    // The notice of the call before can come this late.
+    // The notification for the previous call can arrive this late.
     while (Atomics.load(this.#signal, 0) === 0) Atomics.wait(this.#signal, 0, 0);
     const { error, value } = receiveMessageOnPort(this.port).message;
     if (error) throw new Error(error);
@@ -73,7 +73,7 @@ export class Redis extends Machine {
     this.servers.call("crash");
   }
 
-  /** The log has them: each command a unit, or all between MULTI and EXEC. */
+  /** Reads the effects from the AOF. Each command is one unit, and so is everything between MULTI and EXEC. */
   note() {
     let unit;
     for (const node of nodesOf(this.servers.call("logged"))) {

@@ -16,13 +16,13 @@ import { sleep, until } from "../../support/wait.mjs";
 
 const { program, args: withJson } = await redisJsonServer();
 const BEGINS = Date.UTC(2026, 0, 1, 12);
-/** A lesson without a disk has a log all the same: it tells the effects. */
+/** A lesson without a disk still gets an AOF, from which the effects are read. */
 const WITHOUT_DISK = ["--save", "", "--appendonly", "yes", "--appendfsync", "no"];
 
-/** A folder in memory where there is one: thousands of flushes cost nothing there. */
+/** A RAM disk if there is one, where thousands of fsync calls are cheap. */
 const home = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 
-/** What stands at `folder`: the process, its clock, and connections by name; "" is the one that leaves no trace. */
+/** The current server: its folder, process, clock and connections by name. The connection "" uses NO-TOUCH. */
 let server;
 const suspended = [];
 
@@ -30,7 +30,7 @@ class Connection {
   /** @type {Buffer[]} */
   #parts = [];
   #reader = new FrameReader(() => this.count++);
-  /** Replies so far. */
+  /** The number of replies so far. */
   count = 0;
 
   static async open() {
@@ -51,12 +51,12 @@ class Connection {
     });
   }
 
-  /** The bytes that came since they were last taken. */
+  /** Returns the bytes received since the last call. */
   take() {
     return Buffer.concat(this.#parts.splice(0));
   }
 
-  /** Sends one request, and answers with the reply's bytes. */
+  /** Sends one request, and returns the bytes of its reply. */
   async bytes(request) {
     const wanted = this.count + 1;
     this.socket.write(request);
@@ -123,7 +123,7 @@ async function end() {
   server.child.kill("SIGKILL");
   await server.gone;
   for (const { socket } of server.connections?.values() ?? []) socket.destroy();
-  // libfaketime tidies up only behind a process that ends by itself.
+  // libfaketime removes these files only if the process exits normally.
   for (const name of ["faketime_shm", "sem.faketime_sem"])
     rmSync(`/dev/shm/${name}_${server.child.pid}`, { force: true });
 }
@@ -144,7 +144,7 @@ const calls = {
 
   ask: (request) => hidden().bytes(request),
 
-  /** Sends requests, each when the one before is answered or makes its console wait; everything that came, by console. */
+  /** Sends each request once the previous one has replied or blocked. Returns the bytes that each console received. */
   async send(name, requests) {
     if (!server.connections.has(name)) server.connections.set(name, await Connection.open());
     const connection = server.connections.get(name);
@@ -162,14 +162,14 @@ const calls = {
         if (turns % 100 === 0 && / flags=\w*b/.test(await hidden().ask("CLIENT", "LIST", "ID", connection.id))) break;
       }
     }
-    // What others were told by it was written before these are answered.
+    // Output for other connections is written before these PINGs are answered.
     for (let round = 0; round < 3; round++) await hidden().ask("PING");
     if (server.hasDisk) await untilSaved();
     await turn();
     return [...server.connections].map(([console, one]) => [console, one.take()]);
   },
 
-  /** Moves the clock; the server has looked at it, and finished what it began then. */
+  /** Advances the clock, and waits until the server has read it and finished any save that this triggered. */
   async pass(seconds) {
     server.clock.advance(seconds * 1000);
     await untilInfo("lru_clock", (clock) => Number(clock) === ((server.clock.now / 1000) & 0xffffff));
@@ -185,7 +185,7 @@ const calls = {
     await launch();
   },
 
-  /** What the log has got since it was last read. */
+  /** Returns the bytes appended to the AOF since the last call. */
   async logged() {
     const folder = join(server.folder, "appendonlydir");
     if (!existsSync(folder)) return Buffer.alloc(0);

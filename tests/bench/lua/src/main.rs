@@ -1,4 +1,5 @@
-//! Times the programs of this folder on our machine, on the crate omnilua and on lua5.1: in turns, the least of several runs.
+//! Times the Lua programs in this folder on Cachelet's VM, on the omnilua crate and on lua5.1. They take turns, and the
+//! fastest of several runs counts.
 
 use cachelet::lua::{Machine, Outcome};
 use omnilua::{Lua, LuaVersion};
@@ -26,7 +27,7 @@ fn peer(expression: &str) -> String {
     Lua::new_versioned(LuaVersion::V51).load(format!("return {expression}")).eval().expect("it runs")
 }
 
-/// The start of its process counts, too.
+/// Runs the expression in lua5.1. The time includes process startup.
 fn real(expression: &str) -> String {
     let lua = std::env::var("CACHELET_LUA").unwrap_or("lua5.1".to_owned());
     let output = Command::new(lua).args(["-e", &format!("io.write({expression})")]).output().expect("a Lua 5.1");
