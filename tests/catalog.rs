@@ -185,7 +185,7 @@ fn differences(table: &Table, spec: &Spec, fact: &Value) -> Vec<String> {
 }
 
 #[test]
-fn declarations_agree_with_the_facts_of_a_server() {
+fn declarations_match_the_command_metadata_of_redis() {
     let known = read_facts();
     let table = table();
     let mut found = Vec::new();

@@ -115,7 +115,7 @@ fn random_command(rng: &mut Rng) -> String {
 }
 
 #[test]
-fn memory_stays_below_its_limit_and_one_commands_growth_under_any_load_and_policy() {
+fn memory_exceeds_its_limit_by_at_most_one_command_under_any_policy() {
     for (seed, policy) in POLICIES.into_iter().enumerate() {
         for tenacity in ["100", "0"] {
             let mut rng = Rng::new(seed as u64);
@@ -145,7 +145,7 @@ fn memory_stays_below_its_limit_and_one_commands_growth_under_any_load_and_polic
 }
 
 #[test]
-fn what_does_not_expire_is_never_evicted_by_volatile_policies() {
+fn volatile_policies_never_evict_keys_without_a_ttl() {
     for policy in POLICIES.iter().filter(|policy| policy.starts_with("volatile")) {
         let mut bench = Bench::limited(3, policy, 400_000);
         for i in 0..500 {
@@ -175,7 +175,7 @@ fn what_does_not_expire_is_never_evicted_by_volatile_policies() {
 }
 
 #[test]
-fn without_eviction_what_grows_is_refused_and_the_rest_is_served() {
+fn noeviction_refuses_only_commands_that_can_grow_the_data() {
     let mut bench = Bench::limited(4, "noeviction", 50_000);
     let mut count = 0;
     while bench.ask(&format!("SET k{count} {}", "x".repeat(400))) == "+OK\r\n" {
@@ -221,7 +221,7 @@ fn without_eviction_what_grows_is_refused_and_the_rest_is_served() {
 }
 
 #[test]
-fn a_transaction_is_refused_for_what_it_would_run() {
+fn exec_is_refused_over_the_limit_unless_the_transaction_only_reads() {
     let mut bench = Bench::limited(5, "noeviction", 50_000);
     bench.ask("SET k 1");
     for line in ["MULTI", "GET k", "SET k 2"] {
@@ -242,7 +242,7 @@ fn a_transaction_is_refused_for_what_it_would_run() {
 }
 
 #[test]
-fn an_eviction_is_told_to_all_who_listen() {
+fn an_eviction_reaches_effects_notifications_tracking_and_watchers() {
     let mut bench = Bench::limited(6, "allkeys-lru", 60_000);
     bench.set("notify-keyspace-events", "Ee");
     bench.engine.record_effects(true);
@@ -308,7 +308,7 @@ fn present(bench: &mut Bench, prefix: &str, count: usize) -> usize {
 }
 
 #[test]
-fn what_is_in_use_outlives_what_is_not_and_what_expires_first_goes_first() {
+fn lru_and_lfu_keep_hot_keys_and_volatile_ttl_evicts_the_soonest_to_expire() {
     for policy in ["allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"] {
         let mut bench = Bench::limited(7, policy, 300_000);
         let options = if policy.starts_with("volatile") { " EX 100000" } else { "" };
@@ -365,7 +365,7 @@ fn a_lower_limit_is_reached_in_slices_by_commands_and_ticks() {
 }
 
 #[test]
-fn values_that_wait_to_be_freed_go_before_more_keys() {
+fn unlinked_values_are_freed_before_keys_are_evicted() {
     let mut bench = Bench::limited(10, "allkeys-lru", 3 << 20);
     let members: String = (0..20_000).map(|i| format!(" member:{i}")).collect();
     assert_eq!(bench.ask(&format!("SADD big{members}")), ":20000\r\n");
@@ -381,7 +381,7 @@ fn values_that_wait_to_be_freed_go_before_more_keys() {
 }
 
 #[test]
-fn a_pause_of_clients_holds_eviction() {
+fn client_pause_suspends_eviction() {
     let mut bench = Bench::limited(11, "allkeys-lru", 100_000);
     for i in 0..100 {
         bench.ask(&format!("SET k{i} {}", "x".repeat(500)));
@@ -396,7 +396,7 @@ fn a_pause_of_clients_holds_eviction() {
 }
 
 #[test]
-fn use_is_remembered_as_the_policy_has_it() {
+fn the_policy_selects_idle_time_or_frequency_tracking() {
     let mut bench = Bench::new(12);
     bench.ask("SET a 1");
     bench.pass(3000);
@@ -432,7 +432,7 @@ fn use_is_remembered_as_the_policy_has_it() {
 }
 
 #[test]
-fn clients_that_hold_most_are_closed_while_all_hold_too_much() {
+fn maxmemory_clients_closes_the_largest_clients() {
     let mut bench = Bench::new(13);
     bench.set("maxmemory-clients", "1mb");
     let ids: Vec<SessionId> = (0..8).map(|_| bench.engine.open(false)).collect();
@@ -472,7 +472,7 @@ fn a_full_cache_keeps_its_keys_while_a_snapshot_is_read() {
 }
 
 #[test]
-fn a_replica_evicts_by_itself_only_where_it_is_to_hold_to_maxmemory() {
+fn a_replica_evicts_only_if_replica_ignore_maxmemory_is_off() {
     let mut bench = Bench::limited(6, "allkeys-lru", 4 << 20);
     for number in 0..1000 {
         bench.ask(&format!("SET k{number} {}", "x".repeat(100)));
@@ -489,7 +489,7 @@ fn a_replica_evicts_by_itself_only_where_it_is_to_hold_to_maxmemory() {
 }
 
 #[test]
-fn what_a_replica_has_not_taken_evicts_nothing() {
+fn replica_output_buffers_cause_no_eviction() {
     let mut bench = Bench::limited(7, "allkeys-lru", 4 << 20);
     bench.set("client-output-buffer-limit", "replica 0 0 0");
     let replica = bench.engine.open(false);

@@ -86,7 +86,7 @@ fn nothing_traps_on_inputs_changed_at_random() {
 }
 
 #[test]
-fn ten_thousand_clients_that_come_and_go_leave_nothing() {
+fn ten_thousand_closed_clients_leave_no_state() {
     let mut engine = engine(1);
     for round in 0..10_000u32 {
         let id = engine.open(false);

@@ -8,7 +8,7 @@ mod payloads;
 use cachelet::bytes::Rng;
 
 #[test]
-fn a_damaged_payload_is_an_error_or_a_value_like_any() {
+fn a_corrupt_payload_is_rejected_or_gives_a_consistent_value() {
     let (mut restored, mut refused) = (0, 0);
     for seed in 0..12 {
         let (mut client, mut rng) = (payloads::Client::new(seed), Rng::new(seed));

@@ -42,7 +42,7 @@ impl Client {
 }
 
 #[test]
-fn a_scan_of_keys_returns_all_that_stays() {
+fn scan_returns_every_key_that_exists_throughout() {
     for seed in 0..10 {
         let mut rng = Rng::new(seed);
         let mut client = Client::new(seed);
@@ -86,7 +86,7 @@ fn a_scan_of_keys_returns_all_that_stays() {
 }
 
 #[test]
-fn a_scan_of_a_set_returns_all_that_stays() {
+fn sscan_returns_every_member_that_exists_throughout() {
     for seed in 0..10 {
         let mut rng = Rng::new(seed);
         let mut client = Client::new(seed);
@@ -225,7 +225,7 @@ fn replacing_a_value_does_not_restart_its_scan() {
 }
 
 #[test]
-fn a_cursor_that_nobody_gave_out_is_harmless() {
+fn an_arbitrary_cursor_is_harmless() {
     let mut rng = Rng::new(3);
     let mut client = Client::new(3);
     (0..2_000).for_each(|n| drop(client.ask(&format!("SET key:{n} x"))));

@@ -226,7 +226,7 @@ fn run(seed: u64, limit: Option<usize>) -> Tally {
 }
 
 #[test]
-fn after_a_crash_at_any_operation_of_the_store_a_prefix_with_all_that_was_acknowledged_is_there() {
+fn a_crash_at_any_store_operation_keeps_a_prefix_with_all_acknowledged_writes() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let (from, to) = match number("CACHELET_CRASH_SEED") {
         Some(seed) => (seed, seed + 1),
@@ -301,7 +301,7 @@ fn open_damaged(disk: &Disk, states: &[State], object: &str, what: &str) -> bool
 }
 
 #[test]
-fn every_bit_that_flips_and_every_length_is_refused_or_told() {
+fn every_bit_flip_and_truncation_is_refused_or_recovers_an_earlier_state() {
     for store in [STORES[0], Store { object: 64, ..STORES[1] }] {
         let (disk, states) = kept(store);
         let (whole, report) = Life::open(&mut disk.copy(), &[], 1_700_000_001_000, false).unwrap();

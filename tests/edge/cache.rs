@@ -100,7 +100,7 @@ fn play(seed: u64, policy: &str, phases: &[Phase]) -> usize {
 }
 
 #[test]
-fn with_a_policy_whatever_comes_is_stored_however_sizes_change() {
+fn with_eviction_every_write_succeeds_however_sizes_change() {
     let _alone = arena::alone();
     for (seed, &(name, phases)) in (1..).zip(TRACES) {
         for policy in ["allkeys-lru", "allkeys-random"] {
@@ -145,7 +145,7 @@ fn send(host: &mut Host, input: &[u8]) -> Vec<u8> {
 const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 
 #[test]
-fn without_a_policy_a_full_cache_refuses_what_grows_by_an_answer_and_reads_what_it_has() {
+fn without_eviction_a_full_cache_replies_oom_to_writes_and_serves_reads() {
     let _alone = arena::alone();
     // The CRC table is allocated on first use and never freed, so create it outside the arena.
     cachelet::rdb::crc64(0, b"");

@@ -328,7 +328,7 @@ fn check(host: &mut Host, seed: u64, key: usize, known: &HashMap<usize, Vec<u8>>
 }
 
 #[test]
-fn at_the_end_of_memory_nothing_ends_and_nothing_acknowledged_is_lost() {
+fn running_out_of_memory_causes_no_crash_and_loses_no_acknowledged_write() {
     let _alone = arena::alone();
     load::watch();
     // The CRC table is allocated on first use and never freed, so create it outside the arena.

@@ -25,7 +25,7 @@ test("both export the same names", () => {
   assert.deepEqual(Object.keys(require("cachelet")).sort(), Object.keys(modules).sort());
 });
 
-test("a required database is kept in files, and served", async () => {
+test("a database from require() can use file storage and be served", async () => {
   const { open } = require("cachelet");
   const { files } = require("cachelet/storage/files");
   const { serve } = require("cachelet/server");
@@ -45,7 +45,7 @@ test("a required database is kept in files, and served", async () => {
   }
 });
 
-test("the engine comes inside JavaScript, too", async () => {
+test("the embedded engine also works with require()", async () => {
   for (const inline of [
     require("cachelet/inline"),
     await import(pathToFileURL(join(folder, "node_modules/cachelet/dist/inline.js"))),

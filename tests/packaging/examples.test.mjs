@@ -79,7 +79,7 @@ test("visitors of a Worker share a Durable Object", () =>
     }),
   ));
 
-test("a game over several Durable Objects goes on while their number changes", () =>
+test("a game on several Durable Objects keeps running during resharding", () =>
   example("cluster", (folder) =>
     served(folder, `${wrangler} --var ADMIN_TOKEN:local`, async (port) => {
       const url = `http://127.0.0.1:${port}`;
@@ -136,7 +136,7 @@ for (const mode of ["dev", "preview"]) {
     }));
 }
 
-test("a Worker's isolate keeps answers", () =>
+test("a Worker caches responses in its isolate", () =>
   example("worker", (folder) =>
     served(folder, wrangler, async (port) => {
       const ask = async () => (await fetch(`http://127.0.0.1:${port}/a`)).headers.get("x-cache");

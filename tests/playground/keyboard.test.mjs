@@ -127,7 +127,7 @@ async function begin(page) {
   return learner;
 }
 
-test("every lesson is done by keyboard alone at a desk, and keeps nobody out, in light and in the dark", async () => {
+test("every lesson can be completed by keyboard on a desktop, and is accessible in light and dark mode", async () => {
   const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, reducedMotion: "reduce" });
   context.setDefaultTimeout(PATIENCE);
   const page = await context.newPage();
@@ -150,7 +150,7 @@ test("every lesson is done by keyboard alone at a desk, and keeps nobody out, in
   await context.close();
 });
 
-test("every lesson is done by keyboard alone on a phone, while the server is gone", async () => {
+test("every lesson can be completed by keyboard on a phone that is offline", async () => {
   const context = await browser.newContext({ viewport: { width: 360, height: 640 }, reducedMotion: "reduce" });
   context.setDefaultTimeout(PATIENCE);
   const first = await context.newPage();

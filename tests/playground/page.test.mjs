@@ -37,7 +37,7 @@ async function visit({ width = 1200, height = 800, at = "/console/#sandbox", con
   return { page, type, context: own, end: () => own.close() };
 }
 
-test("keys survive a reload, and are taken back", async () => {
+test("keys survive a reload, and writes can be undone", async () => {
   const { page, type, end } = await visit();
   await type("SET a 1");
   await type("SET a 2");
@@ -48,7 +48,7 @@ test("keys survive a reload, and are taken back", async () => {
   await end();
 });
 
-test("what is in memory alone goes with the process, what was flushed survives a power cut", async () => {
+test("unsaved data is lost with the process, and synced data survives a power cut", async () => {
   const { page, type, end } = await visit();
   await type("CONFIG SET appendfsync always");
   await type("SET safe 1");
@@ -61,7 +61,7 @@ test("what is in memory alone goes with the process, what was flushed survives a
   await end();
 });
 
-test("two consoles: one waits until the other pushes, Ctrl+C ends a wait, pasted lines run one by one", async () => {
+test("two consoles: one blocks until the other pushes, Ctrl+C unblocks it, and pasted lines run one by one", async () => {
   const { page, type, end } = await visit();
   await type("BLPOP q 0");
   await page.getByRole("button", { name: "Console B" }).click();
@@ -275,7 +275,7 @@ test("the sandbox works without the lessons' text, and a failed download is repo
   await end();
 });
 
-test("servers of a lesson are killed, cut off and taken back, and are there again after a reload", async () => {
+test("killing or disconnecting a lesson's servers survives a reload and can be undone", async () => {
   const { page, type, end } = await visit();
   const server = (name) =>
     page.locator(".servers li", { has: page.locator("b", { hasText: new RegExp(`^${name}$`) }) });
@@ -303,7 +303,7 @@ test("servers of a lesson are killed, cut off and taken back, and are there agai
   await end();
 });
 
-test("an interview question that was known does not come back", async () => {
+test("an interview question that is marked as known is not repeated", async () => {
   const { page, end } = await visit();
   const answer = async (name) => {
     const question = await page.textContent("#cards-title");
@@ -322,7 +322,7 @@ test("an interview question that was known does not come back", async () => {
   await end();
 });
 
-test("a link brings a state along, as text that runs only when it is allowed to", async () => {
+test("a share link's commands run only after confirmation, and values are shown as text", async () => {
   const { page, type, context, end } = await visit();
   await type('SET x "<img src=x onerror=alert(1)>"');
   await page.getByRole("button", { name: "Copy a link" }).click();
@@ -338,7 +338,7 @@ test("a link brings a state along, as text that runs only when it is allowed to"
   assert.ok(context);
 });
 
-test("the server that serves the page is seen from inside, after its password", async () => {
+test("the dashboard shows its server's data after signing in", async () => {
   const guarded = await startServer({ args: ["--requirepass", "secret"] });
   const context = await browser.newContext();
   const page = await context.newPage();
@@ -362,7 +362,7 @@ test("the server that serves the page is seen from inside, after its password", 
   }
 });
 
-test("other pages show a playground with data of their own, which keeps nothing", async () => {
+test("an embedded playground has its own data and persists nothing", async () => {
   const { page, end } = await visit();
   const body = `<!doctype html><script type="module" src="console/element.js"></script>
 <cachelet-playground given="ZADD board 3 ada 5 bob">ZRANGE board 0 -1 REV</cachelet-playground>`;
@@ -378,7 +378,7 @@ test("other pages show a playground with data of their own, which keeps nothing"
   await end();
 });
 
-test("a line that is entered before the engine is there waits for it", async () => {
+test("a line that is entered before the engine has loaded waits for it", async () => {
   const context = await browser.newContext();
   const page = await context.newPage();
   let go;
@@ -399,7 +399,7 @@ test("a line that is entered before the engine is there waits for it", async () 
 
 for (const colorScheme of ["light", "dark"]) {
   for (const width of [360, 1200]) {
-    test(`nobody is kept out by a page, ${colorScheme}, ${width} pixels wide`, async () => {
+    test(`pages have no accessibility violations, ${colorScheme}, ${width} pixels wide`, async () => {
       const context = await browser.newContext({
         viewport: { width, height: 800 },
         colorScheme,

@@ -37,7 +37,7 @@ for (const name of ["redis-server", "cachelet"]) {
     return { db, other, count };
   };
 
-  test(`${name}: a hot read costs no trip, until another changes the key`, async (context) => {
+  test(`${name}: a cached read needs no round trip until another client changes the key`, async (context) => {
     const { db, other, count } = await begin(context);
     await other.set("a", "1");
     await other.hset("h", { f: "1" });
@@ -61,7 +61,7 @@ for (const name of ["redis-server", "cachelet"]) {
     await until(async () => (await db.get("a")) === null);
   });
 
-  test(`${name}: own writes are seen at once, in the order of the calls`, async (context) => {
+  test(`${name}: a client sees its own writes at once, in call order`, async (context) => {
     const { db } = await begin(context, "/1");
     for (let i = 0; i < 200; i++) {
       const [, , after] = await Promise.all([db.get("n"), db.set("n", i), db.get("n")]);
@@ -115,7 +115,7 @@ for (const name of ["redis-server", "cachelet"]) {
     await assert.rejects(connect(url("/99")), /out of range/);
   });
 
-  test(`${name}: kept replies have a limit in bytes`, async (context) => {
+  test(`${name}: the read cache has a limit in bytes`, async (context) => {
     const { other, count } = await begin(context);
     const db = await connect(url(), { keptBytes: 10_000 });
     context.after(() => db.close());
@@ -133,7 +133,7 @@ for (const name of ["redis-server", "cachelet"]) {
     assert.ok((await count("get")) >= gets + 203);
   });
 
-  test(`${name}: a key's end is kept to; a lost connection forgets; errors are errors`, async (context) => {
+  test(`${name}: cached replies end with the key's TTL or the connection, and errors are passed on`, async (context) => {
     const { db, other } = await begin(context);
     await other.set("short", "1", { px: 60 });
     await until(async () => (await db.get("short")) === null);
@@ -154,7 +154,7 @@ for (const name of ["redis-server", "cachelet"]) {
   });
 }
 
-test("who is not let in, and what is no address, is told so", async () => {
+test("connect() rejects wrong credentials and invalid URLs", async () => {
   await assert.rejects(connect(`redis://ada:secret@127.0.0.1:${ports.cachelet}`), /WRONGPASS|NOAUTH/);
   await assert.rejects(connect("http://127.0.0.1"), RangeError);
   await assert.rejects(

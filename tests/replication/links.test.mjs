@@ -28,12 +28,12 @@ after(async () => {
 const lines = (name) => [`DEBUG LINK 127.0.0.1 ${server.port} RPUSH ${name} a b`, "PING"];
 const reply = ":2\r\n+PONG\r\n+OK\r\n";
 
-test("Node connects by its sockets", async () => {
+test("Node connects with its own sockets", async () => {
   assert.equal(await told(cachelet, lines("node")), reply);
   assert.deepEqual(there.lrange("node", 0, -1), ["a", "b"]);
 });
 
-test("a server that hangs up, with its reply or without one, ends the link and not the program", async () => {
+test("a server that disconnects, with or without a reply, closes the link without crashing the process", async () => {
   const rude = createServer((socket) =>
     socket.on("error", () => {}).once("data", (asked) => socket.end(/ECHO/.test(asked) ? "+said\r\n" : "")),
   );
@@ -52,13 +52,13 @@ test("a server that hangs up, with its reply or without one, ends the link and n
   );
 });
 
-test("a long reply arrives whole", async () => {
+test("a long reply arrives intact", async () => {
   there.set("long", "x".repeat(3_000_000));
   const said = await told(cachelet, [`DEBUG LINK 127.0.0.1 ${server.port} GET long`]);
   assert.equal(said, `$3000000\r\n${"x".repeat(3_000_000)}\r\n+OK\r\n`);
 });
 
-test("a database in the same program is reached through memory", async () => {
+test("a database in the same process is reached over an in-memory stream", async () => {
   const other = cachelet.openSync();
   assert.equal(
     await told(cachelet, ["DEBUG LINK other 1 SET a 1"], () => cachelet.streamTo(other.instance)),
@@ -68,14 +68,14 @@ test("a database in the same program is reached through memory", async () => {
   other.close();
 });
 
-test("nobody there is an error, and the client goes on", async () => {
+test("a refused connection is an error, and the client can continue", async () => {
   assert.match(
     await told(cachelet, [`DEBUG LINK 127.0.0.1 ${await freePort()} PING`, "PING"]),
     /^-IOERR [^\r]+\r\n\+PONG\r\n/,
   );
 });
 
-test("Deno connects by its sockets", async () => {
+test("Deno connects with its own sockets", async () => {
   const program = `import * as cachelet from "${root}dist/platform/deno.js"; import { told } from "${root}tests/replication/link-scenario.mjs";
     console.log(JSON.stringify(await told(cachelet, ${JSON.stringify(lines("deno"))})));`;
   const file = join(folder, "deno.mjs");
@@ -92,7 +92,7 @@ test("Deno connects by its sockets", async () => {
   assert.equal(JSON.parse(stdout), reply);
 });
 
-test("a Worker connects by cloudflare:sockets", async () => {
+test("a Worker connects with cloudflare:sockets", async () => {
   const contents = `import * as cachelet from "./dist/platform/workerd.js"; import { told } from "./tests/replication/link-scenario.mjs";
     export default { fetch: async () => Response.json(await told(cachelet, ${JSON.stringify(lines("workerd"))})) };`;
   const miniflare = startWorker(await bundleWorker(contents, { directory: root }));

@@ -12,7 +12,7 @@ import { root } from "../clients/_server.mjs";
 
 const { redis } = served();
 
-test("writes go to the master, and are here when their promise resolves", async () => {
+test("writes go to the master, and are visible locally when their promise resolves", async () => {
   const master = await redis();
   await master.call("CONFIG", "SET", "requirepass", "se:cret");
   await master.call("SET", "before", "1");
@@ -38,7 +38,7 @@ test("writes go to the master, and are here when their promise resolves", async 
   await db.close();
 });
 
-test("what waits does so at the master, and what is watched is the master's", async () => {
+test("blocking commands and WATCH run on the master", async () => {
   const master = await redis();
   const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
   const [client, other] = [db.portable(), db.client().portable()];
@@ -57,7 +57,7 @@ test("what waits does so at the master, and what is watched is the master's", as
   await db.close();
 });
 
-test("a master that is lost is followed again, and its messages are heard", async () => {
+test("a replica receives published messages, and reconnects to its master", async () => {
   const master = await redis();
   const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
   const heard = [];
@@ -70,7 +70,7 @@ test("a master that is lost is followed again, and its messages are heard", asyn
   await db.close();
 });
 
-test("an address that is none, and one too early, are said", async () => {
+test("replicaOf rejects an invalid URL, and is not supported by openSync()", async () => {
   await assert.rejects(
     open({ replicaOf: "http://:secret@127.0.0.1:1" }),
     (error) => error instanceof RangeError && !error.message.includes("secret"),
@@ -78,7 +78,7 @@ test("an address that is none, and one too early, are said", async () => {
   assert.throws(() => openSync({ replicaOf: "redis://127.0.0.1:1" }), TypeError);
 });
 
-test("Deno follows a master, too", async () => {
+test("replicaOf works in Deno", async () => {
   const master = await redis();
   const program = `import { open } from "${root}dist/platform/deno.js";
     const db = await open({ replicaOf: "redis://127.0.0.1:${master.port}" });

@@ -20,7 +20,7 @@ const seed = Number(process.env.CACHELET_SEED ?? 1);
 const writeTo = (server, from, count = 1000, options) =>
   write(server, [writer(from, options), writer(from + 1, options)], count);
 
-test("a database follows a redis-server: what is there, and what follows", async () => {
+test("Cachelet replicates redis-server: existing data and later writes", async () => {
   const master = await redis();
   await writeTo(master, seed);
   const replica = await cachelet("--replicaof", "127.0.0.1", master.port);
@@ -37,7 +37,7 @@ test("a database follows a redis-server: what is there, and what follows", async
   assert.equal(await master.call("WAIT", 2, 0), "2");
 });
 
-test("a redis-server follows a database: what is there, and what follows", async () => {
+test("redis-server replicates Cachelet: existing data and later writes", async () => {
   const master = await cachelet();
   await writeTo(master, seed + 20, 1000, { newer: true });
   const replica = await redis("--replicaof", "127.0.0.1", master.port);
@@ -72,7 +72,7 @@ test("values that are streamed in pieces reach redis-server, and come back from 
   assert.equal(await chain[2].call("DBSIZE"), "6");
 });
 
-test("a chain of both kinds: links are cut, and go on where they were", async () => {
+test("a chain of Cachelet and Redis servers resumes after its links are cut", async () => {
   const chain = [await redis(), await cachelet(), await redis(), await cachelet()];
   for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
   const writing = writeTo(chain[0], seed + 40, 1500);
@@ -84,7 +84,7 @@ test("a chain of both kinds: links are cut, and go on where they were", async ()
   assert.equal(new Set(ids).size, 1);
 });
 
-test("a promoted replica is followed by the others, and by its old master, without a snapshot", async () => {
+test("the old master and other replicas switch to a promoted replica without a full synchronization", async () => {
   const [old, next, other] = [await redis(...QUIET), await cachelet(), await redis()];
   for (const replica of [next, other]) await follow(replica, old);
   await writeTo(old, seed + 50, 300, { timedFields: false });
@@ -99,7 +99,7 @@ test("a promoted replica is followed by the others, and by its old master, witho
   assert.match(await next.call("ROLE"), /^master/);
 });
 
-test("a replica that stood still catches up", async () => {
+test("a paused replica catches up", async () => {
   const [master, replica] = [await cachelet(), await redis()];
   await follow(replica, master);
   const pid = Number(/process_id:(\d+)/.exec(await replica.call("INFO", "server"))[1]);
@@ -112,7 +112,7 @@ test("a replica that stood still catches up", async () => {
   await until("the replica says that it has all", async () => (await master.call("WAIT", 1, 100)) === "1");
 });
 
-test("a replica that is killed goes on from its log, without a snapshot", async () => {
+test("a killed replica resumes from its log without a full synchronization", async () => {
   const master = await redis();
   const options = [
     "--dir",
@@ -141,7 +141,7 @@ test("a replica that is killed goes on from its log, without a snapshot", async 
   assert.match(await master.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:1\r\n/);
 });
 
-test("a replica that keeps snapshots alone goes on where its last one was", async () => {
+test("a replica without a log resumes from its last snapshot", async () => {
   const master = await redis();
   const options = [
     "--dir",
@@ -168,7 +168,7 @@ test("a replica that keeps snapshots alone goes on where its last one was", asyn
   assert.match(await master.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:1\r\n/);
 });
 
-test("replicas of a master that ends and comes back go on with what its snapshot has", async () => {
+test("replicas resume with a master that restarts from its snapshot", async () => {
   const options = ["--dir", folder(), "--storage", "data", "--appendonly", "no", "--save", "3600 1"];
   const before = await cachelet(...options);
   const replica = await redis();
@@ -182,7 +182,7 @@ test("replicas of a master that ends and comes back go on with what its snapshot
   assert.match(await again.call("INFO", "stats"), /sync_full:0\r\nsync_partial_ok:1\r\n/);
 });
 
-test("who has to know a snapshot's length gets one that redis-server loads, while others write", async () => {
+test("SYNC sends a length-prefixed snapshot that redis-server loads, despite concurrent writes", async () => {
   const master = await cachelet();
   await writeTo(master, seed + 200, 2000, { timedFields: false });
   await master.call("DEBUG", "POPULATE", 50_000, "key", 40);
@@ -203,7 +203,7 @@ test("who has to know a snapshot's length gets one that redis-server loads, whil
   assert.equal(await reader.call("DEBUG", "DIGEST"), digest);
 });
 
-test("a master hands over to its replica, and follows it", async () => {
+test("FAILOVER swaps the roles of a master and its replica", async () => {
   const [master, replica] = [await cachelet(), await redis()];
   await follow(replica, master);
   await writeTo(master, seed + 100, 200);
@@ -223,7 +223,7 @@ test("a master hands over to its replica, and follows it", async () => {
   await settled(master, replica);
 });
 
-test("what WAIT 1 acknowledged is at the replica with the highest offset when the master is killed", async () => {
+test("after the master is killed, the replica with the highest offset has every write that WAIT 1 acknowledged", async () => {
   const [master, ...replicas] = [await cachelet(), await cachelet(), await redis()];
   for (const replica of replicas) await follow(replica, master);
   let acknowledged = 0;
@@ -245,7 +245,7 @@ test("what WAIT 1 acknowledged is at the replica with the highest offset when th
   assert.ok(Number(await heir.call("INCR", "n")) > acknowledged);
 });
 
-test("Valkey follows, and is followed", async () => {
+test("Valkey works as a replica and as a master", async () => {
   const { redis: other } = served(valkey);
   const chain = [await cachelet(), await other(), await cachelet()];
   for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
@@ -253,7 +253,7 @@ test("Valkey follows, and is followed", async () => {
   await settled(...chain);
 });
 
-test("redis-server 7.0 follows, and is followed", async () => {
+test("redis-server 7.0 works as a replica and as a master", async () => {
   const { redis: older } = served(old);
   // Redis 7.0 formats scores differently in its digest, so only the ends of a chain are compared. The last server loads
   // the middle one's snapshot.

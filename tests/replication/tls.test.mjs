@@ -11,7 +11,7 @@ import { freePort } from "../clients/_server.mjs";
 
 const { redis, cachelet } = served();
 
-test("by TLS: both kinds of servers follow each other, and both kinds of sentinels replace a master", async () => {
+test("replication and Sentinel failover work over TLS between Cachelet and Redis", async () => {
   const dir = folder();
   certify(dir);
   const options = {
@@ -61,7 +61,7 @@ test("by TLS: both kinds of servers follow each other, and both kinds of sentine
   });
 });
 
-test("who has no certificates calls nobody by TLS, and says so", async () => {
+test("tls-replication is refused without certificates", async () => {
   const server = await cachelet();
   await assert.rejects(server.call("CONFIG", "SET", "tls-replication", "yes"), /Unable to update TLS configuration/);
 });

@@ -89,7 +89,7 @@ for (const [kind, startMaster] of [
   ["cachelet", redis],
   ["redis", cachelet],
 ]) {
-  test(`ioredis, node-redis and redis-py go on writing when the master is killed: three ${kind} sentinels`, async () => {
+  test(`ioredis, node-redis and redis-py keep writing when the master is killed: three ${kind} sentinels`, async () => {
     const master = await startMaster();
     for (const replica of [await startMaster(), await cachelet()]) await follow(replica, master);
     const sentinels = await group([kind, kind, kind], master, { replicas: 2 });
@@ -106,7 +106,7 @@ for (const [kind, startMaster] of [
   });
 }
 
-test("one sentinel beside two real ones: a Cachelet master that stood still is replaced, and follows when it comes back", async () => {
+test("one Cachelet and two Redis sentinels replace a paused master, which returns as a replica", async () => {
   const secret = ["--requirepass", "secret", "--masterauth", "secret"];
   const login = async (server) => Object.assign(server, { in: await server.call("AUTH", "secret") });
   const master = await login(await cachelet(...secret));
@@ -130,7 +130,7 @@ test("one sentinel beside two real ones: a Cachelet master that stood still is r
   });
 });
 
-test("a master that is cut off is replaced; back again it follows, drops what it took meanwhile, and its clients move", async () => {
+test("a partitioned master is replaced, returns as a replica and drops its own writes, and its clients move", async () => {
   const [master, replica] = [await cachelet(), await cachelet()];
   const cable = await cableTo(master.port);
   running.push(cable);
@@ -153,7 +153,7 @@ test("a master that is cut off is replaced; back again it follows, drops what it
   assert.equal(await reader.get("order").finally(() => reader.disconnect()), "shared");
 });
 
-test("what a sentinel knows outlives it, and without a majority nobody is promoted", async () => {
+test("a sentinel's state survives a restart, and there is no failover without a majority", async () => {
   const master = await redis();
   const replica = await redis();
   await follow(replica, master);
@@ -182,7 +182,7 @@ test("what a sentinel knows outlives it, and without a majority nobody is promot
 });
 
 for (const kind of ["cachelet", "redis"]) {
-  test(`scripts of a ${kind} sentinel are told of events and of new masters, and clients of scripts that fail`, async () => {
+  test(`a ${kind} sentinel runs notification and reconfiguration scripts, and publishes their failures`, async () => {
     const [master, replica, dir] = [await redis(), await cachelet(), folder()];
     await follow(replica, master);
     const at = (name) => join(dir, name);
@@ -216,7 +216,7 @@ for (const kind of ["cachelet", "redis"]) {
   });
 }
 
-test("masters and replicas are called by their names where sentinels resolve those", async () => {
+test("sentinels that resolve hostnames announce masters and replicas by name", async () => {
   const named = ["--replica-announce-ip", "localhost"];
   const [master, replica] = [await cachelet(...named), await cachelet(...named)];
   await replica.call("REPLICAOF", "localhost", master.port);
@@ -262,7 +262,7 @@ SENTINEL REMOVE o | SENTINEL RESET * | PUBLISH a b | PUBLISH __sentinel__:hello 
 SELECT 1 | RESET | SUBSCRIBE | CLIENT NO-TOUCH on | COMMAND COUNT | ACL WHOAMI
 `;
 
-test("commands and their errors are answered as by a real sentinel", async () => {
+test("replies and errors match those of a Redis sentinel", async () => {
   // A master that accepts connections but never replies. Through a real one, the sentinels would discover each other.
   const silent = createServer((socket) => socket.on("error", () => {})).listen(0, "127.0.0.1");
   await once(silent, "listening");

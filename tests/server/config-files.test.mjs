@@ -46,7 +46,7 @@ for (const [name, runner] of [
   ["Deno", [deno, "run", "-A"]],
 ]) {
   describe(`a server in ${name}`, () => {
-    test("users: ACL SAVE writes them into the aclfile, from which a start and ACL LOAD have them", async () => {
+    test("ACL SAVE writes users to the aclfile, and startup and ACL LOAD read them", async () => {
       const path = file(`${name}.acl`, "user ada on >first ~* +get\n");
       chmodSync(path, 0o640);
       const options = { runner, args: ["--dir", root, "--aclfile", `${name}.acl`] };
@@ -92,7 +92,7 @@ for (const [name, runner] of [
       await refused({ before: [file("both.conf", `aclfile ${path}\nuser x on\n`)], args: [] }, /one of the two/);
     });
 
-    test("parameters: CONFIG REWRITE puts them into the file that the server was started with", async () => {
+    test("CONFIG REWRITE writes parameters to the server's configuration file", async () => {
       const real = file(
         `${name}.conf`,
         `# mine\nmaxclients 77\nhz 20\ndatabases 3\nsave 60 1\nsave 300 10\n# the end\n`,
@@ -136,7 +136,7 @@ for (const [name, runner] of [
       );
     });
 
-    test("DEBUG LOADAOF reads back what is in the log, and what is damaged changes nothing", async () => {
+    test("DEBUG LOADAOF reloads the log, and changes nothing if it is corrupt", async () => {
       const dir = mkdtempSync(join(root, "log-"));
       const debug = ["--enable-debug-command", "yes"];
       await served(
@@ -184,7 +184,7 @@ for (const [name, runner] of [
       );
     });
 
-    test("syslog-enabled: the system's log gets every line, as important as it is", async () => {
+    test("syslog-enabled sends every line to syslog with its priority", async () => {
       const dir = mkdtempSync(join(root, "syslog-"));
       writeFileSync(join(dir, "logger"), `#!/bin/sh\nexec cat >> "${dir}/$4"\n`, { mode: 0o755 });
       const args = [

@@ -32,7 +32,7 @@ test("CONFIG GET knows every parameter", async () => {
   assert.deepEqual(missing((await ask("CONFIG", "GET", "*")).map(names)), []);
 });
 
-test("CONFIG SET takes and refuses the same values of every parameter that changes nothing here", async () => {
+test("CONFIG SET accepts and rejects the same sample values as Redis", async () => {
   const [there, here] = (await ask("CONFIG", "GET", "*")).map((pairs) =>
     Object.fromEntries(names(pairs).map((name, index) => [name, String(pairs[2 * index + 1])])),
   );
@@ -51,7 +51,7 @@ test("CONFIG SET takes and refuses the same values of every parameter that chang
   assert.deepEqual(different, []);
 });
 
-test("INFO has every section and field, and those of several parts in the same form", async () => {
+test("INFO has every section and field, and compound fields have Redis' format", async () => {
   const fields = (text) => {
     let section = "";
     return String(text)
@@ -73,7 +73,7 @@ test("INFO has every section and field, and those of several parts in the same f
   assert.ok(Number(/^used_cpu_user:([\d.]+)\r$/m.exec(String(text))[1]) > 0);
 });
 
-test("MEMORY STATS has every field, CLIENT LIST every one in its order", async () => {
+test("MEMORY STATS has every field, and CLIENT LIST has every field in Redis' order", async () => {
   assert.deepEqual(missing((await ask("MEMORY", "STATS")).map(names)), []);
   const fields = (line) =>
     String(line)
@@ -111,7 +111,7 @@ test("every command has a name that ACL rules may use", async () => {
   );
 });
 
-test("what clients ask for at first is answered in the same words", async () => {
+test("the commands that clients send on connecting get the same replies as from Redis", async () => {
   for (const command of [
     "MODULE LIST",
     "CLUSTER INFO",
@@ -129,7 +129,7 @@ test("what clients ask for at first is answered in the same words", async () => 
   }
 });
 
-test("DEBUG has what tools and test suites send", async () => {
+test("DEBUG has the subcommands that tools and test suites use", async () => {
   await ask("SET", "a", "hello");
   await ask("HSET", "hash", "a", "1", "b", "2");
   const commands = [
@@ -172,7 +172,7 @@ test("DEBUG SLEEP stops the server", async () => {
   await client.close();
 });
 
-test("commands that a redis.conf renames or takes away are gone by their old names, for clients", async () => {
+test("clients cannot use the old names of commands that redis.conf renames or disables", async () => {
   const path = join(root, "hardened.conf");
   writeFileSync(path, 'rename-command FLUSHALL ""\nrename-command CONFIG "CONFIG-b840fc02"\n');
   const own = await startServer({ before: [path] });

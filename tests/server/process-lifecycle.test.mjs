@@ -95,7 +95,7 @@ for (const [name, runner] of [
       assert.equal(await found(storage, "a"), "1");
     });
 
-    test("`serve | head -1`: without a reader it goes on, and writes at its end", async () => {
+    test("`serve | head -1`: the server keeps running without a reader, and saves on shutdown", async () => {
       const storage = fresh();
       const { pid, raw } = await inShell('"$@" 2>&1 | head -1', storage);
       assert.equal(await raw.call("SET", "a", "2"), "OK");
@@ -116,7 +116,7 @@ for (const [name, runner] of [
     });
 
     test(
-      "killed under a parent that does not reap it, it leaves its folder free",
+      "a killed server that its parent does not reap leaves its directory unlocked",
       { skip: process.platform !== "linux" && "the lock detects zombies through /proc" },
       async () => {
         const storage = fresh();
@@ -129,7 +129,7 @@ for (const [name, runner] of [
       },
     );
 
-    test("`daemonize yes`: the command ends, and the server goes on without it", async () => {
+    test("`daemonize yes`: the command exits, and the server keeps running", async () => {
       const [storage, port] = [fresh(), await freePort()];
       const args = [
         "--port",
@@ -160,7 +160,7 @@ for (const [name, runner] of [
     });
 
     test(
-      "`tcp-keepalive` is how long the system waits before it asks whether a client is there",
+      "`tcp-keepalive` sets the delay before the first keepalive probe",
       { skip: !existsSync("/proc/net/tcp") && "this system does not tell" },
       async () => {
         const server = await startServer({ runner });
@@ -186,7 +186,7 @@ for (const [name, runner] of [
       },
     );
 
-    test("SHUTDOWN that comes while it starts ends it", async () => {
+    test("SHUTDOWN during startup stops the server", async () => {
       for (let time = 0; time < 3; time++) {
         const [port, httpPort] = [await freePort(), await freePort()];
         const child = spawn(
@@ -213,7 +213,7 @@ for (const [name, runner] of [
   });
 }
 
-test("`supervised systemd`: systemd-notify is asked to tell that it is ready", async () => {
+test("`supervised systemd`: readiness is reported through systemd-notify", async () => {
   const folder = fresh();
   writeFileSync(
     join(folder, "systemd-notify"),
@@ -232,7 +232,7 @@ test("`supervised systemd`: systemd-notify is asked to tell that it is ready", a
   assert.equal(await server.stop(), 0);
 });
 
-test("`shutdown-on-sigterm` says whether a snapshot is written", async () => {
+test("`shutdown-on-sigterm` controls whether a snapshot is written", async () => {
   const storage = fresh();
   for (const [how, expected] of [
     ["nosave", null],

@@ -38,7 +38,7 @@ for (const [platform, runner] of [
       "ca.crt",
     ];
 
-    test("TLS: clients show a certificate unless they need not", async () => {
+    test("TLS: clients need a certificate unless tls-auth-clients is no", async () => {
       const port = await freePort();
       const server = await start("--tls-port", String(port), ...certificates, "--tls-protocols", "TLSv1.3");
       assert.match(server.output(), new RegExp(`RESP {2}127\\.0\\.0\\.1:${port} {2}\\(TLS\\)`));
@@ -74,7 +74,7 @@ for (const [platform, runner] of [
       assert.equal(await open.stop(), 0);
     });
 
-    test("a Unix socket has its rights, outlives a kill, and is one server's at a time", async () => {
+    test("a Unix socket gets its permissions, is reused after a kill, and belongs to one server at a time", async () => {
       const path = at(`${platform}.sock`);
       const args = ["--unixsocket", `${platform}.sock`, "--unixsocketperm", "700"];
       const killed = await start(...args);
@@ -98,7 +98,7 @@ for (const [platform, runner] of [
   });
 }
 
-test("clients change the certificate while the server runs", async () => {
+test("CONFIG SET replaces the certificate while the server runs", async () => {
   const port = await freePort();
   const paths = (name) => ["tls-cert-file", at(`${name}.crt`), "tls-key-file", at(`${name}.key`)];
   const server = await startServer({
@@ -131,7 +131,7 @@ test("clients change the certificate while the server runs", async () => {
   assert.equal(await server.stop(), 0);
 });
 
-test("what TLS lacks is named", () => {
+test("errors name the missing or invalid TLS setting", () => {
   const refused = (args, text) =>
     assert.match(run("serve", "--http-port", "0", "--tls-port", "1", ...args).stderr, text);
   refused([], /requires tls-cert-file|tls-auth-clients/);

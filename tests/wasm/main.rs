@@ -41,7 +41,7 @@ fn call(door: *mut u8, session: u32, words: &[&str], now: f64) -> String {
 }
 
 #[wasm_bindgen_test]
-fn a_command_goes_in_and_its_reply_comes_out() {
+fn a_command_returns_its_reply() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     // SAFETY: `door` comes from a live `Door`, here and below.
@@ -53,7 +53,7 @@ fn a_command_goes_in_and_its_reply_comes_out() {
 }
 
 #[wasm_bindgen_test]
-fn resp_goes_in_and_output_waits_to_be_taken() {
+fn resp_output_is_buffered_until_the_host_takes_it() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let input = b"*1\r\n$4\r\nPING\r\nQUIT\r\n";
@@ -74,7 +74,7 @@ fn resp_goes_in_and_output_waits_to_be_taken() {
 }
 
 #[wasm_bindgen_test]
-fn time_moves_only_when_it_is_handed_in() {
+fn time_advances_only_when_the_host_passes_it_in() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
@@ -87,7 +87,7 @@ fn time_moves_only_when_it_is_handed_in() {
 }
 
 #[wasm_bindgen_test]
-fn large_arguments_get_room_and_figures_are_true() {
+fn large_arguments_are_accepted_and_metrics_are_correct() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
@@ -104,7 +104,7 @@ fn mail(door: *mut u8, word: usize) -> u32 {
 }
 
 #[wasm_bindgen_test]
-fn a_plain_command_goes_by_its_index_and_simple_replies_come_as_codes() {
+fn the_fast_path_takes_a_command_index_and_returns_simple_replies_as_codes() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
@@ -129,7 +129,7 @@ fn a_plain_command_goes_by_its_index_and_simple_replies_come_as_codes() {
 }
 
 #[wasm_bindgen_test]
-fn a_read_says_whether_it_may_be_copied_and_what_would_end_that() {
+fn a_cacheable_read_returns_the_version_that_invalidates_it() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
@@ -161,7 +161,7 @@ fn a_read_says_whether_it_may_be_copied_and_what_would_end_that() {
 }
 
 #[wasm_bindgen_test]
-fn the_platform_lends_chance_for_secrets_and_a_clock_for_slow_commands() {
+fn the_platform_provides_randomness_for_secrets_and_a_clock_for_the_slow_log() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
@@ -180,7 +180,7 @@ fn memory(door: *mut u8, session: u32, name: &str) -> usize {
 }
 
 #[wasm_bindgen_test]
-fn what_the_allocator_holds_is_known_to_the_byte() {
+fn used_memory_tracks_allocations_exactly() {
     let mut owner = open(16);
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };

@@ -268,7 +268,7 @@ export const takenAway =
     );
 
     using(
-      "the browser closes the connection, and does not say so: it is opened again",
+      "a connection that the browser closes silently is reopened",
       "indexeddb",
       async (t, { page, ask, isThere }) => {
         await page.evaluate(() => window.connections.forEach((db) => db.close()));
@@ -279,7 +279,7 @@ export const takenAway =
     );
 
     using(
-      "the connection is closed and another has taken the store meanwhile: nothing is written any more",
+      "nothing is written after the connection closes and another owner takes the store",
       "indexeddb",
       async (t, { page, ask, database }) => {
         const other = await context.newPage();

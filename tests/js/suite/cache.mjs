@@ -37,7 +37,7 @@ export default (test) => {
     return { loads, results: results.map(({ value, reason }) => reason ?? value) };
   }
 
-  test("one load for all who ask, in this program and in others", async (t) => {
+  test("concurrent callers share one load, also across cache objects", async (t) => {
     const { db, cache } = await made(t, { ttl: "1m" });
     const others = [createCache(db.portable()), createCache(db.client())];
     const load = loader();
@@ -59,7 +59,7 @@ export default (test) => {
     t.equal(db.keys("*"), ["cache:k:a"]);
   });
 
-  test("a value ends with its ttl; a stale one is given out while it is loaded anew", async (t) => {
+  test("a value expires after its ttl, and a stale one is served while it is refreshed", async (t) => {
     const { clock, cache } = await made(t, { ttl: 1000 });
     const load = loader();
     t.equal(await cache.wrap("plain", load), { n: 1 });
@@ -78,7 +78,7 @@ export default (test) => {
     t.equal(cache.stats, { hits: 2, stale: 1, misses: 3, loads: 4, errors: 0 });
   });
 
-  test("errors go to who waits, and do not stick; a stale value outlives them", async (t) => {
+  test("load errors reach the waiters, are not cached, and leave a stale value in place", async (t) => {
     const errors = [];
     const { clock, cache } = await made(t, {
       ttl: "1s",
@@ -97,7 +97,7 @@ export default (test) => {
     t.equal(await cache.get("a"), 1);
   });
 
-  test("a tag ends all its values, also what is being loaded; other values stay", async (t) => {
+  test("deleteByTag() invalidates only the tagged values, including running loads", async (t) => {
     const { db, cache } = await made(t, { ttl: "1h" });
     const load = loader();
     for (const id of [1, 2, 3]) await cache.wrap(`user:${id}`, load, { tags: ["users", `team:${id % 2}`] });
@@ -120,7 +120,7 @@ export default (test) => {
     t.equal(db.keys("*"), []);
   });
 
-  test("what is written or deleted during a load is not overwritten by it", async (t) => {
+  test("a load does not overwrite a concurrent set or delete", async (t) => {
     const { cache } = await made(t);
     for (const [change, expected] of [
       [() => cache.set("a", "newer"), "newer"],
@@ -137,7 +137,7 @@ export default (test) => {
     }
   });
 
-  test("who asks after a change is not given what was being loaded before it", async (t) => {
+  test("a call after a change does not join a load that started before it", async (t) => {
     const { cache } = await made(t);
     const options = { tags: ["all"] };
     for (const [change, expected] of [
@@ -157,7 +157,7 @@ export default (test) => {
     }
   });
 
-  test("a stale value ends when there is none any more", async (t) => {
+  test("a stale value is deleted if its refresh returns nothing to cache", async (t) => {
     const { clock, db, cache } = await made(t, { ttl: "1s", stale: "1h" });
     for (const [gone, options] of [
       [undefined, {}],
@@ -170,7 +170,7 @@ export default (test) => {
     }
   });
 
-  test("what fails after a load frees the key; what cannot be read is replaced", async (t) => {
+  test("a failure to store a value releases the lock, and an unreadable entry is replaced", async (t) => {
     const errors = [];
     const { db, cache } = await made(t, { onError: (error, key) => errors.push(key) });
     const unserializable = { toJSON: () => JSON.parse("{") };
@@ -190,7 +190,7 @@ export default (test) => {
     t.equal([await cache.wrap("set", () => 4), errors.at(-1)], [4, "set"]);
   });
 
-  test("a load that hangs is an error for who waits, and frees the key", async (t) => {
+  test("a load that hangs times out for all waiters, and releases the lock", async (t) => {
     const { db, cache } = await made(t, { loadTimeout: 20 });
     const hung = () => new Promise(() => {});
     await Promise.all([1, 2].map(() => t.rejects(cache.wrap("a", hung), { name: "TimeoutError" })));
@@ -198,7 +198,7 @@ export default (test) => {
     t.equal(await createCache(db).wrap("a", () => 1), 1);
   });
 
-  test("a ttl alone in the place of options; one that is undefined is that of the cache", async (t) => {
+  test("a ttl can replace the options, and an undefined ttl uses the cache's default", async (t) => {
     const { db, cache } = await made(t, { ttl: "1h" });
     await cache.set("a", 1, 60_000);
     await cache.wrap("b", () => 1, "30s");
@@ -211,7 +211,7 @@ export default (test) => {
     await t.rejects(cache.set("a", 1, "soon"), { name: "RangeError" });
   });
 
-  test("a value that was begun before its tag ended is not kept; one that was begun after it is", async (t) => {
+  test("begin() discards a value only if its tag is invalidated afterwards", async (t) => {
     const { db, cache } = await made(t, { ttl: "1m" });
     const options = { tags: ["posts"], ttl: (value) => value.ttl };
     const [early, untagged] = [await cache.begin("early", options), await cache.begin("untagged")];
@@ -225,7 +225,7 @@ export default (test) => {
     t.equal([db.pttl("cache:k:untagged"), db.pttl("cache:k:late")], [60_000, 5000]);
   });
 
-  test("tags end after their values, also where the ttl depends on the value", async (t) => {
+  test("tags expire after their values, also if the ttl depends on the value", async (t) => {
     const { clock, db, cache } = await made(t, { ttl: () => "1h" });
     await cache.wrap("a", () => 1, { tags: ["loaded"] });
     await cache.set("b", 1, { tags: ["written"] });
@@ -235,7 +235,7 @@ export default (test) => {
     t.equal(db.keys("*"), []);
   });
 
-  test("a load whose program died is begun by another, when its lock ends", async (t) => {
+  test("the load of a crashed process is taken over when its lock expires", async (t) => {
     const { clock, db, cache } = await made(t, { lockTtl: "5s" });
     await abandonLoad(db, "a", { lockTtl: "5s" });
     const call = cache.wrap("a", () => 1);
@@ -385,14 +385,14 @@ export default (test) => {
     ]);
   });
 
-  test("without its database a cache loads each time", async (t) => {
+  test("without its database, a cache calls the loader every time", async (t) => {
     const { db, cache } = await made(t, { onError() {} });
     await db.close();
     t.equal([await cache.wrap("a", () => 1), await cache.wrap("a", () => 2)], [1, 2]);
     t.ok(cache.stats.errors > 0);
   });
 
-  test("values: any JSON, other texts, none for undefined; ttl by the value, jitter", async (t) => {
+  test("values: JSON, custom serialization, undefined, a ttl per value and jitter", async (t) => {
     const { db, cache } = await made(t, { ttl: (value) => (value === "short" ? 1000 : "1h") });
     for (const value of [null, 0, "", "line\nbreak ü", [1, { a: null }]]) {
       await cache.set("a", value);

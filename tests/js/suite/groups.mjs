@@ -28,7 +28,7 @@ class Group {
 }
 
 export default (test) => {
-  test("three sentinels make a replica the master, and a master that comes back follows it", async (t) => {
+  test("three sentinels promote a replica, and the old master returns as its replica", async (t) => {
     const group = new Group(t);
     const master = await group.start(1, 6379);
     const replica = await group.start(2, 6379, { config: { replicaof: "10.0.0.1 6379" } });
@@ -94,7 +94,7 @@ export default (test) => {
     group.until(() => owners(b).startsWith("0-5460 10.0.0.4"), "the others do not hear of it");
   });
 
-  test("what a cut cable holds back arrives once it is mended, and the same steps come to the same end", async (t) => {
+  test("data held back by a partition arrives when it heals, and runs are deterministic", async (t) => {
     const play = async () => {
       const group = new Group(t);
       const master = await group.start(1, 6379);

@@ -4,7 +4,7 @@
 const COUNT = 20_000;
 
 export default (test) => {
-  test("every member of a large value is found, however often one looks", async (t) => {
+  test("every member of a large value is still found after many lookups", async (t) => {
     const db = await t.open();
     const names = Array.from({ length: COUNT }, (_, i) => `m${i}`);
     for (const name of names) {

@@ -34,7 +34,7 @@ export default (test) => {
     return { clock, db: db.portable() };
   }
 
-  test("sessions: they live while they are used, and are not begun again by a late write", async (t) => {
+  test("sessions: use extends them, and a late write does not recreate them", async (t) => {
     const { clock, db } = await timed(t);
     const store = sessions(db, { ttl: 60 });
     const id = await store.begin({ user: "ada", visits: 1 });
@@ -50,7 +50,7 @@ export default (test) => {
     t.equal(await store.read(other), null);
   });
 
-  test("leaderboard: the top, and a player among neighbours", async (t) => {
+  test("leaderboard: the top players, and a player's neighbours", async (t) => {
     const board = leaderboard((await t.open()).portable());
     for (const [at, player] of ["ada", "bob", "cem", "dan", "eva"].entries()) await board.add(player, 50 - at);
     t.equal(await board.add("eva", 100), 146);
@@ -70,7 +70,7 @@ export default (test) => {
     t.equal(await board.around("nobody"), []);
   });
 
-  test("rate limits: a fixed window begins anew, a sliding one moves, a bucket fills", async (t) => {
+  test("rate limits: a fixed window resets, a sliding window moves, and a bucket refills", async (t) => {
     const { clock, db } = await timed(t);
     const outcomes = async (ask, count) => {
       const all = [];
@@ -114,7 +114,7 @@ export default (test) => {
     t.equal((await bucket("ada")).remaining, 2);
   });
 
-  test("lock: one holder, who cannot release another's", async (t) => {
+  test("lock: it has one holder, and only that holder can release it", async (t) => {
     const { clock, db } = await timed(t);
     const lock = locks(db, { ttl: 1000 });
     const first = await lock("report");
@@ -149,7 +149,7 @@ export default (test) => {
     t.equal([error.name, await db.exists("redlock:{report}")], ["ReplyError", 0]);
   });
 
-  test("redlock: more than half decide, and every holder has a higher number than all before", async (t) => {
+  test("redlock: a majority decides, and fencing tokens always increase", async (t) => {
     const databases = await Promise.all([1, 2, 3].map(async () => (await t.open()).portable()));
     const lock = redlock(databases, { ttl: 600_000, patience: 600_000 });
     const fences = [];
@@ -186,7 +186,7 @@ export default (test) => {
     t.equal(await redlock([databases[0], hung, hung], { ttl: 600_000, patience: 10 })("report"), null);
   });
 
-  test("work queue: a job survives the worker that died, and one that throws is tried again", async (t) => {
+  test("work queue: a job survives a crashed worker, and a job that throws is retried", async (t) => {
     const db = (await t.open()).portable();
     const jobs = workQueue(db, { visibilityTimeout: 1 });
     await jobs.add({ n: 1 });
@@ -208,7 +208,7 @@ export default (test) => {
     t.equal(seen.sort(), [1, 2, 2]);
   });
 
-  test("work queue: a job behind many that fail has its turn", async (t) => {
+  test("work queue: many failing jobs do not starve a later one", async (t) => {
     const db = (await t.open()).portable();
     const jobs = workQueue(db, { patience: 100 });
     for (let n = 1; n <= 11; n++) await jobs.add({ n });
@@ -254,7 +254,7 @@ export default (test) => {
     t.equal((await first).value.text, "new");
   });
 
-  test("chat: the last messages, then those that come", async (t) => {
+  test("chat: a listener gets the history and then new messages", async (t) => {
     const db = (await t.open()).portable();
     const room = chatRoom(db);
     for (const text of ["one", "two", "three"]) await room.say("ada", text);
@@ -270,7 +270,7 @@ export default (test) => {
     t.equal(heard, ["ada: two", "ada: three", "bob: four"]);
   });
 
-  test("pipeline: many keys in few trips", async (t) => {
+  test("pipeline: many keys in few round trips", async (t) => {
     const db = (await t.open()).portable();
     for (let i = 0; i < 5; i += 2) await db.hset(`user:${i}`, { n: i });
     t.equal(

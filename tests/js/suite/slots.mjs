@@ -96,7 +96,7 @@ export default (test) => {
     t.equal(old.dbsize(), 1250);
   });
 
-  test("a node of a program's own cluster answers as one of Redis", async (t) => {
+  test("a node with slots assigned by the application returns Redis Cluster's errors", async (t) => {
     const db = await t.open();
     const slots = new Slots(db.instance);
     slots.set({
