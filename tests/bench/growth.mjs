@@ -7,11 +7,11 @@ import { haveRedis, startCachelet, startRedis } from "./peers.mjs";
 const SIZES = (process.env.CACHELET_BENCH_SIZES ?? "100000,1000000,10000000").split(",").map(Number);
 
 /** Elements per command while filling, and commands per pipeline while measuring. */
-const TOGETHER = 500;
+const BATCH_SIZE = 500;
 
 /** The minimum CPU time of a measurement, in milliseconds. */
-const LEAST = 200;
-const MOST_CALLS = 500_000;
+const MIN_CPU_MS = 200;
+const MAX_CALLS = 500_000;
 
 const encode = (argv) => `*${argv.length}\r\n${argv.map((arg) => `$${String(arg).length}\r\n${arg}\r\n`).join("")}`;
 
@@ -90,9 +90,9 @@ const GROUPS = [
 async function cost(server, client, size, call) {
   const start = server.processorTime();
   let calls = 0;
-  while (calls < MOST_CALLS && server.processorTime() - start < LEAST) {
-    await client.run(Array.from({ length: TOGETHER }, (_, i) => call(size, calls + i)));
-    calls += TOGETHER;
+  while (calls < MAX_CALLS && server.processorTime() - start < MIN_CPU_MS) {
+    await client.run(Array.from({ length: BATCH_SIZE }, (_, i) => call(size, calls + i)));
+    calls += BATCH_SIZE;
   }
   return ((server.processorTime() - start) * 1000) / calls;
 }
@@ -100,10 +100,10 @@ async function cost(server, client, size, call) {
 async function measure(server, size, { fill, calls, before = {} }) {
   const client = await connect(server.port);
   await client.run([["FLUSHALL"]]);
-  for (let at = 0; at < size; at += TOGETHER * 20) {
+  for (let at = 0; at < size; at += BATCH_SIZE * 20) {
     const commands = [];
-    for (let from = at; from < Math.min(at + TOGETHER * 20, size); from += TOGETHER)
-      commands.push(...fill(from, Math.min(TOGETHER, size - from)));
+    for (let from = at; from < Math.min(at + BATCH_SIZE * 20, size); from += BATCH_SIZE)
+      commands.push(...fill(from, Math.min(BATCH_SIZE, size - from)));
     await client.run(commands);
   }
   const costs = {};

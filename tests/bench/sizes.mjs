@@ -39,15 +39,15 @@ const PHASES = {
 };
 
 /** The bytes requested per phase, and the maximum number of requests per phase. */
-const ASKED = 200 * MB;
-const MOST = 150_000;
+const PHASE_BYTES = 200 * MB;
+const MAX_PHASE_REQUESTS = 150_000;
 
 /** Yields requests as `[key, size]`. Each phase draws from three times as many keys as fit. */
 function* changing(phases, seed) {
   for (const [phase, [least, most]] of phases.entries()) {
     const mean = (least + most) / 2;
     const keys = drawn(
-      Math.min(MOST, Math.ceil(ASKED / mean)),
+      Math.min(MAX_PHASE_REQUESTS, Math.ceil(PHASE_BYTES / mean)),
       Math.ceil((1.5 * MEMORY) / mean),
       0.7,
       10 * seed + phase,

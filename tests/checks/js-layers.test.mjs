@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { filesBelow, root } from "../../scripts/shell.mjs";
 
-const ROOMS = [
+const LAYERS = [
   "errors",
   "resp",
   "serializer",
@@ -36,7 +36,7 @@ const ENTRIES = ["cli.ts", "inline.ts", "rdb.ts", "slim.ts", "cloudflare.d.ts", 
 
 const files = filesBelow(join(root, "js"), (file) => file.endsWith(".ts")).map((file) => file.replaceAll("\\", "/"));
 const imports = new Map(files.map((file) => [file, importsOf(file)]));
-const roomOf = (file) => (ROOMS.includes(file) ? file : file.split("/", 1)[0]);
+const layerOf = (file) => (LAYERS.includes(file) ? file : file.split("/", 1)[0]);
 const problems = [];
 
 /** Returns the files in js/ that a file imports, except those that only the build creates. */
@@ -49,17 +49,18 @@ function importsOf(file) {
 }
 
 for (const [file, others] of imports) {
-  const room = roomOf(file);
+  const layer = layerOf(file);
   if (ENTRIES.includes(file)) continue;
-  if (!ROOMS.includes(room)) problems.push(`${file}: ${room} is no room, see tests/checks/js-layers.test.mjs`);
+  if (!LAYERS.includes(layer)) problems.push(`${file}: ${layer} is not a layer, see tests/checks/js-layers.test.mjs`);
   for (const other of others)
-    if (ROOMS.indexOf(roomOf(other)) > ROOMS.indexOf(room) || ENTRIES.includes(other))
-      problems.push(`${file} imports ${other}, which stands above it`);
+    if (LAYERS.indexOf(layerOf(other)) > LAYERS.indexOf(layer) || ENTRIES.includes(other))
+      problems.push(`${file} imports ${other}, which is in a higher layer`);
 }
 
 const done = new Set();
 function follow(file, path) {
-  if (path.includes(file)) return problems.push(`a circle: ${[...path.slice(path.indexOf(file)), file].join(" > ")}`);
+  if (path.includes(file))
+    return problems.push(`an import cycle: ${[...path.slice(path.indexOf(file)), file].join(" > ")}`);
   if (done.has(file)) return;
   for (const other of imports.get(file)) follow(other, [...path, file]);
   done.add(file);

@@ -10,7 +10,7 @@ import { launch } from "../js/chromium.mjs";
 import { lessons } from "./lessons/play.mjs";
 
 /** Generous, because machines may be slow. */
-const PATIENCE = 120_000;
+const TIMEOUT_MS = 120_000;
 /** The buttons that advance the clock, with their seconds, largest first. */
 const CLOCK = [
   [3600, "+1 h"],
@@ -129,7 +129,7 @@ async function begin(page) {
 
 test("every lesson can be completed by keyboard on a desktop, and is accessible in light and dark mode", async () => {
   const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, reducedMotion: "reduce" });
-  context.setDefaultTimeout(PATIENCE);
+  context.setDefaultTimeout(TIMEOUT_MS);
   const page = await context.newPage();
   const faults = [];
   page.on("pageerror", (error) => faults.push(error.message));
@@ -152,7 +152,7 @@ test("every lesson can be completed by keyboard on a desktop, and is accessible 
 
 test("every lesson can be completed by keyboard on a phone that is offline", async () => {
   const context = await browser.newContext({ viewport: { width: 360, height: 640 }, reducedMotion: "reduce" });
-  context.setDefaultTimeout(PATIENCE);
+  context.setDefaultTimeout(TIMEOUT_MS);
   const first = await context.newPage();
   await first.goto(`${server.url}/console/`);
   await first.evaluate(() => navigator.serviceWorker.ready);

@@ -15,12 +15,12 @@ import { chances, commandsOf, LANES } from "./operations.mjs";
 import { sleep } from "../support/wait.mjs";
 
 /** How long a process may take to start, or to accept writes again after a fault. */
-const PATIENCE = 20_000;
+const TIMEOUT_MS = 20_000;
 
 /** Rejects if the promise does not settle in time. */
 function inTime(promised) {
   let timer;
-  const late = new Promise((_, reject) => (timer = setTimeout(() => reject(new Error("no answer")), PATIENCE / 2)));
+  const late = new Promise((_, reject) => (timer = setTimeout(() => reject(new Error("no answer")), TIMEOUT_MS / 2)));
   return Promise.race([promised, late]).finally(() => clearTimeout(timer));
 }
 
@@ -164,7 +164,7 @@ async function soak(kind, seconds, seed) {
   while (Date.now() < until) {
     result.lives++;
     let life;
-    for (const late = Date.now() + PATIENCE; !life;) {
+    for (const late = Date.now() + TIMEOUT_MS; !life;) {
       try {
         life = await start(kind, place.path, seed);
       } catch (error) {
@@ -243,14 +243,14 @@ async function soak(kind, seconds, seed) {
     });
     const idle = async () => {
       isPaused = true;
-      for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late;) await sleep(5);
+      for (const late = Date.now() + TIMEOUT_MS; busy.size > 0 && Date.now() < late;) await sleep(5);
     };
     /** Waits until every lane gets a write acknowledged again, and reports a timeout. */
     const goesOn = async (after) => {
       fresh = all(0);
-      for (const late = Date.now() + PATIENCE; !lanes.every((lane) => fresh[lane] > 0); await sleep(20)) {
+      for (const late = Date.now() + TIMEOUT_MS; !lanes.every((lane) => fresh[lane] > 0); await sleep(20)) {
         if (Date.now() < late) continue;
-        report(`${after} no write is acknowledged for ${PATIENCE / 1000} s: ${[...refusals.keys()].at(-1)}`);
+        report(`${after} no write is acknowledged for ${TIMEOUT_MS / 1000} s: ${[...refusals.keys()].at(-1)}`);
         return;
       }
     };
@@ -293,7 +293,7 @@ async function soak(kind, seconds, seed) {
       past.push("closed");
       await Promise.race([
         life.ask("close").catch((error) => report(`it cannot be closed: ${error.message}`)),
-        sleep(PATIENCE),
+        sleep(TIMEOUT_MS),
       ]);
     } else {
       result.kills++;

@@ -2,7 +2,7 @@
 import { Network } from "../../../node_modules/cachelet/dist/database/network.js";
 
 /** The longest wait, in simulated milliseconds. */
-const PATIENCE = 60_000;
+const TIMEOUT_MS = 60_000;
 
 class Group {
   network = new Network(Date.UTC(2026, 0, 1));
@@ -20,7 +20,7 @@ class Group {
   until(holds, why) {
     const begun = this.network.now;
     while (!holds()) {
-      this.t.ok(this.network.now - begun < PATIENCE, why);
+      this.t.ok(this.network.now - begun < TIMEOUT_MS, why);
       this.network.pass(100);
     }
     return this.network.now - begun;
