@@ -91,8 +91,6 @@ impl Life {
             let words: Vec<_> = line.iter().map(|word| text(word)).collect();
             eprintln!("{} {:?} -> {:?}", self.states.len(), words.join(" "), text(&reply));
         }
-        let refused = reply.starts_with(b"-MISCONF");
-        assert!(!reply.is_empty() || !refused);
         self.note();
     }
 
