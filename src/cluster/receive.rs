@@ -324,10 +324,10 @@ impl Cluster {
         let (mut lost, mut taken) = (Vec::new(), 0);
         for slot in 0..SLOTS {
             let owner = self.owners[slot as usize];
+            if owner == key {
+                self.unclaimed.set(slot, !slots.has(slot));
+            }
             if !slots.has(slot) {
-                if owner == key {
-                    self.unclaimed.set(slot, true);
-                }
                 continue;
             }
             // A slot in the importing state is only reassigned by CLUSTER SETSLOT.

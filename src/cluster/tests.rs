@@ -45,6 +45,19 @@ fn loaded_replica_does_not_inherit_its_masters_epoch() {
 }
 
 #[test]
+fn a_slot_that_its_owner_claims_again_is_not_taken_by_an_older_epoch() {
+    let mut cluster = with_masters(&[ONE, OTHER]);
+    let (one, other) = (cluster.find(&ONE).unwrap().key, cluster.find(&OTHER).unwrap().key);
+    cluster.node_mut(one).unwrap().epoch = 7;
+    let slot = SlotSet::from_iter([(5, 5)]);
+    for claim in [&slot, &SlotSet::default(), &slot] {
+        cluster.apply_slot_claim(one, 7, claim);
+    }
+    cluster.apply_slot_claim(other, 3, &slot);
+    assert_eq!(cluster.owners[5], one);
+}
+
+#[test]
 fn replica_of_a_replica_switches_to_the_master() {
     let mut cluster = with_masters(&[ONE, OTHER]);
     let (one, other) = (cluster.find(&ONE).unwrap().key, cluster.find(&OTHER).unwrap().key);
