@@ -24,5 +24,5 @@ pub use hash::hash_bytes;
 pub use random::Rng;
 pub use sha1::sha1_hex;
 pub use sha256::sha256;
-pub use short::{append, append_array, append_at_once, copy_bytes, same, same_at_once};
+pub use short::{append, append_array, append_inlined, copy_bytes, same, same_inlined};
 pub use slots::SlotSet;

@@ -18,12 +18,12 @@ fn read4(bytes: &[u8], at: usize) -> u32 {
 /// Whether two byte strings are equal. O(n).
 #[inline(never)]
 pub fn same(a: &[u8], b: &[u8]) -> bool {
-    same_at_once(a, b)
+    same_inlined(a, b)
 }
 
 /// The inlined version of [`same`], for hot paths.
 #[inline(always)]
-pub fn same_at_once(a: &[u8], b: &[u8]) -> bool {
+pub fn same_inlined(a: &[u8], b: &[u8]) -> bool {
     let length = a.len();
     if length != b.len() {
         return false;
@@ -132,12 +132,12 @@ pub unsafe fn copy_inlined(from: *const u8, to: *mut u8, length: usize) {
 /// Appends `bytes` to `out`. O(n).
 #[inline]
 pub fn append(out: &mut Vec<u8>, bytes: &[u8]) {
-    append_at_once(out, bytes);
+    append_inlined(out, bytes);
 }
 
 /// [`append`], inlined where a call would cost as much as the copy.
 #[cfg_attr(feature = "fast-paths", inline(always))]
-pub fn append_at_once(out: &mut Vec<u8>, bytes: &[u8]) {
+pub fn append_inlined(out: &mut Vec<u8>, bytes: &[u8]) {
     let length = bytes.len();
     if length > SHORT {
         return out.extend_from_slice(bytes);

@@ -64,7 +64,7 @@ impl Election {
 
 impl Cluster {
     /// Whether writes are paused for a replica's manual failover.
-    pub fn holds_writers(&self) -> bool {
+    pub fn has_paused_writes(&self) -> bool {
         self.election.paused_for.is_some()
     }
 

@@ -289,7 +289,7 @@ impl Cluster {
         out.extend_from_slice(&self.announced_bus().to_be_bytes());
         let own = me.flags | if self.settings.no_failover { flag::NOFAILOVER } else { 0 };
         out.extend_from_slice(&own.to_be_bytes());
-        let paused = if self.holds_writers() { mark::PAUSED } else { 0 };
+        let paused = if self.has_paused_writes() { mark::PAUSED } else { 0 };
         out.extend_from_slice(&[!self.is_ok as u8, marks | paused | mark::EXTENSIONS, 0, 0]);
         out.extend_from_slice(body);
         out

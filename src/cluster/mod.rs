@@ -139,7 +139,7 @@ pub enum Action {
 
 /// The current time and replication state, supplied by the host.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Facts {
+pub struct HostState {
     /// Unix time in milliseconds.
     pub now: i64,
     /// The replication offset.
@@ -157,7 +157,7 @@ pub struct Cluster {
     /// The configuration parameters.
     pub settings: Settings,
     /// The host must update these before every call.
-    pub facts: Facts,
+    pub facts: HostState,
     /// All known nodes, this one first.
     nodes: Vec<Node>,
     next_key: Key,
@@ -201,7 +201,7 @@ impl Cluster {
         me.shard = node::random_id(&mut rng);
         Cluster {
             settings,
-            facts: Facts::default(),
+            facts: HostState::default(),
             nodes: vec![me],
             next_key: ME + 1,
             owners: Box::new([NOBODY; SLOTS as usize]),

@@ -53,7 +53,7 @@ impl Cluster {
     }
 
     /// Whether a node is no longer known, or failed so long ago that a replica would have taken over by now.
-    pub fn is_lost_for_good(&self, id: &[u8]) -> bool {
+    pub fn has_failed_permanently(&self, id: &[u8]) -> bool {
         let time_limit = 2 * self.settings.timeout + ELECTION_GRACE_MS;
         self.find(id).is_none_or(|node| node.is(flag::FAIL) && self.facts.now - node.failed > time_limit)
     }

@@ -115,7 +115,7 @@ fn manual_failover_starts_when_the_replica_is_past_the_masters_offset() {
     let master = cluster.find(&ONE).unwrap().key;
     cluster.become_replica(master);
     cluster.set_owner(0, master);
-    cluster.facts = Facts { now: 1_000_000, offset: 6, is_connected: true, ..Facts::default() };
+    cluster.facts = HostState { now: 1_000_000, offset: 6, is_connected: true, ..HostState::default() };
     cluster.begin_manual_failover(false);
     cluster.tick_replica();
     assert_eq!(cluster.epoch, 0, "the master has not said where its stream ends");

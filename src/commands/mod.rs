@@ -106,7 +106,7 @@ const NAMES: &[(&str, &str, bool)] = &[
 ];
 
 /// If the command belongs to a family that this build omits, returns the description of that family.
-pub fn left_out(name: &[u8]) -> Option<&'static str> {
+pub fn omitted_family(name: &[u8]) -> Option<&'static str> {
     let begins = |start: &str| name.get(..start.len()).is_some_and(|head| head.eq_ignore_ascii_case(start.as_bytes()));
     NAMES.iter().find(|(start, _, is_included)| !is_included && begins(start)).map(|&(_, family, _)| family)
 }

@@ -388,7 +388,7 @@ fn xsetid(ctx: &mut Context, args: Args) -> Handled {
     if max_deleted != StreamId::MIN {
         log.max_deleted = max_deleted;
     }
-    ctx.keys.modified_unseen(key, Class::STREAM, "xsetid");
+    ctx.keys.modified_without_touch(key, Class::STREAM, "xsetid");
     ctx.reply.ok();
     Ok(Outcome::Done)
 }

@@ -176,7 +176,7 @@ impl Engine {
 
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
-        let fault = if self.is_eviction_paused() && fault.is_for_memory() { &paused } else { fault };
+        let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
         self.metrics.count_error(fault.code());
         let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

@@ -4,7 +4,7 @@ use super::cluster::HELD;
 use super::memory::{has_room_for_reply, Spilled};
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
-use crate::memory::{has_piece, leaving, reserve_urgently, RESERVE};
+use crate::memory::{can_allocate_block, leaving, reserve_urgently, RESERVE};
 use crate::resp::{join, Args, Fault, Parsed, Reply};
 
 const WRITES_PAUSED: Fault =
@@ -365,7 +365,7 @@ impl Engine {
                 return session.overflow.append(waiting);
             };
             let has_reserve = |engine: &Self| engine.memory.usage().is_some_and(|usage| !usage.exhausted);
-            if !(has_piece(bytes) || self.make_piece(bytes) || has_reserve(self)) {
+            if !(can_allocate_block(bytes) || self.make_piece(bytes) || has_reserve(self)) {
                 return self.close_for_input(id);
             }
             self.accept(id, &waiting.pop());

@@ -4,7 +4,7 @@
 use super::session::{ClientRef, Purpose, ASKED};
 use super::{Engine, Metrics, Session, SessionId, Sessions};
 use crate::commands::{Outcome, TimeoutReply, Wait};
-use crate::resp::{Args, Ending};
+use crate::resp::{Args, ReplyScanner};
 
 impl Sessions {
     /// Asks another server a command, and has the caller wait for its reply.
@@ -18,7 +18,7 @@ impl Sessions {
         now: i64,
     ) -> Outcome {
         let client = self.get(asker).map_or(0, |session| session.client_id);
-        let purpose = Purpose::Question(ClientRef { session: asker, client }, Ending::default());
+        let purpose = Purpose::Question(ClientRef { session: asker, client }, ReplyScanner::default());
         let id = self.open_link(metrics, String::from_utf8_lossy(host).into_owned(), port, purpose, now);
         if let Some(session) = self.get_mut(id) {
             command.write_resp(&mut session.out);

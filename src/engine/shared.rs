@@ -245,7 +245,7 @@ impl Engine {
         let id = self.open(true);
         self.sessions.get_mut(id).into_iter().for_each(|session| session.db = *db);
         let bulk = self.keyspace.limits.lift_bulk();
-        self.keyspace.holds_expiry = true;
+        self.keyspace.suspends_expiry = true;
         let changes = &mut self.keyspace.changes;
         changes.record_touched &= !is_replay;
         changes.record_whole &= !is_replay;
@@ -262,7 +262,7 @@ impl Engine {
             result = self.apply_effect(id, parser.args(bytes), is_replay);
             bytes = &bytes[taken..];
         }
-        (self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, bulk);
+        (self.keyspace.suspends_expiry, self.keyspace.limits.bulk) = (false, bulk);
         *db = self.sessions.get(id).map_or(0, |session| session.db);
         self.close(id);
         // An engine that only reads never ticks.

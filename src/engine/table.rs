@@ -9,7 +9,7 @@ use crate::bytes::constant::{find, starts_with};
 use crate::commands::grammar::{Begin, KeySpec};
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::DataHandler;
-use crate::resp::{quoted, Args, Fault, QUOTED};
+use crate::resp::{quoted, Args, Fault, MAX_QUOTED_BYTES};
 use crate::structures::ordered::OrderedMap;
 use std::borrow::Cow;
 
@@ -276,12 +276,12 @@ pub(super) fn unknown(args: Args) -> Fault {
     let start = text.len();
     for arg in args.iter_from(1) {
         let given = text.len() - start;
-        if given >= QUOTED {
+        if given >= MAX_QUOTED_BYTES {
             break;
         }
         text.push(b'\'');
         let arg = quoted(arg);
-        text.extend_from_slice(&arg[..arg.len().min(QUOTED - given)]);
+        text.extend_from_slice(&arg[..arg.len().min(MAX_QUOTED_BYTES - given)]);
         text.extend_from_slice(b"' ");
     }
     Fault::made(text)

@@ -203,7 +203,7 @@ impl Keyspace {
 
     /// Deletes up to `max_keys` keys of some slots from a segment of database 0, and returns their number. There are no
     /// keyspace events, because the keys have only moved.
-    pub fn delete_unheard(&mut self, segment: usize, slots: &SlotSet, max_keys: usize) -> usize {
+    pub fn delete_without_events(&mut self, segment: usize, slots: &SlotSet, max_keys: usize) -> usize {
         let entries = self.databases[0].segment(segment).filter(|entry| slots.has(key_slot(entry.key())));
         let keys: Vec<Box<[u8]>> = entries.take(max_keys).map(|entry| entry.key().into()).collect();
         for key in &keys {

@@ -104,7 +104,7 @@ impl Keys<'_> {
         if self.space.retains_expired() {
             return self.hide_expired(place, key);
         }
-        if self.space.holds_expiry {
+        if self.space.suspends_expiry {
             return false;
         }
         let Some(entry) = self.space.databases[self.db].find(place, key) else { return false };
@@ -119,7 +119,7 @@ impl Keys<'_> {
     /// Hides expired fields from clients, or reveals them for a master's commands. Returns whether the whole key is
     /// hidden.
     fn hide_expired(&mut self, place: Place, key: &[u8]) -> bool {
-        let (now, holds, limits) = (self.space.now, self.space.holds_expiry, self.space.limits.hash);
+        let (now, holds, limits) = (self.space.now, self.space.suspends_expiry, self.space.limits.hash);
         let Some(entry) = self.space.databases[self.db].find_mut(place, key) else { return false };
         if entry.value().soonest() <= now {
             if let Some(hash) = entry.get_mut::<Hash>() {
@@ -423,7 +423,7 @@ impl Keys<'_> {
 
     /// Like [`Keys::modified`], but does not touch the key. This is for changes to consumer groups.
     #[inline]
-    pub fn modified_unseen(&mut self, key: &[u8], class: u32, event: &'static str) {
+    pub fn modified_without_touch(&mut self, key: &[u8], class: u32, event: &'static str) {
         let changes = &mut self.space.changes;
         changes.dirty += 1;
         changes.notify(class, event, key, self.db);
@@ -486,7 +486,7 @@ impl Keys<'_> {
     /// Whether an expiry at `at` (milliseconds since 1970) has taken effect.
     #[inline]
     pub fn is_past(&self, at: i64) -> bool {
-        at <= self.space.now && !self.space.holds_expiry
+        at <= self.space.now && !self.space.suspends_expiry
     }
 
     /// A key chosen at random among those that have not expired.

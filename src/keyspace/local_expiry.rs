@@ -58,7 +58,7 @@ impl Keyspace {
     /// Whether the running command is a client's on a writable replica.
     #[inline]
     fn writes_locally(&self) -> bool {
-        HAS_REPLICAS && self.is_writable_replica && !self.holds_expiry && !self.defers_expiry
+        HAS_REPLICAS && self.is_writable_replica && !self.suspends_expiry && !self.defers_expiry
     }
 
     /// When the first locally set expiry is due.

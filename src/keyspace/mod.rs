@@ -46,7 +46,7 @@ pub use value::{Str, StrRef, Value, ValueRef};
 pub use versions::Versions;
 
 use crate::bytes::Rng;
-use crate::memory::{allocated, Ground, Mover, Need, Relocate, Stretch};
+use crate::memory::{allocated, CompactableHeap, Mover, Need, Relocate, Stretch};
 use crate::structures::dict::Dict;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::{NodeLimits, Retention};
@@ -170,7 +170,7 @@ pub struct Keyspace {
     pub libraries: Vec<Rc<[u8]>>,
     /// Nothing expires. Set while a log or a master's stream is applied, which has an explicit deletion for each
     /// expiration.
-    pub holds_expiry: bool,
+    pub suspends_expiry: bool,
     /// A log is being replayed. Its commands have succeeded before, so they must succeed under any current settings.
     pub replays: bool,
     /// Expired keys and fields are hidden, and stay until the master deletes them.
@@ -237,7 +237,7 @@ impl Keyspace {
             has_spare_capacity: false,
             tracker: Tracker::default(),
             libraries: Vec::new(),
-            holds_expiry: false,
+            suspends_expiry: false,
             replays: false,
             hides_expired: false,
             is_writable_replica: false,
@@ -363,7 +363,7 @@ impl Keyspace {
 
     /// Whether the running command comes from a master or a log. Checks that only apply to clients are skipped then.
     pub fn is_repeated(&self) -> bool {
-        self.holds_expiry || self.replays
+        self.suspends_expiry || self.replays
     }
 
     /// An empty keyspace with the same settings, to load data into before [`Keyspace::adopt`].
@@ -455,7 +455,7 @@ impl Keyspace {
 
     /// Whether a key has expired fields or idempotency records that may be removed now.
     pub(crate) fn has_expired_fields(&self, db: usize, key: &[u8]) -> bool {
-        let may_remove = !self.holds_expiry && !self.retains_expired();
+        let may_remove = !self.suspends_expiry && !self.retains_expired();
         may_remove && self.find(db, key).is_some_and(|entry| entry.value().soonest() <= self.now)
     }
 
@@ -485,7 +485,7 @@ impl Keyspace {
     /// Runs one slice of active expiry. Visits about `budget` entries of the segments that may have expired keys or
     /// fields, and removes at most about twice as many keys and fields. Returns whether more may have expired.
     pub fn expire_some(&mut self, budget: usize) -> bool {
-        if self.holds_expiry || self.defers_expiry {
+        if self.suspends_expiry || self.defers_expiry {
             return false;
         }
         // Each slice is a batch of its own, so that it makes progress whatever was recorded before.
@@ -545,7 +545,7 @@ const OWNER_LOOKUP_BYTES: usize = 1024;
 
 impl Keyspace {
     /// A range of the heap that starts at a random entry. `None` if there are no keys, or the heap ends too early.
-    pub(crate) fn some_stretch(&mut self, ground: &dyn Ground, bytes: usize) -> Option<Stretch> {
+    pub(crate) fn some_stretch(&mut self, ground: &dyn CompactableHeap, bytes: usize) -> Option<Stretch> {
         let held = (0..self.databases.len()).max_by_key(|&db| self.databases[db].weight(false))?;
         let entry = self.databases[held].random(&mut self.rng)?;
         // SAFETY: an entry's block is in use.

@@ -15,7 +15,9 @@ use super::readings::Readings;
 use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
-use crate::memory::{allocated, can_reserve, has_piece, largest_element, promised, Mover, Probe, Relocate, UNCHECKED};
+use crate::memory::{
+    allocated, can_allocate_block, can_reserve, largest_element, promised, Mover, Probe, Relocate, UNCHECKED,
+};
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
@@ -117,7 +119,7 @@ fn has_small_blocks(entry: &Entry) -> bool {
 fn fits_tightly(bytes: usize, has_small_blocks: bool) -> bool {
     // The allocator fills one hole after another, so the last one has room for an index whenever that is allocated.
     let mut held = Probe::default();
-    has_piece(bytes + bytes / 8 + promised())
+    can_allocate_block(bytes + bytes / 8 + promised())
         || has_small_blocks && held.take(promised() + UNCHECKED) && (0..8).all(|_| held.take(bytes / 6))
 }
 

@@ -203,13 +203,13 @@ impl Keyspace {
         self.meter_key(None);
         let (meter, changes) = (self.tracker.meter.take(), std::mem::take(&mut self.changes));
         let (now_us, stats, touches) = (self.now_us, self.stats, self.touches);
-        let modes = [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry];
-        [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry] = [true, true, false, false];
+        let modes = [self.replays, self.suspends_expiry, self.hides_expired, self.defers_expiry];
+        [self.replays, self.suspends_expiry, self.hides_expired, self.defers_expiry] = [true, true, false, false];
         self.touches = true;
         let bulk = self.limits.lift_bulk();
         let result = load(self);
         self.limits.bulk = bulk;
-        [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry] = modes;
+        [self.replays, self.suspends_expiry, self.hides_expired, self.defers_expiry] = modes;
         (self.tracker.meter, self.changes, self.stats, self.touches) = (meter, changes, stats, touches);
         self.set_clock(now_us);
         result

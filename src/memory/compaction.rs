@@ -1,12 +1,12 @@
 //! Heap compaction. A heap that cannot grow becomes fragmented: half of it may be free, with no hole large enough for a
 //! new value. Compaction then picks a range of addresses, the window, and moves all blocks out of it ([`Mover`]). The
 //! owners of the blocks do the moving, because only they know the pointers to them. Meanwhile nothing is allocated in
-//! the window ([`Ground::fence`]).
+//! the window ([`CompactableHeap::fence`]).
 //!
 //! A [`Map`] finds the window that is cheapest to clear. Building it walks the heap, and clearing a window visits all
 //! blocks of all owners. Both are O(blocks).
 
-use super::{has_piece, hide_provenance, push_sparing, room_for, sparing};
+use super::{can_allocate_block, hide_provenance, push_sparing, room_for, sparing};
 use hashbrown::HashTable;
 use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
 use std::collections::VecDeque;
@@ -27,14 +27,14 @@ const FLAGS: usize = 7;
 /// Each chunk in `extent` must begin with a header word. The word holds the chunk's size, which is a multiple of eight
 /// and leads to the next chunk. Its bit 0 is set if the previous chunk is in use, and its bit 1 if this one is. The
 /// allocated block follows the header. The last chunk must never be allocated.
-pub unsafe trait Ground {
+pub unsafe trait CompactableHeap {
     /// The range from the first chunk's header to the end of the last chunk. It is empty before the first allocation.
     fn extent(&self) -> Range<usize>;
 
-    /// Prevents allocations in `window` until [`Ground::unfence`].
+    /// Prevents allocations in `window` until [`CompactableHeap::unfence`].
     fn fence(&self, window: Range<usize>);
 
-    /// Ends [`Ground::fence`], so that the free memory in the window can be allocated again.
+    /// Ends [`CompactableHeap::fence`], so that the free memory in the window can be allocated again.
     fn unfence(&self);
 
     /// Moves the blocks of the allocator's own reserve out of the fenced window.
@@ -52,11 +52,11 @@ pub unsafe trait Ground {
     /// for a large one.
     fn set_aside(&self, bytes: usize) -> bool;
 
-    /// Frees the blocks of [`Ground::set_aside`].
+    /// Frees the blocks of [`CompactableHeap::set_aside`].
     fn release_aside(&self);
 }
 
-impl std::fmt::Debug for dyn Ground {
+impl std::fmt::Debug for dyn CompactableHeap {
     fn fmt(&self, out: &mut std::fmt::Formatter) -> std::fmt::Result {
         self.extent().fmt(out)
     }
@@ -77,7 +77,7 @@ fn heap_pointer(address: usize) -> *const u8 {
 /// The chunk whose header is at `at`.
 ///
 /// # Safety
-/// `at` must be a word-aligned address in the extent of a [`Ground`].
+/// `at` must be a word-aligned address in the extent of a [`CompactableHeap`].
 unsafe fn chunk(at: usize) -> Chunk {
     // SAFETY: guaranteed by the caller.
     let head = unsafe { heap_pointer(at).cast::<usize>().read_volatile() };
@@ -87,7 +87,7 @@ unsafe fn chunk(at: usize) -> Chunk {
 /// The size of the chunk after `block` if it is free, otherwise 0.
 ///
 /// # Safety
-/// `block` must be an allocated block of a [`Ground`], whose last chunk is never allocated.
+/// `block` must be an allocated block of a [`CompactableHeap`], whose last chunk is never allocated.
 pub(super) unsafe fn free_after(block: *const u8) -> usize {
     // SAFETY: a block follows its chunk's header, and that chunk is not the last one.
     let next = unsafe { chunk(chunk(block as usize - WORD).range.end) };
@@ -106,10 +106,10 @@ const READ_AHEAD: usize = 1024;
 
 /// All chunks from the header at `at` on. Do not allocate or free while iterating: that can merge chunks and leave the
 /// iterator inside a block.
-fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
+fn chunks(ground: &dyn CompactableHeap, mut at: usize) -> impl Iterator<Item = Chunk> {
     let end = ground.extent().end;
     std::iter::from_fn(move || {
-        // SAFETY: `Ground` guarantees that each chunk leads to the next, and nothing is read past the end of the heap.
+        // SAFETY: `CompactableHeap` guarantees that each chunk leads to the next, and nothing is read past the end of the heap.
         let chunk = (at + WORD <= end).then(|| unsafe { chunk(at) })?;
         at = chunk.range.end;
         if cfg!(feature = "fast-paths") && end.saturating_sub(at) > READ_AHEAD {
@@ -146,7 +146,7 @@ impl Stretch {
     ///
     /// # Safety
     /// `block` must have been allocated from `ground`, and not freed.
-    pub unsafe fn from<T>(ground: &dyn Ground, block: *const T, bytes: usize) -> Option<Stretch> {
+    pub unsafe fn from<T>(ground: &dyn CompactableHeap, block: *const T, bytes: usize) -> Option<Stretch> {
         let start = (block as usize).wrapping_sub(WORD);
         // The list must not grow during the walk. Allocating it can add one block to the stretch: its own.
         let within = chunks(ground, start).take_while(|chunk| chunk.range.start - start <= bytes);
@@ -225,7 +225,7 @@ pub struct Map {
 
 impl Map {
     /// Walks a heap that may grow by `ungrown` bytes. Returns `None` if there is no memory for the map.
-    pub fn new(ground: &dyn Ground, ungrown: usize) -> Option<Map> {
+    pub fn new(ground: &dyn CompactableHeap, ungrown: usize) -> Option<Map> {
         let extent = ground.extent();
         let large = room_for(LARGE_SHARE + 1)?;
         // A heap without a hole for a fine map needs compaction the most.
@@ -240,7 +240,7 @@ impl Map {
         Some(map)
     }
 
-    fn walk(&mut self, ground: &dyn Ground) {
+    fn walk(&mut self, ground: &dyn CompactableHeap) {
         let extent = ground.extent();
         let large = extent.len() / LARGE_SHARE + 1;
         self.large.clear();
@@ -277,14 +277,14 @@ impl Map {
     }
 
     /// Excludes the windows with blocks of `bytes` or more.
-    pub fn exclude_large(&mut self, ground: &dyn Ground, bytes: usize) {
+    pub fn exclude_large(&mut self, ground: &dyn CompactableHeap, bytes: usize) {
         for chunk in chunks(ground, self.start).filter(|chunk| chunk.is_used && chunk.range.len() >= bytes) {
             self.pin(chunk.range);
         }
     }
 
     /// Excludes the windows with blocks that none of the `owners` can move. O(all their blocks).
-    pub fn exclude_immovable(&mut self, ground: &dyn Ground, owners: &mut dyn Relocate) {
+    pub fn exclude_immovable(&mut self, ground: &dyn CompactableHeap, owners: &mut dyn Relocate) {
         let own = [
             (self.parts.as_ptr() as usize, size_of::<Part>() * self.parts.capacity()),
             (self.large.as_ptr() as usize, size_of::<Chunk>() * self.large.capacity()),
@@ -418,7 +418,7 @@ impl Map {
     }
 
     /// Updates the map after `window` was cleared. Parts of it that are still in use are marked as immovable.
-    pub fn look_again(&mut self, ground: &dyn Ground, window: &Range<usize>) {
+    pub fn update_after_clearing(&mut self, ground: &dyn CompactableHeap, window: &Range<usize>) {
         for part in &mut self.parts {
             (part.used, part.blocks, part.class) = (0, 0, 0);
         }
@@ -447,7 +447,7 @@ pub trait Relocate {
 
 /// A visitor to which owners offer their blocks. It decides which blocks must move, normally those in its window.
 pub struct Mover<'m> {
-    ground: &'m dyn Ground,
+    ground: &'m dyn CompactableHeap,
     window: Range<usize>,
     /// The number of blocks that were moved.
     pub moved: u64,
@@ -476,23 +476,23 @@ const REACH: usize = 64 << 10;
 
 impl<'m> Mover<'m> {
     /// Moves all blocks out of `window`. Nothing is allocated there until the mover is dropped.
-    pub fn new(ground: &'m dyn Ground, window: Range<usize>) -> Self {
+    pub fn new(ground: &'m dyn CompactableHeap, window: Range<usize>) -> Self {
         ground.fence(window.clone());
         ground.move_reserve();
         Mover::with(ground, window, Task::Clear)
     }
 
     /// Merges the holes on both sides of each block. This needs no hole that is as large as the block.
-    pub fn merging_holes(ground: &'m dyn Ground) -> Self {
+    pub fn merging_holes(ground: &'m dyn CompactableHeap) -> Self {
         Mover::with(ground, ground.extent(), Task::MergeHoles(Vec::new()))
     }
 
     /// Moves nothing, and reports each block that it could move.
-    pub fn surveying(ground: &'m dyn Ground, report: &'m mut dyn FnMut(Range<usize>)) -> Self {
+    pub fn surveying(ground: &'m dyn CompactableHeap, report: &'m mut dyn FnMut(Range<usize>)) -> Self {
         Mover::with(ground, ground.extent(), Task::Survey(report))
     }
 
-    fn with(ground: &'m dyn Ground, window: Range<usize>, task: Task<'m>) -> Self {
+    fn with(ground: &'m dyn CompactableHeap, window: Range<usize>, task: Task<'m>) -> Self {
         Mover { ground, window, moved: 0, seen: 0, stuck: None, task }
     }
 
@@ -507,7 +507,7 @@ impl<'m> Mover<'m> {
     /// of this heap.
     #[inline]
     pub fn wants<T>(&mut self, block: *const T, bytes: usize) -> bool {
-        self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(size, has_piece(size)))
+        self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(size, can_allocate_block(size)))
     }
 
     /// The usable size of the block at `block`, if it is in the window.

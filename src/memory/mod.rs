@@ -12,7 +12,7 @@ mod largest;
 mod need;
 mod probe;
 
-pub use compaction::{Block, Ground, Map, Mover, Relocate, Stretch};
+pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
 pub use large_blocks::bytes_in_blocks_from;
 pub use largest::{largest_element, longest_name, note_element, note_name, reset_largest_element, NAME_COPIES};
@@ -96,7 +96,7 @@ const CERTAIN_ROOM: usize = MIN_LIMIT_TO_DEFER / 4;
 
 thread_local! {
     static IS_RESERVE_DEFERRED: Cell<bool> = const { Cell::new(false) };
-    /// See [`Ground::lend_reserve`].
+    /// See [`CompactableHeap::lend_reserve`].
     static IS_RESERVE_LENT: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -120,7 +120,7 @@ pub fn is_room_for(bytes: usize) -> bool {
 
 /// Whether `bytes` can be allocated as one block, without using the reserve.
 #[cold]
-pub fn has_piece(bytes: usize) -> bool {
+pub fn can_allocate_block(bytes: usize) -> bool {
     certainly_fits(bytes) || room_for::<u8>(bytes).map(drop_probe).is_some()
 }
 
@@ -322,12 +322,12 @@ pub unsafe trait Heap: GlobalAlloc {
     unsafe fn size_of(&self, block: *mut u8) -> usize;
 }
 
-/// A heap in one range of addresses, divided into chunks as [`Ground`] describes.
+/// A heap in one range of addresses, divided into chunks as [`CompactableHeap`] describes.
 ///
 /// # Safety
-/// As for [`Ground`]. In addition, every block must hold at least three words, whatever size was requested.
+/// As for [`CompactableHeap`]. In addition, every block must hold at least three words, whatever size was requested.
 pub unsafe trait Chunked: Heap {
-    /// See [`Ground::extent`].
+    /// See [`CompactableHeap::extent`].
     fn extent(&self) -> Range<usize>;
 }
 
@@ -338,11 +338,11 @@ pub struct Counted<H> {
     peak: AtomicUsize,
     reserve: [AtomicPtr<u8>; BLOCKS],
     exhausted: AtomicBool,
-    /// The start and end of the window in which nothing may be allocated. See [`Ground::fence`].
+    /// The start and end of the window in which nothing may be allocated. See [`CompactableHeap::fence`].
     fence: [AtomicUsize; 2],
     /// A linked list of blocks in the fenced window, which stay allocated until the fence is removed.
     held: AtomicPtr<Plug>,
-    /// The blocks of [`Ground::set_aside`], as a list of the same kind. The last one that was added comes first.
+    /// The blocks of [`CompactableHeap::set_aside`], as a list of the same kind. The last one that was added comes first.
     aside: AtomicPtr<Plug>,
 }
 
@@ -614,7 +614,7 @@ unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
 }
 
 // SAFETY: `Chunked` requires the same chunk layout of the underlying heap.
-unsafe impl<H: Chunked> Ground for Counted<H> {
+unsafe impl<H: Chunked> CompactableHeap for Counted<H> {
     fn extent(&self) -> Range<usize> {
         self.heap.extent()
     }

@@ -141,7 +141,7 @@ fn one_large_allocation_cannot_take_the_place_of_a_deferred_reserve() {
 /// A heap whose chunks are laid out by the test.
 struct Words(Vec<usize>);
 
-unsafe impl Ground for Words {
+unsafe impl CompactableHeap for Words {
     fn move_reserve(&self) {}
 
     fn lend_reserve(&self, work: &mut dyn FnMut()) {

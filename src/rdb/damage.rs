@@ -74,7 +74,7 @@ pub enum Kind {
     /// A database number that is out of range.
     Database(u64),
     /// A duplicate key.
-    DoubledKey,
+    DuplicateKey,
     /// The checksum does not match.
     Checksum,
     /// A function library failed to load, for this reason.
@@ -118,7 +118,7 @@ impl fmt::Display for Kind {
             }
             Kind::Operation(number) => write!(out, "operation {number} does not exist"),
             Kind::Database(number) => write!(out, "database {number} is out of range"),
-            Kind::DoubledKey => out.write_str("duplicate key"),
+            Kind::DuplicateKey => out.write_str("duplicate key"),
             Kind::Library(why) => write!(out, "cannot load function library ({why})"),
             Kind::NoMemory => out.write_str("out of memory"),
             Kind::Checksum => out.write_str("checksum mismatch"),

@@ -10,7 +10,7 @@
 //! Redis does not clear its table between calls, so it very rarely finds an additional match.
 
 use super::Kind;
-use crate::memory::{has_piece, room_for, RESERVE};
+use crate::memory::{can_allocate_block, room_for, RESERVE};
 
 const HASH_BITS: u32 = 16;
 /// The maximum distance of a back-reference.
@@ -125,7 +125,7 @@ impl Compressor {
         if self.positions.is_empty() || self.base.checked_add(length as u32).is_none() {
             if self.positions.is_empty() {
                 // Compression is optional, so it must leave memory for the output.
-                self.positions = room_for(1 << HASH_BITS).filter(|_: &Vec<u32>| has_piece(2 * RESERVE))?;
+                self.positions = room_for(1 << HASH_BITS).filter(|_: &Vec<u32>| can_allocate_block(2 * RESERVE))?;
             }
             self.positions.clear();
             self.positions.resize(1 << HASH_BITS, 0);

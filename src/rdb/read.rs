@@ -5,7 +5,7 @@ use super::text::{Length, Text};
 use super::{lzf, Decoder};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Value};
-use crate::memory::{has_piece, RESERVE};
+use crate::memory::{can_allocate_block, RESERVE};
 use crate::structures::listpack::Listpack;
 
 pub(super) type Read<T> = Result<T, Damage>;
@@ -98,7 +98,7 @@ impl<'b> Reader<'b> {
     #[cold]
     fn check_memory(&mut self, bytes: usize) -> Read<()> {
         let needed = bytes + self.index_bytes + 4 * CHECK_INTERVAL;
-        if !has_piece(needed) {
+        if !can_allocate_block(needed) {
             return self.out_of_memory(needed);
         }
         self.next_check = self.cost.saturating_add(CHECK_INTERVAL);

@@ -253,8 +253,11 @@ impl StreamDecoder {
         let Ok(key) = <[u8; 16]>::try_from(reader.string()?.bytes(&mut [0; I64_TEXT])) else { return Ok(false) };
         let (at, text, mut buffer) = (reader.position(), reader.element()?, [0; I64_TEXT]);
         let bytes = text.bytes(&mut buffer);
-        let pack =
-            if bytes.len() > HUGE_NODE { Listpack::laced_from_bytes(bytes) } else { Listpack::from_bytes(bytes) };
+        let pack = if bytes.len() > HUGE_NODE {
+            Listpack::from_bytes_with_backlens(bytes)
+        } else {
+            Listpack::from_bytes(bytes)
+        };
         let Some(pack) = pack else { return reader.damage_at(at, Kind::Nested("listpack")) };
         Ok(self.stream.log.push_node(StreamId::from_key(key), pack))
     }

@@ -110,18 +110,18 @@ fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option
 
 /// Finds the end of a reply that arrives in parts, without parsing any complete token twice.
 #[derive(Debug)]
-pub struct Ending {
+pub struct ReplyScanner {
     at: usize,
     open: usize,
 }
 
-impl Default for Ending {
+impl Default for ReplyScanner {
     fn default() -> Self {
-        Ending { at: 0, open: 1 }
+        ReplyScanner { at: 0, open: 1 }
     }
 }
 
-impl Ending {
+impl ReplyScanner {
     /// The length of the reply at the start of `bytes`, or `None` if it is incomplete. Each call must pass the bytes of
     /// the previous call, followed by any new ones.
     pub fn find(&mut self, bytes: &[u8]) -> Result<Option<usize>, InvalidReply> {
@@ -171,7 +171,7 @@ mod tests {
     fn the_end_is_found_wherever_the_input_is_split() {
         let bytes = b"*3\r\n$5\r\nhel\r\n\r\n*2\r\n:1\r\n%1\r\n+a\r\n*-1\r\n|1\r\n+k\r\n+v\r\n-ERR x\r\n:7\r\n";
         for cut in 0..bytes.len() {
-            let mut ending = Ending::default();
+            let mut ending = ReplyScanner::default();
             let first = ending.find(&bytes[..cut]).unwrap();
             assert_eq!(first.is_some(), cut >= bytes.len() - 4, "cut at {cut}");
             assert_eq!(ending.find(bytes).unwrap(), Some(bytes.len() - 4));
@@ -191,13 +191,13 @@ mod tests {
             "*99999999999\r\n",
             "+a\n",
         ] {
-            assert_eq!(Ending::default().find(bad.as_bytes()), Err(InvalidReply), "{bad:?}");
+            assert_eq!(ReplyScanner::default().find(bad.as_bytes()), Err(InvalidReply), "{bad:?}");
         }
         let mut rng = Rng::new(7);
         for _ in 0..20_000 {
             let letters = b"$*%~|=!+-:#_,(0123\r\n\r\nab";
             let bytes: Vec<u8> = (0..rng.below(40)).map(|_| letters[rng.below(letters.len())]).collect();
-            let _ = Ending::default().find(&bytes);
+            let _ = ReplyScanner::default().find(&bytes);
         }
     }
 }

@@ -46,11 +46,11 @@ pub enum Fault {
 /// Truncates an argument for an error message as Redis does: at the first zero byte, and to at most 128 bytes.
 pub fn quoted(word: &[u8]) -> &[u8] {
     let word = c_text(word);
-    &word[..word.len().min(QUOTED)]
+    &word[..word.len().min(MAX_QUOTED_BYTES)]
 }
 
 /// The maximum length that [`quoted`] returns.
-pub const QUOTED: usize = 128;
+pub const MAX_QUOTED_BYTES: usize = 128;
 
 impl Fault {
     /// The error for a command that needs more memory than is available.
@@ -71,7 +71,7 @@ impl Fault {
     }
 
     /// Whether this is an out-of-memory error.
-    pub fn is_for_memory(&self) -> bool {
+    pub fn is_out_of_memory(&self) -> bool {
         matches!(self, Fault::Text(text) if text.starts_with("OOM") || text.starts_with("ERR Insufficient memory"))
     }
 

@@ -8,8 +8,8 @@ mod lookahead;
 mod reply;
 mod request;
 
-pub use answer::{own_piece, piece, Ending, InvalidReply, Piece};
-pub use fault::{quoted, Fault, QUOTED};
+pub use answer::{own_piece, piece, InvalidReply, Piece, ReplyScanner};
+pub use fault::{quoted, Fault, MAX_QUOTED_BYTES};
 #[cfg(feature = "fast-paths")]
 pub use lookahead::upcoming_keys;
 pub use reply::{bulk_size, is_lost, join, lost, lost_bytes, Mark, Reply, ReplyBounds, CODE_SIZE, REPLY_SLACK};

@@ -7,7 +7,7 @@
 
 use super::Fault;
 use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
-use crate::bytes::{append, append_array, append_at_once};
+use crate::bytes::{append, append_array, append_inlined};
 use crate::memory::{leaving, Probe, UNCHECKED};
 use std::cell::Cell;
 
@@ -331,7 +331,7 @@ impl<'a> Reply<'a> {
     pub fn bulk(&mut self, bytes: &[u8]) {
         if self.has_room_for(bytes.len() + 24, || bulk_size(bytes.len())) {
             self.header_inlined(b'$', bytes.len() as i64);
-            append_at_once(self.out, bytes);
+            append_inlined(self.out, bytes);
             append_array(self.out, b"\r\n");
         }
     }

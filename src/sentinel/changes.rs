@@ -1,7 +1,7 @@
 //! Configuration changes from SENTINEL commands and the configuration file: the monitored masters and their options.
 
 use super::master::Options;
-use super::{Address, Master, Node, Sentinel, Who, TIMES, WARNING};
+use super::{Address, Instance, Master, Node, Sentinel, TIMES, WARNING};
 use crate::bytes::glob;
 
 /// The reason why an option was rejected.
@@ -74,7 +74,7 @@ impl Sentinel {
         }
         let core = &mut self.core;
         let master = Master::new(name, Address::new(host, port), quorum, core);
-        master.event(core, WARNING, "+monitor", Who::Master, &format!(" quorum {quorum}"));
+        master.event(core, WARNING, "+monitor", Instance::Master, &format!(" quorum {quorum}"));
         core.save();
         self.masters.push(master);
         Ok(())
@@ -85,7 +85,7 @@ impl Sentinel {
         let Some(at) = self.masters.iter().position(|master| master.name == name) else { return false };
         let mut master = self.masters.remove(at);
         let core = &mut self.core;
-        master.event(core, WARNING, "-monitor", Who::Master, "");
+        master.event(core, WARNING, "-monitor", Instance::Master, "");
         master.forget(core, true);
         core.save();
         true
@@ -99,7 +99,7 @@ impl Sentinel {
         let mut count = 0;
         for master in self.masters.iter_mut().filter(matching) {
             master.forget(core, true);
-            master.event(core, WARNING, "+reset-master", Who::Master, "");
+            master.event(core, WARNING, "+reset-master", Instance::Master, "");
             count += 1;
         }
         if count > 0 {
@@ -120,7 +120,7 @@ impl Sentinel {
             match master.options.set(&option, values, allows) {
                 Ok(taken) => {
                     let value = if option == "auth-pass" { "******".into() } else { values[..taken].join(" ") };
-                    master.event(core, WARNING, "+set", Who::Master, &format!(" {option} {value}"));
+                    master.event(core, WARNING, "+set", Instance::Master, &format!(" {option} {value}"));
                     at += 1 + taken;
                 }
                 Err(why) => {
@@ -131,7 +131,7 @@ impl Sentinel {
         }
         if old != (master.options.user.clone(), master.options.password.clone()) {
             // Reconnect to authenticate with the new credentials.
-            let servers: Vec<Who> = master.all().filter(|who| !matches!(who, Who::Sentinel(_))).collect();
+            let servers: Vec<Instance> = master.all().filter(|who| !matches!(who, Instance::Sentinel(_))).collect();
             servers.into_iter().for_each(|who| master.disconnect(core, who));
         }
         if at > 0 {
@@ -171,7 +171,7 @@ impl Sentinel {
         self.core.settings = settings;
         if name.starts_with("sentinel-") {
             for master in &mut self.masters {
-                (0..master.sentinels.len()).for_each(|at| master.disconnect(&mut self.core, Who::Sentinel(at)));
+                (0..master.sentinels.len()).for_each(|at| master.disconnect(&mut self.core, Instance::Sentinel(at)));
             }
         }
         self.core.save();

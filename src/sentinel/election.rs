@@ -2,7 +2,7 @@
 //! vote per epoch, and gives it to the first candidate that asks.
 
 use super::node::Expected;
-use super::{time, Core, Master, Sentinel, Stage, Who, WARNING};
+use super::{time, Core, Instance, Master, Sentinel, Stage, WARNING};
 
 impl Master {
     /// Asks the other sentinels whether they also consider the master down. During a failover, also requests their
@@ -26,11 +26,11 @@ impl Master {
             let (epoch, id) = (core.epoch.to_string(), core.id.clone());
             let candidate = if self.stage > Stage::None { &id } else { "*" };
             let words = ["SENTINEL", "is-master-down-by-addr", &host, &port, &epoch, candidate];
-            self.ask(core, Who::Sentinel(at), Expected::Vote, &words);
+            self.ask(core, Instance::Sentinel(at), Expected::Vote, &words);
         }
     }
 
-    pub(super) fn handle_vote(&mut self, core: &mut Core, who: Who, parts: &[String]) {
+    pub(super) fn handle_vote(&mut self, core: &mut Core, who: Instance, parts: &[String]) {
         let [is_down, leader, epoch] = parts else { return };
         let Ok(epoch) = epoch.parse() else { return };
         let id = self.node(who).run_id.clone();

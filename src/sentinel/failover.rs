@@ -6,8 +6,8 @@
 //!     +---------------+---------------+--------------+---> None
 //! ```
 
-use super::node::{Expected, Turn};
-use super::{time, Address, Core, Kind, Master, Node, Request, Stage, Who, NOTICE, WARNING};
+use super::node::{Expected, ReconfigState};
+use super::{time, Address, Core, Instance, Kind, Master, Node, Request, Stage, NOTICE, WARNING};
 
 impl Master {
     /// Starts a failover if the master is objectively down and none was attempted recently. Returns whether it did.
@@ -32,7 +32,7 @@ impl Master {
         core.epoch = core.epoch.saturating_add(1);
         core.event(WARNING, "+new-epoch", core.epoch.to_string());
         self.enter(core, Stage::WaitStart);
-        self.event(core, WARNING, "+try-failover", Who::Master, "");
+        self.event(core, WARNING, "+try-failover", Instance::Master, "");
         (self.failover_epoch, self.started, self.is_delay_logged) = (core.epoch, core.jittered_now(), false);
     }
 
@@ -51,20 +51,20 @@ impl Master {
 
     fn enter(&mut self, core: &mut Core, stage: Stage) {
         (self.stage, self.stage_since) = (stage, core.now);
-        let who = self.promoted.map_or(Who::Master, Who::Replica);
+        let who = self.promoted.map_or(Instance::Master, Instance::Replica);
         match stage {
             Stage::SelectReplica => self.event(core, WARNING, "+failover-state-select-slave", who, ""),
             Stage::SendNoOne => self.event(core, NOTICE, "+failover-state-send-slaveof-noone", who, ""),
             Stage::WaitPromotion => self.event(core, NOTICE, "+failover-state-wait-promotion", who, ""),
             Stage::ReconfigureReplicas => {
-                self.event(core, WARNING, "+failover-state-reconf-slaves", Who::Master, "");
+                self.event(core, WARNING, "+failover-state-reconf-slaves", Instance::Master, "");
             }
             _ => {}
         }
     }
 
     fn abort(&mut self, core: &mut Core, why: &'static str) {
-        self.event(core, WARNING, why, Who::Master, "");
+        self.event(core, WARNING, why, Instance::Master, "");
         (self.promoted, self.is_forced) = (None, false);
         self.enter(core, Stage::None);
     }
@@ -77,13 +77,13 @@ impl Master {
             (Stage::SelectReplica, _) => match self.best_replica(core) {
                 Some(at) => {
                     self.promoted = Some(at);
-                    self.event(core, WARNING, "+selected-slave", Who::Replica(at), "");
+                    self.event(core, WARNING, "+selected-slave", Instance::Replica(at), "");
                     self.enter(core, Stage::SendNoOne);
                 }
                 None => self.abort(core, "-failover-abort-no-good-slave"),
             },
             (Stage::SendNoOne, Some(at)) if self.replicas[at].commands.is_some() => {
-                self.send_replicaof(core, Who::Replica(at), None);
+                self.send_replicaof(core, Instance::Replica(at), None);
                 self.enter(core, Stage::WaitPromotion);
             }
             (Stage::SendNoOne | Stage::WaitPromotion, _) if is_late => {
@@ -103,7 +103,7 @@ impl Master {
             }
             return;
         }
-        self.event(core, WARNING, "+elected-leader", Who::Master, "");
+        self.event(core, WARNING, "+elected-leader", Instance::Master, "");
         if core.crashes[0] {
             core.requests.push(Request::Crash);
         }
@@ -134,7 +134,7 @@ impl Master {
 
     /// Makes an instance replicate `master`, or become a master if it is `None`. Also disconnects its clients, so that
     /// they look up the master again.
-    pub(super) fn send_replicaof(&mut self, core: &mut Core, who: Who, master: Option<&Address>) {
+    pub(super) fn send_replicaof(&mut self, core: &mut Core, who: Instance, master: Option<&Address>) {
         let port = master.map_or("ONE".into(), |address| address.port.to_string());
         let host = master.map_or("NO", |address| address.shown(&core.settings));
         let host = host.to_owned();
@@ -155,7 +155,7 @@ impl Master {
     pub(super) fn finish_promotion(&mut self, core: &mut Core, at: usize) {
         self.config_epoch = self.failover_epoch;
         core.save();
-        self.event(core, WARNING, "+promoted-slave", Who::Replica(at), "");
+        self.event(core, WARNING, "+promoted-slave", Instance::Replica(at), "");
         if core.crashes[1] {
             core.requests.push(Request::Crash);
         }
@@ -182,22 +182,22 @@ impl Master {
     fn reconfigure(&mut self, core: &mut Core, promoted: usize) {
         let address = self.replicas[promoted].address.clone();
         let is_late = core.now - self.stage_since > self.options.failover_timeout;
-        let busy = |replica: &&Node| matches!(replica.turn, Turn::Sent | Turn::Begun);
+        let busy = |replica: &&Node| matches!(replica.turn, ReconfigState::Sent | ReconfigState::Begun);
         let mut busy = self.replicas.iter().filter(busy).count() as i64;
         for at in (0..self.replicas.len()).filter(|&at| at != promoted) {
             let replica = &mut self.replicas[at];
-            if replica.turn == Turn::Sent && core.now - replica.turn_since > core.time(time::RECONFIGURATION) {
-                replica.turn = Turn::Done;
-                self.event(core, NOTICE, "-slave-reconf-sent-timeout", Who::Replica(at), "");
+            if replica.turn == ReconfigState::Sent && core.now - replica.turn_since > core.time(time::RECONFIGURATION) {
+                replica.turn = ReconfigState::Done;
+                self.event(core, NOTICE, "-slave-reconf-sent-timeout", Instance::Replica(at), "");
             }
             let replica = &self.replicas[at];
-            let is_waiting = replica.turn == Turn::No && !replica.is_disconnected;
+            let is_waiting = replica.turn == ReconfigState::No && !replica.is_disconnected;
             if is_waiting && (busy < self.options.parallel_syncs || is_late) {
                 busy += 1;
-                self.send_replicaof(core, Who::Replica(at), Some(&address));
-                (self.replicas[at].turn, self.replicas[at].turn_since) = (Turn::Sent, core.now);
+                self.send_replicaof(core, Instance::Replica(at), Some(&address));
+                (self.replicas[at].turn, self.replicas[at].turn_since) = (ReconfigState::Sent, core.now);
                 let name = if is_late { "+slave-reconf-sent-be" } else { "+slave-reconf-sent" };
-                self.event(core, NOTICE, name, Who::Replica(at), "");
+                self.event(core, NOTICE, name, Instance::Replica(at), "");
             }
         }
         // The failover cannot end while the new master is down. Other unreachable replicas are reconfigured when they
@@ -207,12 +207,12 @@ impl Master {
         }
         let mut others =
             self.replicas.iter().enumerate().filter(|(at, replica)| *at != promoted && replica.down.is_none());
-        let is_done = others.all(|(_, replica)| replica.turn == Turn::Done);
+        let is_done = others.all(|(_, replica)| replica.turn == ReconfigState::Done);
         if !is_done && is_late {
-            self.event(core, WARNING, "+failover-end-for-timeout", Who::Master, "");
+            self.event(core, WARNING, "+failover-end-for-timeout", Instance::Master, "");
         }
         if is_done || is_late {
-            self.event(core, WARNING, "+failover-end", Who::Master, "");
+            self.event(core, WARNING, "+failover-end", Instance::Master, "");
             self.enter(core, Stage::UpdateConfig);
         }
     }
@@ -247,14 +247,14 @@ impl Master {
             return;
         }
         self.replicas.push(Node::new(Kind::Replica, address, core.now));
-        self.event(core, NOTICE, "+slave", Who::Replica(self.replicas.len() - 1), "");
+        self.event(core, NOTICE, "+slave", Instance::Replica(self.replicas.len() - 1), "");
         core.save();
     }
 
     /// Resets the master's state and forgets its replicas. With `all`, also forgets the other sentinels.
     pub(super) fn forget(&mut self, core: &mut Core, all: bool) {
         let count = if all { usize::MAX } else { 1 + self.replicas.len() };
-        let gone: Vec<Who> = self.all().take(count).collect();
+        let gone: Vec<Instance> = self.all().take(count).collect();
         gone.into_iter().for_each(|who| self.disconnect(core, who));
         self.replicas.clear();
         if all {

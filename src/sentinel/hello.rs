@@ -3,11 +3,11 @@
 //! `ip,port,runid,current_epoch,master_name,master_ip,master_port,master_config_epoch`
 
 use super::node::Expected;
-use super::{time, Address, Core, Kind, Master, Node, Sentinel, Who, HELLO, NOTICE, WARNING};
+use super::{time, Address, Core, Instance, Kind, Master, Node, Sentinel, HELLO, NOTICE, WARNING};
 
 impl Master {
     /// Publishes a hello with this sentinel's address and its current configuration of the master.
-    pub(super) fn send_hello(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn send_hello(&mut self, core: &mut Core, who: Instance) {
         let settings = &core.settings;
         let (host, port) = &settings.announced;
         let own = if host.is_empty() { &self.node(who).own_ip } else { host };
@@ -42,8 +42,8 @@ impl Master {
             }
             let name = if is_moved { "+sentinel-address-switch" } else { "+sentinel-invalid-addr" };
             let more = format!(" ip {} port {} for {id}", address.ip, address.port);
-            self.event(core, NOTICE, name, Who::Sentinel(at), &more);
-            self.disconnect(core, Who::Sentinel(at));
+            self.event(core, NOTICE, name, Instance::Sentinel(at), &more);
+            self.disconnect(core, Instance::Sentinel(at));
             if is_moved {
                 self.sentinels.remove(at);
             } else {
@@ -56,7 +56,7 @@ impl Master {
         node.run_id = id.into();
         self.sentinels.push(node);
         let at = self.sentinels.len() - 1;
-        self.event(core, NOTICE, "+sentinel", Who::Sentinel(at), "");
+        self.event(core, NOTICE, "+sentinel", Instance::Sentinel(at), "");
         core.save();
         at
     }
@@ -86,7 +86,7 @@ impl Sentinel {
         master.config_epoch = config_epoch;
         core.save();
         if !master.node.address.is(master_ip, master_port) {
-            master.event(core, WARNING, "+config-update-from", Who::Sentinel(at), "");
+            master.event(core, WARNING, "+config-update-from", Instance::Sentinel(at), "");
             let (from, to) = (master.node.address.clone(), Address::new(master_ip, master_port));
             master.run_script(core, "observer", &from, &to);
             master.switch_to(core, to);

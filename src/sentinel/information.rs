@@ -1,13 +1,13 @@
 //! Processes INFO replies: discovers replicas, tracks roles, and reconfigures instances that have the wrong master.
 
-use super::node::Turn;
-use super::{time, Address, Core, Kind, Master, Stage, Who, NOTICE, WARNING};
+use super::node::ReconfigState;
+use super::{time, Address, Core, Instance, Kind, Master, Stage, NOTICE, WARNING};
 
 /// The maximum size in bytes of an INFO reply that is cached.
 const MAX_INFO_BYTES: usize = 64 << 10;
 
 impl Master {
-    pub(super) fn handle_info(&mut self, core: &mut Core, who: Who, text: &str) {
+    pub(super) fn handle_info(&mut self, core: &mut Core, who: Instance, text: &str) {
         let now = core.now;
         let node = self.node_mut(who);
         let mut is_master = None;
@@ -63,7 +63,7 @@ impl Master {
             self.event(core, 1, name, who, &format!(" new reported role is {role}"));
         }
         // Take no action in TILT mode, where times are unreliable.
-        if let (Who::Replica(at), None) = (who, core.tilted) {
+        if let (Instance::Replica(at), None) = (who, core.tilted) {
             match is_master {
                 true => self.handle_master_role(core, at),
                 false => self.handle_replica_role(core, at),
@@ -83,8 +83,8 @@ impl Master {
         let wait = 4 * core.time(time::PUBLISH);
         if self.is_sane(core) && self.was_up(core, at, wait) && core.now - self.replicas[at].role_since > wait {
             let address = self.node.address.clone();
-            self.send_replicaof(core, Who::Replica(at), Some(&address));
-            self.event(core, NOTICE, "+convert-to-slave", Who::Replica(at), "");
+            self.send_replicaof(core, Instance::Replica(at), Some(&address));
+            self.event(core, NOTICE, "+convert-to-slave", Instance::Replica(at), "");
         }
     }
 
@@ -99,18 +99,18 @@ impl Master {
             && core.now - replica.master_since > wait
         {
             let address = self.node.address.clone();
-            self.send_replicaof(core, Who::Replica(at), Some(&address));
-            return self.event(core, NOTICE, "+fix-slave-config", Who::Replica(at), "");
+            self.send_replicaof(core, Instance::Replica(at), Some(&address));
+            return self.event(core, NOTICE, "+fix-slave-config", Instance::Replica(at), "");
         }
         let Some(promoted) = self.promoted else { return };
-        if replica.turn == Turn::Sent && follows(&self.replicas[promoted].address) {
-            self.replicas[at].turn = Turn::Begun;
-            self.event(core, NOTICE, "+slave-reconf-inprog", Who::Replica(at), "");
+        if replica.turn == ReconfigState::Sent && follows(&self.replicas[promoted].address) {
+            self.replicas[at].turn = ReconfigState::Begun;
+            self.event(core, NOTICE, "+slave-reconf-inprog", Instance::Replica(at), "");
         }
         let replica = &mut self.replicas[at];
-        if replica.turn == Turn::Begun && replica.is_linked {
-            replica.turn = Turn::Done;
-            self.event(core, NOTICE, "+slave-reconf-done", Who::Replica(at), "");
+        if replica.turn == ReconfigState::Begun && replica.is_linked {
+            replica.turn = ReconfigState::Done;
+            self.event(core, NOTICE, "+slave-reconf-done", Instance::Replica(at), "");
         }
     }
 

@@ -5,7 +5,7 @@ use super::{time, Address, Core, Kind, Node, Request, HELLO, WARNING};
 
 /// Identifies one of a master's instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Who {
+pub enum Instance {
     /// The master itself.
     Master,
     /// The replica at this index.
@@ -138,25 +138,27 @@ impl Master {
     }
 
     /// The master, then its replicas, then the other sentinels.
-    pub fn all(&self) -> impl Iterator<Item = Who> {
+    pub fn all(&self) -> impl Iterator<Item = Instance> {
         let (replicas, sentinels) = (0..self.replicas.len(), 0..self.sentinels.len());
-        std::iter::once(Who::Master).chain(replicas.map(Who::Replica)).chain(sentinels.map(Who::Sentinel))
+        std::iter::once(Instance::Master)
+            .chain(replicas.map(Instance::Replica))
+            .chain(sentinels.map(Instance::Sentinel))
     }
 
     /// The state of one instance.
-    pub fn node(&self, who: Who) -> &Node {
+    pub fn node(&self, who: Instance) -> &Node {
         match who {
-            Who::Master => &self.node,
-            Who::Replica(at) => &self.replicas[at],
-            Who::Sentinel(at) => &self.sentinels[at],
+            Instance::Master => &self.node,
+            Instance::Replica(at) => &self.replicas[at],
+            Instance::Sentinel(at) => &self.sentinels[at],
         }
     }
 
-    pub(super) fn node_mut(&mut self, who: Who) -> &mut Node {
+    pub(super) fn node_mut(&mut self, who: Instance) -> &mut Node {
         match who {
-            Who::Master => &mut self.node,
-            Who::Replica(at) => &mut self.replicas[at],
-            Who::Sentinel(at) => &mut self.sentinels[at],
+            Instance::Master => &mut self.node,
+            Instance::Replica(at) => &mut self.replicas[at],
+            Instance::Sentinel(at) => &mut self.sentinels[at],
         }
     }
 
@@ -169,25 +171,25 @@ impl Master {
     }
 
     /// An instance's name: the configured name for a master, the address for a replica, and the run id for a sentinel.
-    pub fn name_of(&self, core: &Core, who: Who) -> String {
+    pub fn name_of(&self, core: &Core, who: Instance) -> String {
         let node = self.node(who);
         match who {
-            Who::Master => self.name.clone(),
-            Who::Replica(_) => format!("{}:{}", node.address.shown(&core.settings), node.address.port),
-            Who::Sentinel(_) => node.run_id.clone(),
+            Instance::Master => self.name.clone(),
+            Instance::Replica(_) => format!("{}:{}", node.address.shown(&core.settings), node.address.port),
+            Instance::Sentinel(_) => node.run_id.clone(),
         }
     }
 
     /// Emits an event about an instance: `type name ip port @ master ip port`, followed by `more`.
-    pub(super) fn event(&self, core: &mut Core, level: u8, name: &'static str, who: Who, more: &str) {
+    pub(super) fn event(&self, core: &mut Core, level: u8, name: &'static str, who: Instance, more: &str) {
         let shown = |node: &Node| format!("{} {}", node.address.shown(&core.settings), node.address.port);
         let kind = match who {
-            Who::Master => "master",
-            Who::Replica(_) => "slave",
-            Who::Sentinel(_) => "sentinel",
+            Instance::Master => "master",
+            Instance::Replica(_) => "slave",
+            Instance::Sentinel(_) => "sentinel",
         };
         let mut text = format!("{kind} {} {}", self.name_of(core, who), shown(self.node(who)));
-        if who != Who::Master {
+        if who != Instance::Master {
             text = format!("{text} @ {} {}", self.name, shown(&self.node));
         }
         self.notify(core, level, name, text + more);
@@ -203,23 +205,23 @@ impl Master {
     }
 
     /// Sends a command to an instance, and records which reply to expect.
-    pub(super) fn ask(&mut self, core: &mut Core, who: Who, expected: Expected, words: &[&str]) {
+    pub(super) fn ask(&mut self, core: &mut Core, who: Instance, expected: Expected, words: &[&str]) {
         let Some(link) = self.node(who).commands else { return };
         self.node_mut(who).expected.push_back(expected);
         self.send(core, who, link, words);
     }
 
-    fn send(&self, core: &mut Core, who: Who, link: u32, words: &[&str]) {
+    fn send(&self, core: &mut Core, who: Instance, link: u32, words: &[&str]) {
         let mut words: Vec<String> = words.iter().map(|&word| word.into()).collect();
         let renamed = self.options.renamed.iter().find(|(name, _)| name.eq_ignore_ascii_case(&words[0]));
-        if let Some((_, name)) = renamed.filter(|_| !matches!(who, Who::Sentinel(_))) {
+        if let Some((_, name)) = renamed.filter(|_| !matches!(who, Instance::Sentinel(_))) {
             words[0].clone_from(name);
         }
         core.requests.push(Request::Send { link, words });
     }
 
     /// Opens an instance's missing links, at most once per ping period.
-    pub(super) fn connect(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn connect(&mut self, core: &mut Core, who: Instance) {
         let now = core.now;
         let node = self.node_mut(who);
         if !node.is_disconnected || node.address.port == 0 || now - node.last_connect < core.time(time::PING) {
@@ -244,11 +246,11 @@ impl Master {
     }
 
     /// Sends AUTH, if there is a password, and CLIENT SETNAME on a new link.
-    fn send_handshake(&mut self, core: &mut Core, who: Who, link: u32, purpose: &str) {
+    fn send_handshake(&mut self, core: &mut Core, who: Instance, link: u32, purpose: &str) {
         let settings = &core.settings;
         let (user, password) = match who {
-            Who::Sentinel(_) if settings.password.is_empty() => (String::new(), settings.own_password.clone()),
-            Who::Sentinel(_) => (settings.user.clone(), settings.password.clone()),
+            Instance::Sentinel(_) if settings.password.is_empty() => (String::new(), settings.own_password.clone()),
+            Instance::Sentinel(_) => (settings.user.clone(), settings.password.clone()),
             _ => (self.options.user.clone(), self.options.password.clone()),
         };
         let name = format!("sentinel-{}-{purpose}", &core.id[..8]);
@@ -271,7 +273,7 @@ impl Master {
     }
 
     /// Closes both links to an instance.
-    pub(super) fn disconnect(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn disconnect(&mut self, core: &mut Core, who: Instance) {
         let node = self.node_mut(who);
         let links = [node.commands.take(), node.channel.take()];
         node.expected.clear();
@@ -279,7 +281,7 @@ impl Master {
         core.requests.extend(links.into_iter().flatten().map(Request::HangUp));
     }
 
-    pub(super) fn ping(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn ping(&mut self, core: &mut Core, who: Instance) {
         let node = self.node_mut(who);
         node.pinged = core.now;
         if node.awaited == 0 {

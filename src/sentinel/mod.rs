@@ -25,8 +25,8 @@ mod watch;
 
 pub use address::Address;
 pub use changes::{Refusal, GLOBAL};
-pub use master::{Master, Stage, Who};
-pub use node::{Kind, Node, Turn};
+pub use master::{Instance, Master, Stage};
+pub use node::{Kind, Node, ReconfigState};
 
 use crate::bytes::Rng;
 use node::Expected;
@@ -291,7 +291,7 @@ impl Sentinel {
     }
 
     /// The master index and instance that a link belongs to, and whether it is the Pub/Sub link.
-    fn find(&mut self, link: u32) -> Option<(usize, Who, bool)> {
+    fn find(&mut self, link: u32) -> Option<(usize, Instance, bool)> {
         self.masters.iter().enumerate().find_map(|(at, master)| {
             let mut all = master.all();
             let who = all.find(|&who| [master.node(who).commands, master.node(who).channel].contains(&Some(link)))?;

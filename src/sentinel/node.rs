@@ -27,7 +27,7 @@ pub(super) enum Expected {
 
 /// A replica's progress in switching to the new master during a failover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd)]
-pub enum Turn {
+pub enum ReconfigState {
     /// SLAVEOF has not been sent.
     #[default]
     No,
@@ -67,7 +67,7 @@ pub struct Node {
     /// When it last gave a valid reply to PING.
     pub available: i64,
     /// When it last gave any reply to PING.
-    pub ponged: i64,
+    pub last_pong: i64,
     /// When it last acknowledged a hello.
     pub(super) last_hello: i64,
     /// Since when it has been subjectively down (SDOWN).
@@ -104,7 +104,7 @@ pub struct Node {
     /// `replica-announced`.
     pub is_announced: bool,
     /// Its progress in switching to the new master.
-    pub turn: Turn,
+    pub turn: ReconfigState,
     pub(super) turn_since: i64,
 
     /// For a sentinel: when its last hello was received.
@@ -138,7 +138,7 @@ impl Node {
             awaited: now,
             pinged: 0,
             available: now,
-            ponged: now,
+            last_pong: now,
             last_hello: now,
             down: None,
             last_down: 0,
@@ -156,7 +156,7 @@ impl Node {
             priority: 100,
             offset: 0,
             is_announced: true,
-            turn: Turn::No,
+            turn: ReconfigState::No,
             turn_since: 0,
             heard: now,
             agrees: false,

@@ -1,7 +1,7 @@
 //! Periodic monitoring of each instance: sends PING, INFO and hellos, and detects subjective and objective down states.
 
 use super::node::Expected;
-use super::{time, Core, Kind, Master, Stage, Who, WARNING};
+use super::{time, Core, Instance, Kind, Master, Stage, WARNING};
 
 /// The number of pending commands on a link at which no further periodic commands are sent.
 const MAX_PENDING_COMMANDS: usize = 100;
@@ -16,7 +16,7 @@ impl Master {
             }
             self.check_links(core, who);
             self.check_subjective_down(core, who);
-            if who == Who::Master {
+            if who == Instance::Master {
                 self.check_objective_down(core);
                 let begins = self.begin_if_needed(core);
                 self.ask_others(core, begins);
@@ -28,7 +28,7 @@ impl Master {
         }
     }
 
-    fn send_periodic_commands(&mut self, core: &mut Core, who: Who) {
+    fn send_periodic_commands(&mut self, core: &mut Core, who: Instance) {
         let (now, down_after) = (core.now, self.options.down_after);
         let is_urgent = self.down.is_some() || self.stage != Stage::None;
         let node = self.node(who);
@@ -45,7 +45,7 @@ impl Master {
             self.ask(core, who, Expected::Info, &["INFO"]);
         }
         let node = self.node(who);
-        if now - node.ponged > ping && now - node.pinged > ping / 2 {
+        if now - node.last_pong > ping && now - node.pinged > ping / 2 {
             self.ping(core, who);
         }
         let node = self.node(who);
@@ -54,9 +54,9 @@ impl Master {
         }
     }
 
-    pub(super) fn handle_pong(&mut self, core: &mut Core, who: Who, answer: &str) {
+    pub(super) fn handle_pong(&mut self, core: &mut Core, who: Instance, answer: &str) {
         let node = self.node_mut(who);
-        node.ponged = core.now;
+        node.last_pong = core.now;
         if ["PONG", "-LOADING", "-MASTERDOWN"].iter().any(|start| answer.starts_with(start)) {
             (node.available, node.awaited) = (core.now, 0);
             if answer == "PONG" {
@@ -69,11 +69,11 @@ impl Master {
     }
 
     /// Closes links that are connected but silent, so that they are reopened.
-    fn check_links(&mut self, core: &mut Core, who: Who) {
+    fn check_links(&mut self, core: &mut Core, who: Instance) {
         let (now, half) = (core.now, self.options.down_after / 2);
         let (reconnect, silence) = (core.time(time::RECONNECT), 3 * core.time(time::PUBLISH));
         let node = self.node_mut(who);
-        let is_silent = node.awaited != 0 && now - node.awaited > half && now - node.ponged > half;
+        let is_silent = node.awaited != 0 && now - node.awaited > half && now - node.last_pong > half;
         let mut links = [None; 2];
         if now - node.commands_since > reconnect && is_silent {
             links[0] = node.commands.take();
@@ -88,7 +88,7 @@ impl Master {
         }
     }
 
-    fn check_subjective_down(&mut self, core: &mut Core, who: Who) {
+    fn check_subjective_down(&mut self, core: &mut Core, who: Instance) {
         let (now, down_after, info) = (core.now, self.options.down_after, core.time(time::INFO));
         let reboot = self.options.reboot_down_after;
         let node = self.node_mut(who);
@@ -122,8 +122,8 @@ impl Master {
         }
         self.down = is_down.then_some(core.now);
         match is_down {
-            true => self.event(core, WARNING, "+odown", Who::Master, &format!(" #quorum {agreeing}/{quorum}")),
-            false => self.event(core, WARNING, "-odown", Who::Master, ""),
+            true => self.event(core, WARNING, "+odown", Instance::Master, &format!(" #quorum {agreeing}/{quorum}")),
+            false => self.event(core, WARNING, "-odown", Instance::Master, ""),
         }
     }
 }

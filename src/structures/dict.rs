@@ -20,7 +20,7 @@ mod tests;
 
 use super::cursor::{self, TAG_BITS};
 use super::order::sort_indices;
-use crate::bytes::{hash_bytes, same, same_at_once, Rng};
+use crate::bytes::{hash_bytes, same, same_inlined, Rng};
 use crate::memory::{Mover, Relocate};
 use directory::Directory;
 use hashbrown::HashTable;
@@ -265,7 +265,7 @@ impl<T: Keyed> Dict<T> {
     /// [`Dict::get_mut`] with a precomputed hash.
     #[inline]
     pub fn get_mut_hashed(&mut self, hash: u64, key: &[u8]) -> Option<&mut T> {
-        self.table_mut(hash).find_mut(spread(hash), |item| same_at_once(item.key(), key))
+        self.table_mut(hash).find_mut(spread(hash), |item| same_inlined(item.key(), key))
     }
 
     /// Whether an item has that key.
@@ -304,7 +304,7 @@ impl<T: Keyed> Dict<T> {
     /// [`Dict::get_or_insert_with`] with a precomputed hash.
     #[inline(always)]
     pub fn get_or_insert_with_hashed(&mut self, hash: u64, key: &[u8], make: impl FnOnce() -> T) -> (&mut T, bool) {
-        match self.table(hash).find_bucket_index(spread(hash), |item| same_at_once(item.key(), key)) {
+        match self.table(hash).find_bucket_index(spread(hash), |item| same_inlined(item.key(), key)) {
             Some(index) => (self.table_mut(hash).get_bucket_mut(index).expect("the bucket just found"), false),
             None => (self.insert_new(hash, make()), true),
         }

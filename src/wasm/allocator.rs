@@ -1,7 +1,9 @@
 //! The global allocator: dlmalloc, as in Rust's default for this target, with usage accounting. Memory grows in large
 //! steps, up to the host's limit.
 
-use crate::memory::{is_reserve_deferred, Chunked, Counted, Ground, Heap, Usage, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE};
+use crate::memory::{
+    is_reserve_deferred, Chunked, CompactableHeap, Counted, Heap, Usage, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE,
+};
 use core::arch::wasm32::{memory_grow, memory_size};
 use dlmalloc::Dlmalloc;
 use std::alloc::{GlobalAlloc, Layout};
@@ -161,7 +163,7 @@ unsafe impl Chunked for Dl {
 }
 
 /// The heap, for compaction.
-pub(super) fn ground() -> &'static dyn Ground {
+pub(super) fn ground() -> &'static dyn CompactableHeap {
     &HEAP
 }
 

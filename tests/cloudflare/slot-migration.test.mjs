@@ -4,7 +4,7 @@
 // A seed replays exactly: `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
 import assert from "node:assert/strict";
 import { recoverTable } from "../../dist/cloudflare/cluster/map-recovery.js";
-import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/cloudflare/cluster/table.js";
+import { committed, ownersOf, planned, rangesOf, SLOTS, initialTable } from "../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./slot-migration/cluster.mjs";
 import { left } from "./slot-migration/engine.mjs";
 import { replicaScenarios } from "./slot-migration/replica.mjs";
@@ -28,13 +28,13 @@ async function play(seed) {
   model.failureRate = world.chance(0.6) ? 0.15 * world.random() : 0;
   model.capacity = world.chance(0.3) ? 4 + world.upTo(16) : Infinity;
 
-  const known = { table: tableAtBirth(born) };
+  const known = { table: initialTable(born) };
   let isOver = false;
   let acknowledged = 0;
   /** Runs a command and follows redirects, as a client does. Returns undefined if the outcome is unknown. */
   async function command(key, value) {
     // A new isolate knows only the initial layout.
-    if (world.chance(0.05)) known.table = tableAtBirth(born);
+    if (world.chance(0.05)) known.table = initialTable(born);
     for (let tries = 0; tries < 20; tries++) {
       const owner = ownersOf(known.table)[slotOf(key)];
       try {
@@ -107,7 +107,7 @@ async function play(seed) {
     shard(index).end();
     shard(index).disk = copyOf(disk);
     restored.add(index);
-    known.table = tableAtBirth(born);
+    known.table = initialTable(born);
     await world.run(() => false, world.upTo(300));
   }
 
@@ -186,7 +186,7 @@ async function play(seed) {
 function plans() {
   const random = randomOf(7);
   for (let round = 0; round < 60; round++) {
-    let table = tableAtBirth(1 + Math.floor(random() * 40));
+    let table = initialTable(1 + Math.floor(random() * 40));
     let next = 1;
     for (let change = 0; change < 3; change++) {
       const before = ownersOf(table);

@@ -1,7 +1,7 @@
 //! A bounded heap for one thread: the WebAssembly build's allocator and accounting, over a fixed region of memory.
 //! Other threads, and this one outside [`within`], use the system allocator.
 
-use cachelet::memory::{Chunked, Counted, Ground, Heap, Usage, RESERVE};
+use cachelet::memory::{Chunked, CompactableHeap, Counted, Heap, Usage, RESERVE};
 use dlmalloc::Dlmalloc;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::{Cell, UnsafeCell};
@@ -127,7 +127,7 @@ unsafe impl Chunked for Dl {
 }
 
 /// The heap, for the engine's compaction.
-pub fn ground() -> &'static dyn Ground {
+pub fn ground() -> &'static dyn CompactableHeap {
     &HEAP
 }
 

@@ -29,7 +29,7 @@ import {
   restored,
   shardsOf,
   type SlotTable,
-  tableAtBirth,
+  initialTable,
 } from "./table.js";
 
 /** A move is abandoned when engines have refused it this many times. Memory can be short only briefly. */
@@ -119,7 +119,7 @@ export class ClusterMap {
   /** Returns the table. If the cluster does not exist yet, creates it with these options. */
   table(shards: number, ratelimitPrefix?: string): SlotTable {
     if (!this.#state)
-      this.#save({ table: tableAtBirth(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
+      this.#save({ table: initialTable(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
     return this.#state!.table;
   }
 

@@ -42,7 +42,7 @@ export function checkShards(shards: unknown): number {
 }
 
 /** The initial table of a cluster. Clients compute it themselves, without asking the map. */
-export function tableAtBirth(shards: number, ratelimitPrefix?: string): SlotTable {
+export function initialTable(shards: number, ratelimitPrefix?: string): SlotTable {
   const firstSlot = (shard: number) => Math.ceil((shard * SLOTS) / shards);
   return {
     epoch: 0,

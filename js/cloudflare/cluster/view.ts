@@ -17,7 +17,7 @@ import {
   stubOf,
 } from "./peers.js";
 import type { Region } from "./regions.js";
-import { ownerOf, ownersOf, type SlotTable, tableAtBirth } from "./table.js";
+import { ownerOf, ownersOf, type SlotTable, initialTable } from "./table.js";
 
 /** A client's usage, counted as Cloudflare bills it. */
 export interface ClusterCost {
@@ -52,7 +52,7 @@ class Known {
 
   /** @param shards the assumed initial number of shards. The first reply brings the real table */
   constructor(shards: number) {
-    const table = tableAtBirth(shards);
+    const table = initialTable(shards);
     this.#initialRuns = String(table.runs);
     this.#take({ ...table, epoch: -1 });
   }

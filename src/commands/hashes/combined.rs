@@ -30,7 +30,7 @@ fn reply_size<'a>(hash: Option<&Hash>, fields: impl Iterator<Item = &'a [u8]>) -
 pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
-    let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
+    let first = fields(args, 2, ctx.keys.space().suspends_expiry)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Changed::default();
     ctx.reply.reserve(reply_size(hash.as_deref(), args.iter_from(first)))?;

@@ -210,7 +210,7 @@ pub(super) fn hpexpiretime(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
-    let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
+    let first = fields(args, 2, ctx.keys.space().suspends_expiry)?;
     reserve_copy(ctx, key, &mut args.iter_from(first), CODE_SIZE * (args.len() - first))?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Vec::new();

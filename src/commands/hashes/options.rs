@@ -67,7 +67,7 @@ pub(super) struct FieldOptions<'a> {
 
 impl<'a> FieldOptions<'a> {
     pub(super) fn parse(ctx: &mut Context, args: Args<'a>, syntax: Syntax) -> Result<Self, Fault> {
-        let is_strict = !ctx.keys.space().holds_expiry;
+        let is_strict = !ctx.keys.space().suspends_expiry;
         let width = if syntax == Syntax::Set { 2 } else { 1 };
         let mut parsed = FieldOptions { args, first: 0, end: 0, width, flags: 0, deadline: None };
         let mut options = Options::new(args, if syntax == Syntax::Expire { 3 } else { 2 });
@@ -150,7 +150,7 @@ pub(super) fn deadline(ctx: &mut Context, text: &[u8], unit: i64, base: i64) -> 
         return Err(Fault::Text("ERR invalid expire time, must be >= 0"));
     }
     match number.checked_mul(unit).and_then(|after| after.checked_add(base)) {
-        Some(at) if at <= LATEST || ctx.keys.space().holds_expiry => Ok(at.min(LATEST)),
+        Some(at) if at <= LATEST || ctx.keys.space().suspends_expiry => Ok(at.min(LATEST)),
         _ => Err(Fault::BadExpire(ctx.name)),
     }
 }

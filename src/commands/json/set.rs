@@ -4,7 +4,7 @@ use super::update::{at_match, check_growth, edit, supply};
 use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, Effect};
-use crate::memory::{has_piece, missed, note_shortage, Need, UNCHECKED};
+use crate::memory::{can_allocate_block, missed, note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
@@ -162,7 +162,7 @@ fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Resul
     let Some(document) = document else {
         let document = Document::new(value)?;
         *grown += document.size().heap;
-        if !has_piece(size_of::<Document>()) {
+        if !can_allocate_block(size_of::<Document>()) {
             return Err(Fault::NO_MEMORY);
         }
         return Ok(Pending::Created(Box::new(document)));
@@ -211,7 +211,7 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
         Ok(push(&mut all, pending)?)
     });
     let need = need_to_commit(ctx, args, grown);
-    if prepared.as_ref().is_err_and(Fault::is_for_memory) {
+    if prepared.as_ref().is_err_and(Fault::is_out_of_memory) {
         ctx.room.expect(&need);
     }
     if let Err(fault) = prepared.and_then(|()| ctx.room.reserve(&need)) {
@@ -222,7 +222,7 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
                 Editor::new(document, journal, 0).roll_back();
             }
         }
-        if fault.is_for_memory() {
+        if fault.is_out_of_memory() {
             // Do not evict keys for a command that would fail anyway on a later key.
             let targets = (1..args.len()).step_by(3).try_for_each(|at| target(ctx, args, at).map(drop));
             targets.inspect_err(|_| _ = missed())?;

@@ -28,7 +28,7 @@ pub(super) fn check_growth(room: &mut dyn Room, bytes: usize, total: usize) -> R
 
 /// Reports the progress of a change to many matches to the engine, if it fails for lack of memory.
 pub(super) fn at_match<T>(turn: usize, count: usize, result: Result<T, Fault>) -> Result<T, Fault> {
-    if count > 1 && result.as_ref().is_err_and(Fault::is_for_memory) {
+    if count > 1 && result.as_ref().is_err_and(Fault::is_out_of_memory) {
         note_progress(turn + 1, count);
     }
     result

@@ -72,7 +72,7 @@ pub(super) fn record_group_effects(
     effects: GroupEffects,
 ) {
     if created {
-        ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-createconsumer");
+        ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-createconsumer");
         ctx.keys.effect(&[b"XGROUP", b"CREATECONSUMER", key, group, consumer]);
     }
     let mut record = |before: &[&[u8]], ids: &[StreamId], after: &[&[u8]]| {
@@ -148,7 +148,7 @@ pub(super) fn xgroup_create(ctx: &mut Context, args: Args) -> Handled {
     if created {
         ctx.keys.modified(key, Class::STREAM, "xgroup-create");
     } else {
-        ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-create");
+        ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-create");
     }
     ctx.reply.ok();
     Ok(Outcome::Done)
@@ -172,7 +172,7 @@ pub(super) fn xgroup_setid(ctx: &mut Context, args: Args) -> Handled {
         _ => any_id(args.at(4), 0)?,
     };
     group.entries_read = options.entries_read;
-    ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-setid");
+    ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-setid");
     ctx.reply.ok();
     Ok(Outcome::Done)
 }
@@ -181,7 +181,7 @@ pub(super) fn xgroup_destroy(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(2);
     let destroyed = open(ctx, args)?.groups.delete(args.at(3));
     if destroyed {
-        ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-destroy");
+        ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-destroy");
         // Wake the group's blocked consumers, so that they get an error.
         ctx.keys.wake(key);
     }
@@ -194,7 +194,7 @@ pub(super) fn xgroup_createconsumer(ctx: &mut Context, args: Args) -> Handled {
     let group = open(ctx, args)?.groups.get_mut(name).ok_or_else(|| no_group_in(key, name))?;
     let created = group.add_consumer(args.at(4), now).is_some();
     if created {
-        ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-createconsumer");
+        ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-createconsumer");
     }
     ctx.reply.flag(created);
     Ok(Outcome::Done)
@@ -205,7 +205,7 @@ pub(super) fn xgroup_delconsumer(ctx: &mut Context, args: Args) -> Handled {
     let group = open(ctx, args)?.groups.get_mut(name).ok_or_else(|| no_group_in(key, name))?;
     let pending = group.delete_consumer(args.at(4));
     if pending.is_some() {
-        ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-delconsumer");
+        ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-delconsumer");
     }
     ctx.reply.count(pending.unwrap_or(0));
     Ok(Outcome::Done)

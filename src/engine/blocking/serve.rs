@@ -75,7 +75,7 @@ impl Engine {
     #[inline(never)]
     fn serve_ready(&mut self) {
         // Blocked clients must not see the intermediate state of an import or a script.
-        if self.keyspace.holds_expiry || self.scripts.is_running() || self.shared.is_passive() {
+        if self.keyspace.suspends_expiry || self.scripts.is_running() || self.shared.is_passive() {
             return;
         }
         let buffered = self.sessions.buffer_bytes();

@@ -343,7 +343,7 @@ impl Engine {
     fn drop_from(&mut self, segment: usize, most: usize) -> usize {
         let is_loaded = self.load_segment(segment).is_ok();
         let Some(dropped) = self.cluster.handover.dropped.as_mut().filter(|_| is_loaded) else { return 0 };
-        let count = self.keyspace.delete_unheard(segment, dropped, most);
+        let count = self.keyspace.delete_without_events(segment, dropped, most);
         if count < most {
             (segment..crate::bytes::crc16::SLOTS as usize)
                 .step_by(SEGMENTS)

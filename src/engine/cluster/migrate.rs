@@ -17,7 +17,7 @@ use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
 use crate::rdb::try_dump;
-use crate::resp::{Args, Ending, Fault, Reply};
+use crate::resp::{Args, Fault, Reply, ReplyScanner};
 
 /// Milliseconds where none are given.
 const TIMEOUT: i64 = 1000;
@@ -36,7 +36,7 @@ pub(super) struct Migration {
     awaited: Vec<Option<(Box<[u8]>, u32)>>,
     /// How many replies have come.
     read: usize,
-    ending: Ending,
+    ending: ReplyScanner,
     /// What the other server has, and the version that was sent.
     arrived: Vec<(Box<[u8]>, u32)>,
     /// AUTH or SELECT failed: keys that arrive do so in the wrong place.
@@ -120,7 +120,7 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         db: own_db,
         awaited: Vec::new(),
         read: 0,
-        ending: Ending::default(),
+        ending: ReplyScanner::default(),
         arrived: Vec::new(),
         is_astray: false,
         copies: options.copies,
@@ -257,7 +257,7 @@ impl ClusterNode {
                 }
             };
             let reply: Vec<u8> = pending.drain(..length).collect();
-            migration.ending = Ending::default();
+            migration.ending = ReplyScanner::default();
             let awaited = migration.awaited[migration.read].clone();
             migration.read += 1;
             if reply.starts_with(b"-") {

@@ -29,7 +29,7 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::session::{ClientRef, Purpose};
 use crate::engine::{Call, Config, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
-use crate::resp::{lost, Ending, Fault};
+use crate::resp::{lost, Fault, ReplyScanner};
 
 /// Bytes of a batch.
 const BATCH: usize = 1 << 20;
@@ -312,7 +312,7 @@ impl ClusterNode {
         let slots = one.slots.to_string();
         tell(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
         one.updated = now;
-        let id = sessions.open_link(metrics, host, port, Purpose::Slots(Ending::default()), now);
+        let id = sessions.open_link(metrics, host, port, Purpose::Slots(ReplyScanner::default()), now);
         self.moves[at].link = Some(id);
         if let Some(session) = sessions.get_mut(id) {
             session.out = out;
@@ -416,7 +416,7 @@ impl Engine {
                 Ok(None) => return,
                 Err(_) => return self.kill(id),
             };
-            *ending = Ending::default();
+            *ending = ReplyScanner::default();
             let reply: Vec<u8> = session.pending.drain(..length).collect();
             let Some(at) = self.cluster.moves.iter().position(|one| one.link == Some(id)) else {
                 return self.kill(id);
@@ -525,7 +525,7 @@ impl Engine {
         let target = self.cluster.moves[at].target;
         let Some(cluster) = &mut self.cluster.state else { return };
         // Its replicas had their time to take its slots, these included.
-        if cluster.is_lost_for_good(&target) {
+        if cluster.has_failed_permanently(&target) {
             cluster.reclaim();
             self.settle_cluster();
             return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");

@@ -19,7 +19,7 @@ impl Loading {
     /// Begins an import, or its next file, in `session`. Keys that are there already are replaced when `replaces`, else a
     /// file that has them is refused. The keyspace is handed back by [`Engine::end_import`].
     pub fn begin_import(&mut self, keyspace: &mut Keyspace, shared: &Shared, session: SessionId, replaces: bool) {
-        keyspace.holds_expiry = true;
+        keyspace.suspends_expiry = true;
 
         self.loader = Some(session);
         // Engines that share a log must hold the same keys, including expired ones.
@@ -109,7 +109,7 @@ impl Engine {
         }
         self.loading.loader = None;
 
-        self.keyspace.holds_expiry = false;
+        self.keyspace.suspends_expiry = false;
         // Whoever repeats the effects sees commands on keys that were due, and now their deletion.
         while self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {}
         self.settle_changes();

@@ -1,6 +1,6 @@
 //! Files effects in a journal by segment, for loading on demand and for early reads, and replays them during recovery.
 
-use crate::commands::left_out;
+use crate::commands::omitted_family;
 use crate::commands::spec::marks;
 use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
@@ -206,7 +206,7 @@ impl Engine {
         if let Some(session) = self.sessions.get_mut(id) {
             session.db = db;
         }
-        let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
+        let command = self.find(args).map_err(|_| match omitted_family(args.at(0)) {
             Some(family) => Failure::Lacks(family),
             None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
         })?;

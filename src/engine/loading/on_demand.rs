@@ -4,7 +4,7 @@
 //! the error and has changed nothing.
 
 use crate::commands::spec::marks;
-use crate::commands::{left_out, Context};
+use crate::commands::{omitted_family, Context};
 use crate::engine::table::{Command, Run, Table};
 use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
 use crate::keyspace::{position_of, Keyspace, Summary, SEGMENTS};
@@ -48,7 +48,7 @@ impl Target for ChunkTarget<'_> {
         }
         let command = self.table.resolve(args.at(0), args).ok().filter(|command| command.spec.takes(args.len()));
         let Some(Command { run: Run::Data(handler), spec, .. }) = command else {
-            return Err(left_out(args.at(0)).map_or_else(invalid, Failure::Lacks));
+            return Err(omitted_family(args.at(0)).map_or_else(invalid, Failure::Lacks));
         };
         self.out.clear();
         let (keys, reply) = (self.space.keys(db), Reply::new(&mut self.out, true).unread_if(true));
@@ -57,7 +57,7 @@ impl Target for ChunkTarget<'_> {
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
         match result {
-            Err(fault) if fault.is_for_memory() => Err(Failure::NoMemory(args.size().max(crate::memory::missed()))),
+            Err(fault) if fault.is_out_of_memory() => Err(Failure::NoMemory(args.size().max(crate::memory::missed()))),
             // As in a full recovery, a command that failed halfway fails again.
             _ => Ok(()),
         }

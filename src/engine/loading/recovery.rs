@@ -3,7 +3,7 @@
 use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
-use crate::memory::{Ground, Usage};
+use crate::memory::{CompactableHeap, Usage};
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
@@ -139,13 +139,13 @@ impl Target for Engine {
         }
         self.set_clock(time.saturating_mul(1000));
         // Keys expire only through the logged deletions. A replica may have logged a renewal after the old deadline.
-        (self.keyspace.replays, self.keyspace.holds_expiry) = (true, true);
+        (self.keyspace.replays, self.keyspace.suspends_expiry) = (true, true);
         let bulk = self.keyspace.limits.lift_bulk();
         let repeated = match indexing {
             Some(has_notes) => self.index_effect(time, db, args, has_notes),
             None => self.repeat(db, args),
         };
-        (self.keyspace.replays, self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, false, bulk);
+        (self.keyspace.replays, self.keyspace.suspends_expiry, self.keyspace.limits.bulk) = (false, false, bulk);
         // No tick frees deleted values during recovery, and later data would be placed around them.
         if self.loading.is_recovering() {
             self.keyspace.free_garbage();
@@ -168,7 +168,7 @@ impl Target for Engine {
         self.memory.usage().unwrap_or_default()
     }
 
-    fn ground(&self) -> Option<&'static dyn Ground> {
+    fn ground(&self) -> Option<&'static dyn CompactableHeap> {
         self.memory.ground
     }
 

@@ -4,7 +4,9 @@
 use super::room::copies_of_request;
 use super::supply::{Eviction, MANY_KEYS};
 use crate::engine::{Engine, Memory, Replication, Sessions};
-use crate::memory::{buffer_growth, grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
+use crate::memory::{
+    buffer_growth, can_allocate_block, grow_buffer, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED,
+};
 use crate::persist::Persistence;
 use crate::rdb::UNIT;
 use crate::resp::Fault;
@@ -92,7 +94,7 @@ impl Engine {
         if self.memory.usage().is_some_and(|usage| usage.is_close()) {
             let short_parts = self.memory.short_parts;
             let mut provide =
-                |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
+                |bytes, eviction| can_allocate_block(bytes) || self.provide(Need::default().piece(bytes), eviction);
             let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::None) || provide(4 * UNIT, Eviction::None));
             let fits = is_long
                 || provide(5 * UNIT / 2, Eviction::None)
@@ -116,7 +118,7 @@ impl Engine {
         }
         let part = self.persist.next_log_part();
         // A frame is copied when it is sealed, and again when it is sent.
-        if part > 0 && !has_piece(2 * part + SHORT_REPLY) {
+        if part > 0 && !can_allocate_block(2 * part + SHORT_REPLY) {
             let mut need = Need::default();
             need.piece(2 * UNCHECKED + SHORT_REPLY);
             _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);

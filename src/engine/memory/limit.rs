@@ -20,7 +20,7 @@ use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, Metrics, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::{Ground, Usage, UNCHECKED};
+use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
 use std::ops::Range;
@@ -94,7 +94,7 @@ pub struct Memory {
     /// Compact forms may be long: some setting allowed it once.
     pub(super) has_long_forms: bool,
     /// The heap that the data is in, and what was moved in it.
-    pub(in crate::engine) ground: Option<&'static dyn Ground>,
+    pub(in crate::engine) ground: Option<&'static dyn CompactableHeap>,
     pub(super) moves: Moves,
     /// Takes the log of a long eviction.
     pub(super) spill: Option<&'static dyn Spill>,

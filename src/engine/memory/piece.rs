@@ -6,7 +6,7 @@
 
 use super::limit::Memory;
 use crate::keyspace::Keyspace;
-use crate::memory::{has_piece, Ground, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
+use crate::memory::{can_allocate_block, CompactableHeap, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
 use std::ops::Range;
 
 /// The part of the heap that is cleared at once, if that is possible.
@@ -108,7 +108,7 @@ pub(super) fn needs_compaction(need: &Need) -> bool {
 
 impl Memory {
     /// Lends the engine the heap that its data is in, so that it can move what lies in the way of a large value.
-    pub fn set_ground(&mut self, ground: &'static dyn Ground) {
+    pub fn set_ground(&mut self, ground: &'static dyn CompactableHeap) {
         self.ground = Some(ground);
     }
 
@@ -129,7 +129,12 @@ impl Memory {
 
     /// Moves what lies in some stretch, where all of it can be told by itself whose it is, as small strings can: that takes no walk over
     /// the heap and all keys. Whether `bytes` can be had in one piece then.
-    fn clear_some_stretch(&mut self, keyspace: &mut Keyspace, ground: &'static dyn Ground, bytes: usize) -> bool {
+    fn clear_some_stretch(
+        &mut self,
+        keyspace: &mut Keyspace,
+        ground: &'static dyn CompactableHeap,
+        bytes: usize,
+    ) -> bool {
         for turn in 0..STRETCHES {
             let some = (0..LOOKS).filter_map(|_| keyspace.some_stretch(ground, bytes + bytes / 8));
             let some = some.filter(|stretch| stretch.largest <= MAX_STRETCH_BLOCK);
@@ -143,7 +148,7 @@ impl Memory {
             keyspace.clear_stretch(&stretch, &mut mover, with_tables);
             self.moves.blocks += mover.moved;
             drop(mover);
-            if has_piece(bytes) {
+            if can_allocate_block(bytes) {
                 return true;
             }
         }
@@ -177,10 +182,16 @@ impl Memory {
     }
 
     /// Moves the blocks of some window to the holes outside it. Returns whether `bytes` are then free in one piece.
-    fn clear(&mut self, owners: &mut Owners, ground: &'static dyn Ground, bytes: usize, effort: Effort) -> bool {
+    fn clear(
+        &mut self,
+        owners: &mut Owners,
+        ground: &'static dyn CompactableHeap,
+        bytes: usize,
+        effort: Effort,
+    ) -> bool {
         self.grow_to_limit();
         let usage = self.usage().unwrap_or_default();
-        if has_piece(bytes) {
+        if can_allocate_block(bytes) {
             return true;
         }
         if bytes < usage.heap / STRETCH_SHARE && self.clear_some_stretch(owners.keyspace, ground, bytes) {
@@ -205,10 +216,10 @@ impl Memory {
             self.moves.blocks += mover.moved;
             let stuck = mover.stuck;
             drop(mover);
-            if has_piece(bytes) {
+            if can_allocate_block(bytes) {
                 return true;
             }
-            map.look_again(ground, &window);
+            map.update_after_clearing(ground, &window);
             if let Some(bytes) = stuck.filter(|_| attempt + 1 >= TRIES_WITH_ANY_BLOCKS) {
                 map.exclude_large(ground, bytes);
             }
@@ -217,7 +228,7 @@ impl Memory {
     }
 
     /// Makes holes larger, for when they are too small for the blocks of any window. Returns whether a block was moved.
-    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn Ground, passes: usize) -> bool {
+    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn CompactableHeap, passes: usize) -> bool {
         let mut mover = Mover::merging_holes(ground);
         for _ in 0..passes {
             let moved = mover.moved;
@@ -231,7 +242,13 @@ impl Memory {
     }
 
     /// Clears a window for each piece of a need that has no place, and returns whether all fit.
-    fn clear_for(&mut self, need: &Need, owners: &mut Owners, ground: &'static dyn Ground, effort: Effort) -> bool {
+    fn clear_for(
+        &mut self,
+        need: &Need,
+        owners: &mut Owners,
+        ground: &'static dyn CompactableHeap,
+        effort: Effort,
+    ) -> bool {
         let heap = self.usage().map_or(0, |usage| usage.heap);
         let mut make_room = |bytes: usize| {
             let bytes = bytes.max(UNCHECKED);

@@ -27,7 +27,7 @@ fn whole_size(out: &[u8]) -> usize {
 /// Whether a command has failed for lack of memory without changing anything.
 fn has_run_short(keyspace: &Keyspace, command: Command, handled: &Handled) -> bool {
     match (command.run, handled) {
-        (Run::Data(_), Err(fault)) => fault.is_for_memory(),
+        (Run::Data(_), Err(fault)) => fault.is_out_of_memory(),
         (Run::Data(_), Ok(_)) => is_lost() && keyspace.changes.dirty == 0,
         (_, Err(_)) => false,
         (_, Ok(_)) => is_lost() && command.spec.flags & LASTING == 0,
@@ -140,7 +140,7 @@ impl Engine {
         if lost() {
             handled = Err(Fault::REPLY_LOST);
         }
-        if handled.as_ref().is_err_and(Fault::is_for_memory) {
+        if handled.as_ref().is_err_and(Fault::is_out_of_memory) {
             // The part of the reply that was written may hold all free memory.
             out.truncate(start);
             out.shrink_to(2 * start + 4096);

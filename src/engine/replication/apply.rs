@@ -145,7 +145,7 @@ impl Engine {
         // What is before `done` was applied. Between it and `at` stands a transaction whose end has not come.
         let (mut done, mut at, mut failure) = (0, scanned, None);
         let (mut out, mut is_torn) = (Vec::new(), false);
-        self.keyspace.holds_expiry = true;
+        self.keyspace.suspends_expiry = true;
         self.effects.begin_unit();
         while self.sessions.get(id).is_some_and(|session| !session.killed) {
             match parser.next(&pending[at..], LONGEST, true) {
@@ -186,7 +186,7 @@ impl Engine {
             self.pass_on(&pending[done..at]);
             done = at;
         }
-        self.keyspace.holds_expiry = false;
+        self.keyspace.suspends_expiry = false;
         pending.drain(..done);
         if pending.is_empty() && pending.capacity() > KEPT_BUFFER {
             pending = Vec::new();

@@ -1,6 +1,6 @@
 //! The last bytes of the stream, for replicas that come back: a ring of a fixed size.
 
-use crate::memory::{has_piece, is_room_for, RESERVE};
+use crate::memory::{can_allocate_block, is_room_for, RESERVE};
 
 /// A ring of bytes whose last one stands at an offset of the stream.
 pub(super) struct Backlog {
@@ -35,7 +35,7 @@ impl Backlog {
     pub(super) fn push(&mut self, bytes: &[u8]) {
         self.end += bytes.len() as u64;
         if self.ring.is_empty() {
-            if !has_piece(self.size.saturating_add(RESERVE)) {
+            if !can_allocate_block(self.size.saturating_add(RESERVE)) {
                 return;
             }
             self.ring = vec![0; self.size];

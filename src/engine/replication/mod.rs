@@ -36,7 +36,7 @@ use super::may_write::RequestFlags;
 use super::session::{Purpose, Session};
 use super::{Call, Engine, PowerHandler, SessionId, Sessions};
 use crate::bytes::{hash_bytes, Rng};
-use crate::cluster::Facts;
+use crate::cluster::HostState;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::resp::Fault;
@@ -328,10 +328,10 @@ impl Replication {
     }
 
     /// What a cluster has to know of the data.
-    pub(super) fn facts(&self, now: i64) -> Facts {
+    pub(super) fn facts(&self, now: i64) -> HostState {
         // Other nodes take the offset 0 to mean that a replica cannot serve reads yet.
         let offset = if self.is_unsynchronized { 0 } else { self.offset };
-        let Some(master) = &self.master else { return Facts { now, offset, ..Facts::default() } };
+        let Some(master) = &self.master else { return HostState { now, offset, ..HostState::default() } };
         let is_connected = master.is_connected();
         // Who has never had the master's data is as far behind as can be.
         let silence = match (master.told, is_connected) {
@@ -339,7 +339,7 @@ impl Replication {
             (_, true) => now - master.heard,
             _ => now - master.down_since,
         };
-        Facts { now, offset, silence, follows: true, is_connected }
+        HostState { now, offset, silence, follows: true, is_connected }
     }
 
     /// A new name for a history, which no other server draws.

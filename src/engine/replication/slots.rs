@@ -61,7 +61,7 @@ impl Engine {
                 if !self.persist.is_room_in_log(bytes + 16 * count) || !is_room_for(need) && !self.make_piece(need) {
                     return Err(Fault::NO_MEMORY);
                 }
-                self.keyspace.delete_unheard(segment, slots, count);
+                self.keyspace.delete_without_events(segment, slots, count);
                 self.settle_changes();
             }
         }

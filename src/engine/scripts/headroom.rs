@@ -110,7 +110,7 @@ impl Engine {
     #[cold]
     fn make_room_to_compile(&mut self, scripts: &mut Interpreter, bytes: usize, fault: &Fault) -> bool {
         let Interpreter { machine, cache, .. } = scripts;
-        let lacks_memory = fault.is_for_memory() || fault.bytes().ends_with(b"not enough memory");
+        let lacks_memory = fault.is_out_of_memory() || fault.bytes().ends_with(b"not enough memory");
         let Some(usage) = self.memory.usage().filter(|usage| lacks_memory && usage.is_close()) else { return false };
         // The machine's own lists double.
         let wanted = bytes.saturating_mul(FACTOR).saturating_add(machine.used() + RESERVE);

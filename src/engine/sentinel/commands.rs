@@ -6,7 +6,7 @@ use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Fault, Reply};
-use crate::sentinel::{Kind, Master, Node, Refusal, Sentinel, Who, GLOBAL, HELLO, TIMES};
+use crate::sentinel::{Instance, Kind, Master, Node, Refusal, Sentinel, GLOBAL, HELLO, TIMES};
 
 crate::commands! {
     /// The commands of a sentinel.
@@ -408,7 +408,7 @@ fn is_master_down_by_addr(engine: &mut Engine, mut call: Call) -> Handled {
 
 fn master(engine: &mut Engine, mut call: Call) -> Handled {
     of_master(engine, &mut call, |master, core, reply| {
-        write_map(reply, &shown::instance(core, master, Who::Master));
+        write_map(reply, &shown::instance(core, master, Instance::Master));
         Ok(())
     })
 }
@@ -417,7 +417,7 @@ fn masters(engine: &mut Engine, mut call: Call) -> Handled {
     change(engine, &mut call, |sentinel, reply| {
         reply.array(sentinel.masters.len());
         for master in &sentinel.masters {
-            write_map(reply, &shown::instance(&sentinel.core, master, Who::Master));
+            write_map(reply, &shown::instance(&sentinel.core, master, Instance::Master));
         }
         Ok(())
     })
@@ -426,8 +426,8 @@ fn masters(engine: &mut Engine, mut call: Call) -> Handled {
 /// Answers what is known of a master's instances of one kind.
 fn list(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     of_master(engine, &mut call, |master, core, reply| {
-        let is_shown = |who: &Who| master.node(*who).kind == kind && master.node(*who).is_announced;
-        let shown: Vec<Who> = master.all().filter(is_shown).collect();
+        let is_shown = |who: &Instance| master.node(*who).kind == kind && master.node(*who).is_announced;
+        let shown: Vec<Instance> = master.all().filter(is_shown).collect();
         reply.array(shown.len());
         shown.into_iter().for_each(|who| write_map(reply, &shown::instance(core, master, who)));
         Ok(())

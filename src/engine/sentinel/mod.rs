@@ -8,7 +8,7 @@ pub use commands::TABLE;
 use super::session::Purpose;
 use super::{ClusterNode, Config, Engine, Host, HostError, Replication, SessionId, Table};
 use crate::bytes::constant::{compare, find};
-use crate::resp::{Ending, Reply};
+use crate::resp::{Reply, ReplyScanner};
 use crate::sentinel::{Request, Sentinel};
 
 /// Whether this build can be one. Where it cannot, what follows from it is never asked for, and so left out.
@@ -165,7 +165,7 @@ impl Engine {
                     &mut self.metrics,
                     host,
                     port,
-                    Purpose::Sentinel(link, Ending::default()),
+                    Purpose::Sentinel(link, ReplyScanner::default()),
                     self.keyspace.now(),
                 );
                 self.sentinel.watch.iter_mut().for_each(|watch| watch.links.push((link, id)));
@@ -221,7 +221,7 @@ impl Engine {
                 Ok(None) if session.pending.len() <= LONGEST => return,
                 _ => return self.kill(id),
             };
-            *ending = Ending::default();
+            *ending = ReplyScanner::default();
             if let Some(sentinel) = self.sentinel.at(self.keyspace.now()) {
                 sentinel.connected(link, &own, &other);
                 sentinel.reply(link, &reply);

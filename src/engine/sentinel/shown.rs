@@ -1,13 +1,13 @@
 //! What a sentinel tells of what it watches.
 
-use crate::sentinel::{Core, Kind, Master, Sentinel, Stage, Turn, Who};
+use crate::sentinel::{Core, Instance, Kind, Master, ReconfigState, Sentinel, Stage};
 use std::fmt::Write;
 
-fn flags(master: &Master, who: Who) -> String {
+fn flags(master: &Master, who: Instance) -> String {
     let node = master.node(who);
-    let is_master = who == Who::Master;
+    let is_master = who == Instance::Master;
     let (turn, fails_over) = (node.turn, is_master && master.stage != Stage::None);
-    let is_promoted = matches!(who, Who::Replica(at) if master.promoted == Some(at));
+    let is_promoted = matches!(who, Instance::Replica(at) if master.promoted == Some(at));
     let flags = [
         (node.down.is_some(), "s_down"),
         (is_master && master.down.is_some(), "o_down"),
@@ -18,9 +18,9 @@ fn flags(master: &Master, who: Who) -> String {
         (node.agrees, "master_down"),
         (fails_over, "failover_in_progress"),
         (is_promoted, "promoted"),
-        (turn == Turn::Sent, "reconf_sent"),
-        (turn == Turn::Begun, "reconf_inprog"),
-        (turn == Turn::Done, "reconf_done"),
+        (turn == ReconfigState::Sent, "reconf_sent"),
+        (turn == ReconfigState::Begun, "reconf_inprog"),
+        (turn == ReconfigState::Done, "reconf_done"),
         (is_master && master.is_forced, "force_failover"),
         (node.is_script_killed, "script_kill_sent"),
         (node.rebooted.is_some() && master.options.reboot_down_after > 0, "master_reboot"),
@@ -30,7 +30,7 @@ fn flags(master: &Master, who: Who) -> String {
 }
 
 /// All that is told of an instance.
-pub(super) fn instance(core: &Core, master: &Master, who: Who) -> Vec<(&'static str, String)> {
+pub(super) fn instance(core: &Core, master: &Master, who: Instance) -> Vec<(&'static str, String)> {
     let (node, options) = (master.node(who), &master.options);
     let since = |at: i64| if at == 0 { 0 } else { core.now - at }.to_string();
     let role = |is_master: bool| if is_master { "master" } else { "slave" }.to_owned();
@@ -43,16 +43,16 @@ pub(super) fn instance(core: &Core, master: &Master, who: Who) -> Vec<(&'static 
         ("link-pending-commands", node.pending().to_string()),
         ("link-refcount", "1".into()),
     ];
-    if who == Who::Master && master.stage != Stage::None {
+    if who == Instance::Master && master.stage != Stage::None {
         fields.push(("failover-state", master.stage.name().into()));
     }
     fields.extend([
         ("last-ping-sent", since(node.awaited)),
         ("last-ok-ping-reply", since(node.available)),
-        ("last-ping-reply", since(node.ponged)),
+        ("last-ping-reply", since(node.last_pong)),
     ]);
     fields.extend(node.down.map(|at| ("s-down-time", since(at))));
-    if who == Who::Master {
+    if who == Instance::Master {
         fields.extend(master.down.map(|at| ("o-down-time", since(at))));
     }
     fields.push(("down-after-milliseconds", options.down_after.to_string()));

@@ -1,7 +1,7 @@
 //! The state of a session that connects this server to another one.
 
 use super::ClientRef;
-use crate::resp::Ending;
+use crate::resp::ReplyScanner;
 
 /// The `kind` of a blocking command that waits for a link.
 pub(crate) const ASKED: &str = "link";
@@ -20,10 +20,10 @@ impl Link {
     }
 }
 
-/// What a link is for. An [`Ending`] finds the end of the reply that is arriving.
+/// What a link is for. An [`ReplyScanner`] finds the end of the reply that is arriving.
 pub(crate) enum Purpose {
     /// One command, sent on behalf of this client.
-    Question(ClientRef, Ending),
+    Question(ClientRef, ReplyScanner),
     /// The master of this server.
     Master,
     /// Another node of the cluster.
@@ -31,7 +31,7 @@ pub(crate) enum Purpose {
     /// The target of this client's MIGRATE.
     Migration(ClientRef),
     /// The target of a slot migration.
-    Slots(Ending),
+    Slots(ReplyScanner),
     /// An instance that Sentinel monitors, with Sentinel's number for the link.
-    Sentinel(u32, Ending),
+    Sentinel(u32, ReplyScanner),
 }

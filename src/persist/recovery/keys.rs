@@ -4,7 +4,7 @@ use super::evict::Evictor;
 use super::frames::Body;
 use super::{Failure, Target};
 use crate::keyspace::{Keyspace, SEGMENTS};
-use crate::memory::Ground;
+use crate::memory::CompactableHeap;
 use crate::persist::{frame, VERSION};
 use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader};
 
@@ -23,7 +23,7 @@ pub(super) struct KeyLoader {
     pub count: u64,
     pub bytes: u64,
     /// The heap whose reserve it may use as a last resort.
-    pub reserve: Option<&'static dyn Ground>,
+    pub reserve: Option<&'static dyn CompactableHeap>,
     input: Input,
     db: usize,
     segment: usize,
@@ -183,7 +183,7 @@ impl KeyLoader {
         } else if space.keys(self.db).load(self.key.bytes(), value, expire_at, access) {
             self.count += 1;
         } else {
-            return reader.damage(Kind::DoubledKey);
+            return reader.damage(Kind::DuplicateKey);
         }
         self.key.clear();
         Ok(())

@@ -20,7 +20,7 @@ use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
 use crate::keyspace::{Keyspace, SEGMENTS};
-use crate::memory::{Ground, Usage, SMALL_INSTANCE};
+use crate::memory::{CompactableHeap, Usage, SMALL_INSTANCE};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
 use evict::Evictor;
@@ -58,7 +58,7 @@ pub trait Target {
     /// The allocator's statistics.
     fn usage(&self) -> Usage;
     /// The heap, if it has a reserve to lend.
-    fn ground(&self) -> Option<&'static dyn Ground> {
+    fn ground(&self) -> Option<&'static dyn CompactableHeap> {
         None
     }
     /// The `maxmemory` setting.
@@ -441,7 +441,7 @@ impl Recovery {
         }
         // Reading copies the function libraries.
         let length = source.bytes().len();
-        if length > crate::memory::UNCHECKED && !crate::memory::has_piece(length) {
+        if length > crate::memory::UNCHECKED && !crate::memory::can_allocate_block(length) {
             return Err(Shortage::new(target.usage(), length.saturating_mul(2)).error());
         }
         let manifest = match Manifest::read(source.bytes()) {

@@ -6,7 +6,7 @@ use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
-use crate::memory::{copy_sparing, has_piece};
+use crate::memory::{can_allocate_block, copy_sparing};
 use std::rc::Rc;
 
 /// A longer name is written in parts of this size, without compression.
@@ -53,7 +53,7 @@ impl LiveWriter {
         }
         let mut is_last = false;
         // Without memory to grow a piece, it ends after one key or one short part of a value.
-        let (limit, full_at) = if has_piece(5 * UNIT) { (limit, limit) } else { (limit.min(UNIT / 4), 1) };
+        let (limit, full_at) = if can_allocate_block(5 * UNIT) { (limit, limit) } else { (limit.min(UNIT / 4), 1) };
         while !self.is_complete && self.writer.bytes().len() < full_at {
             let ends_long_name =
                 self.name_left == 0 && self.current.as_ref().is_some_and(|(key, _)| key.len() > NAME_PART);

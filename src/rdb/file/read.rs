@@ -6,7 +6,7 @@ use super::super::{FOOTER, NEWEST, UNIT, VALKEY};
 use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Changes, Expiry, Keyspace, Value};
-use crate::memory::{has_piece, sparing};
+use crate::memory::{can_allocate_block, sparing};
 
 /// The size of the header in bytes.
 const HEADER: u64 = 9;
@@ -307,7 +307,8 @@ impl FileReader {
             let read = &bytes[from..reader.position()];
             // The finished payload is copied into an effect, and from there into the log.
             let copies = if value.is_ok() { 4 * (self.payload.len() + read.len()) } else { 0 };
-            if sparing(|| self.payload.try_reserve(read.len() + FOOTER)).is_err() || copies > UNIT && !has_piece(copies)
+            if sparing(|| self.payload.try_reserve(read.len() + FOOTER)).is_err()
+                || copies > UNIT && !can_allocate_block(copies)
             {
                 return reader.damage(Kind::NoMemory);
             }
@@ -322,7 +323,7 @@ impl FileReader {
         if self.store(value, space) {
             Ok(())
         } else {
-            Err(Damage::new(self.key_offset, Kind::DoubledKey))
+            Err(Damage::new(self.key_offset, Kind::DuplicateKey))
         }
     }
 

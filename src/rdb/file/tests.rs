@@ -165,14 +165,14 @@ fn expired_keys_are_skipped_unless_the_file_is_a_log_preamble() {
     assert_eq!((report.keys, report.expired), (2, 2));
     for name in ["aof-preamble", "aof-base"] {
         let mut space = empty();
-        space.holds_expiry = true;
+        space.suspends_expiry = true;
         let file = File::new(10).op(ops::AUX, &[string(name.as_bytes()), b"\xc0\x01".to_vec()].concat());
         let (report, _) = read_into(&mut space, &body(file), 10).expect("a sound file");
         assert_eq!((report.keys, report.expired), (4, 0));
         assert_eq!(space.keys(0).expiry(b"past"), Some(Some(NOW - 1)));
         // The log can still remove the TTL. Once the log has ended, expired keys are deleted.
         space.keys(0).set_expiry(b"long past", None);
-        space.holds_expiry = false;
+        space.suspends_expiry = false;
         assert_eq!(space.keys(0).expiry(b"past"), None);
         assert_eq!(space.keys(0).expiry(b"long past"), Some(None));
     }
@@ -221,7 +221,7 @@ fn errors_report_their_offset_and_key() {
         (File::new(10).op(0xF6, b"").ended(), 9, Kind::Operation(0xF6), None),
         (File::new(10).op(0xF4 - 1, b"\x01k").ended(), 12, Kind::Type(0xF3), Some("k")),
         (File::new(10).op(ops::SELECT, b"\x10").ended(), 9, Kind::Database(16), None),
-        (File::new(10).text("a", "1").text("a", "2").ended(), 15, Kind::DoubledKey, Some("a")),
+        (File::new(10).text("a", "1").text("a", "2").ended(), 15, Kind::DuplicateKey, Some("a")),
         (File::new(10).op(ops::MODULE_AUX, b"\x01\x02\x01\x06").ended(), 13, Kind::Nested("module data"), None),
         (File::new(10).key("k", &module).ended(), 12, Kind::Module("MBbloom--".into()), Some("k")),
         (File::new(10).key("k", b"\x10\x03abc").ended(), 12, Kind::Nested("listpack"), Some("k")),

@@ -91,7 +91,7 @@ impl Listpack {
     }
 
     /// Like [`Listpack::from_bytes`], but keeps the backlens, which avoids a temporary copy.
-    pub fn laced_from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub fn from_bytes_with_backlens(bytes: &[u8]) -> Option<Self> {
         let ((entries, count), mut pack) = (Self::validate(bytes)?, Listpack::with_backlens());
         if count > 0 {
             pack.buffer.splice(0, 0, entries);

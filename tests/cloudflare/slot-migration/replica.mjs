@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { openSync } from "cachelet";
 import { ReadReplica } from "../../../dist/cloudflare/cluster/replica.js";
-import { tableAtBirth } from "../../../dist/cloudflare/cluster/table.js";
+import { initialTable } from "../../../dist/cloudflare/cluster/table.js";
 import { encodeCommand } from "../../../dist/resp/codec.js";
 import { sleep } from "../../support/wait.mjs";
 
-const table = tableAtBirth(1);
+const table = initialTable(1);
 const turn = () => new Promise(setImmediate);
 
 /** Runs `check` on a replica whose pulls wait in `pulls` until the test answers them. */

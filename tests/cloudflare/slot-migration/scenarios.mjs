@@ -1,6 +1,6 @@
 // Fixed migration scenarios on a reliable network, in simulated time.
 import assert from "node:assert/strict";
-import { ownersOf, SLOTS, tableAtBirth } from "../../../dist/cloudflare/cluster/table.js";
+import { ownersOf, SLOTS, initialTable } from "../../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./cluster.mjs";
 import { World } from "./world.mjs";
 
@@ -14,7 +14,7 @@ function prepared(born, ...keys) {
   const cluster = simulatedCluster(world, born, shapes);
   const { map, shard, shards, model } = cluster;
   model.batchSize = 1;
-  const birth = tableAtBirth(born);
+  const birth = initialTable(born);
   for (const [key, { slot, parts }] of shapes) shard(ownersOf(birth)[slot]).disk.keys.set(key, Array(parts).fill(1));
   const start = (size) => {
     map.get().works.table(born);
