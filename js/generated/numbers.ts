@@ -1,8 +1,8 @@
 // Written by tests/catalog.rs from src/catalog/numbers.rs. Never edited.
 
-// What `door_run` and `door_read` answer in place of a reply's length.
+// The results of `door_run` and `door_read` that replace a reply's length.
 
-/** The session waits. */
+/** The command is blocked. */
 export const CODE_WAITS = 0;
 
 /** `OK`. */
@@ -14,33 +14,33 @@ export const CODE_NULL = -2;
 /** An integer, see `WORD_INTEGER`. */
 export const CODE_INTEGER = -3;
 
-/** A text of ASCII alone, see `WORD_TEXT`. */
+/** An ASCII string, see `WORD_TEXT`. */
 export const CODE_ASCII = -4;
 
-/** Any other text. */
+/** Any other string. */
 export const CODE_TEXT = -5;
 
-// Words of memory that both sides read and write, by place behind `door_words`.
+// The words of memory that both sides share, by index from `door_words`.
 
-/** GETs that JavaScript answered from copies. */
+/** The number of GETs that JavaScript served from its read cache. */
 export const WORD_COPIED = 0;
 
-/** Where the epoch of copies stands. */
+/** The address of the read cache's epoch. */
 export const WORD_EPOCH = 1;
 
-/** Where the request begins. */
+/** The address of the request. */
 export const WORD_BASE = 2;
 
-/** Where a reply that is a text stands. */
+/** The address of a string reply. */
 export const WORD_TEXT = 3;
 
-/** Length of that text. */
+/** Its length. */
 export const WORD_LENGTH = 4;
 
-/** A reply that is an integer. */
+/** An integer reply. */
 export const WORD_INTEGER = 5;
 
-/** Where the version of the key stands that was read last; 0 when no copy may be made. */
+/** The address of the version of the key that was read last, or 0 if its value must not be cached. */
 export const WORD_VERSION = 6;
 
 /** The database it was read from. */
@@ -88,15 +88,15 @@ export const ERASE_FLUSHED = 1;
 /** All. */
 export const ERASE_ALL = 2;
 
-// What a store can do, in bits.
+// The capabilities of a store, as bits.
 
 /** It appends to objects. */
 export const STORE_APPENDS = 1;
 
-/** It is fit for a log. */
+/** It supports a log. */
 export const STORE_LOGS = 2;
 
-/** Others may see late what was written. */
+/** It is eventually consistent. */
 export const STORE_EVENTUAL = 4;
 
 /** Every operation completes at once. */
@@ -110,16 +110,16 @@ export const STORE_IN_BROWSER = 32;
 
 // Operations on a store.
 
-/** Writes an object whole. */
+/** Creates or replaces an object. */
 export const OPERATION_PUT = 0;
 
-/** Writes behind what an object has. */
+/** Appends to an object. */
 export const OPERATION_APPEND = 1;
 
 /** Deletes an object. */
 export const OPERATION_DELETE = 2;
 
-/** All objects are deleted. */
+/** Deletes all objects. */
 export const OPERATION_CLEAR = 3;
 
 /** Reads an object. */
@@ -127,19 +127,19 @@ export const OPERATION_GET = 4;
 
 // Steps of `door_file`.
 
-/** Begins an import, or its next file, in the session that `count` tells. */
+/** Begins an import, or its next file, in the session whose ID is `count`. */
 export const FILE_BEGIN = 0;
 
-/** The same; keys of the file replace others. */
+/** The same, but the file's keys replace existing ones. */
 export const FILE_REPLACE = 1;
 
-/** Hands in `count` bytes of the request buffer. */
+/** Passes `count` bytes of the request buffer. */
 export const FILE_FEED = 2;
 
-/** Hands in the last ones. */
+/** Passes the file's last bytes. */
 export const FILE_LAST = 3;
 
-/** Answers what was found. */
+/** Returns the import's report. */
 export const FILE_FOUND = 4;
 
 /** Ends the import. */
@@ -148,7 +148,7 @@ export const FILE_END = 5;
 /** Begins an export. */
 export const FILE_EXPORT = 6;
 
-/** Answers the next piece of an export, of `count` bytes at least. */
+/** Returns the next piece of an export, of at least `count` bytes. */
 export const FILE_PIECE = 7;
 
 /** Makes the file that has just begun skip and count the keys of unsupported types. */
@@ -163,12 +163,12 @@ export const FILE_COMMANDS = 10;
 /** Turns the append-only log off until the import ends. Returns 1 if it was on. */
 export const FILE_SUSPEND_LOG = 11;
 
-// What `door_tick` answers in place of a time.
+// The results of `door_tick` that replace a time.
 
-/** Not before something else happens. */
+/** No tick is needed. */
 export const TICK_NEVER = -1;
 
-/** SHUTDOWN asks for the end. */
+/** A shutdown has been requested. */
 export const TICK_END = -2;
 
 // The manifest.

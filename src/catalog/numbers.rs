@@ -23,9 +23,9 @@ macro_rules! numbers {
 }
 
 numbers! {
-    /// What `door_run` and `door_read` answer in place of a reply's length.
+    /// The results of `door_run` and `door_read` that replace a reply's length.
     code: i32 {
-        /// The session waits.
+        /// The command is blocked.
         WAITS = 0,
         /// `OK`.
         OK = -1,
@@ -33,26 +33,26 @@ numbers! {
         NULL = -2,
         /// An integer, see `WORD_INTEGER`.
         INTEGER = -3,
-        /// A text of ASCII alone, see `WORD_TEXT`.
+        /// An ASCII string, see `WORD_TEXT`.
         ASCII = -4,
-        /// Any other text.
+        /// Any other string.
         TEXT = -5,
     }
-    /// Words of memory that both sides read and write, by place behind `door_words`.
+    /// The words of memory that both sides share, by index from `door_words`.
     word: usize {
-        /// GETs that JavaScript answered from copies.
+        /// The number of GETs that JavaScript served from its read cache.
         COPIED = 0,
-        /// Where the epoch of copies stands.
+        /// The address of the read cache's epoch.
         EPOCH = 1,
-        /// Where the request begins.
+        /// The address of the request.
         BASE = 2,
-        /// Where a reply that is a text stands.
+        /// The address of a string reply.
         TEXT = 3,
-        /// Length of that text.
+        /// Its length.
         LENGTH = 4,
-        /// A reply that is an integer.
+        /// An integer reply.
         INTEGER = 5,
-        /// Where the version of the key stands that was read last; 0 when no copy may be made.
+        /// The address of the version of the key that was read last, or 0 if its value must not be cached.
         VERSION = 6,
         /// The database it was read from.
         DATABASE = 7,
@@ -90,13 +90,13 @@ numbers! {
         /// All.
         ALL = 2,
     }
-    /// What a store can do, in bits.
+    /// The capabilities of a store, as bits.
     store: u32 {
         /// It appends to objects.
         APPENDS = 1,
-        /// It is fit for a log.
+        /// It supports a log.
         LOGS = 2,
-        /// Others may see late what was written.
+        /// It is eventually consistent.
         EVENTUAL = 4,
         /// Every operation completes at once.
         SYNCHRONOUS = 8,
@@ -107,34 +107,34 @@ numbers! {
     }
     /// Operations on a store.
     operation: u32 {
-        /// Writes an object whole.
+        /// Creates or replaces an object.
         PUT = 0,
-        /// Writes behind what an object has.
+        /// Appends to an object.
         APPEND = 1,
         /// Deletes an object.
         DELETE = 2,
-        /// All objects are deleted.
+        /// Deletes all objects.
         CLEAR = 3,
         /// Reads an object.
         GET = 4,
     }
     /// Steps of `door_file`.
     file: u32 {
-        /// Begins an import, or its next file, in the session that `count` tells.
+        /// Begins an import, or its next file, in the session whose ID is `count`.
         BEGIN = 0,
-        /// The same; keys of the file replace others.
+        /// The same, but the file's keys replace existing ones.
         REPLACE = 1,
-        /// Hands in `count` bytes of the request buffer.
+        /// Passes `count` bytes of the request buffer.
         FEED = 2,
-        /// Hands in the last ones.
+        /// Passes the file's last bytes.
         LAST = 3,
-        /// Answers what was found.
+        /// Returns the import's report.
         FOUND = 4,
         /// Ends the import.
         END = 5,
         /// Begins an export.
         EXPORT = 6,
-        /// Answers the next piece of an export, of `count` bytes at least.
+        /// Returns the next piece of an export, of at least `count` bytes.
         PIECE = 7,
         /// Makes the file that has just begun skip and count the keys of unsupported types.
         SKIP = 8,
@@ -145,11 +145,11 @@ numbers! {
         /// Turns the append-only log off until the import ends. Returns 1 if it was on.
         SUSPEND_LOG = 11,
     }
-    /// What `door_tick` answers in place of a time.
+    /// The results of `door_tick` that replace a time.
     tick: i32 {
-        /// Not before something else happens.
+        /// No tick is needed.
         NEVER = -1,
-        /// SHUTDOWN asks for the end.
+        /// A shutdown has been requested.
         END = -2,
     }
 }
