@@ -1,3 +1,5 @@
+//! Tests of HELLO, AUTH, RESET, QUIT and SELECT.
+
 use crate::engine::tests::{ask, engine, text};
 
 #[test]

@@ -1,3 +1,5 @@
+//! Tests of deferred expiration, which lets an idle database remove its expired keys in one sweep.
+
 use super::{BUSY_COMMANDS, DELAY_MS, GRANULARITY_MS};
 use crate::engine::tests::{ask, engine};
 use crate::engine::{Engine, SessionId};

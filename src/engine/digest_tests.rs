@@ -1,6 +1,8 @@
+//! Compares DEBUG DIGEST and DEBUG DIGEST-VALUE with the results of Redis.
+
 use crate::engine::tests::{ask, engine};
 
-/// Each value and its digest as redis-server 7.4.1 answers it.
+/// A command that creates a value, and the digest that redis-server 7.4.1 returns for it.
 const VALUES: &[(&str, &str)] = &[
     ("SET k hello", "36b23a1456b2dce2c3ed252c456761301dba8060"),
     ("SET k 12345", "e1cf90774e995ae03de66e8109dc5cb9d9c2dc83"),

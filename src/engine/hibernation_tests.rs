@@ -1,3 +1,5 @@
+//! Tests of serializing a session and resuming it in another engine.
+
 use crate::engine::tests::{ask, engine, text};
 
 #[test]

@@ -1,3 +1,5 @@
+//! Tests of the sections and counters of INFO.
+
 use crate::engine::tests::{ask, engine};
 use crate::memory::Usage;
 

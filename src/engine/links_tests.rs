@@ -1,7 +1,9 @@
+//! Tests of outgoing connections to other servers, through DEBUG LINK.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 
-/// An engine that may ask others, and its client.
+/// An engine with DEBUG enabled, and a client.
 fn asking() -> (Engine, SessionId) {
     let mut engine = engine();
     engine.configure("enable-debug-command", &[b"yes"]).unwrap();
@@ -9,7 +11,7 @@ fn asking() -> (Engine, SessionId) {
     (engine, client)
 }
 
-/// The session that is to be connected, and where to.
+/// The next session that wants to connect, and its destination.
 fn dialed(engine: &mut Engine) -> (SessionId, (String, u16)) {
     while let Some(id) = engine.next_listed() {
         if let Some(address) = engine.sessions.take_address(id) {
@@ -29,7 +31,7 @@ fn another_server_is_asked_and_the_client_goes_on_behind_its_reply() {
     let server = there.open(false);
     there.receive(server, here.sessions.output(link));
     let reply = text(&mut there, server);
-    // It comes in pieces.
+    // The reply arrives one byte at a time.
     reply.bytes().for_each(|byte| here.receive(link, &[byte]));
     assert_eq!(text(&mut here, client), ":2\r\n+PONG\r\n");
     assert!(here.sessions.is_to_close(link));

@@ -1,3 +1,5 @@
+//! Tests of MONITOR.
+
 use super::push_quoted;
 use crate::engine::tests::{ask, engine, text};
 

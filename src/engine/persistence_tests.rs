@@ -1,3 +1,5 @@
+//! Tests of SAVE, BGSAVE, BGREWRITEAOF and WAITAOF, and of the order of writes to the store.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 use crate::persist::{Erase, Mode, Operation, Replies, Store, WriteError, MANIFEST};
@@ -15,7 +17,7 @@ const STORE: Store = Store {
     in_browser: false,
 };
 
-/// An engine with an empty store that takes everything.
+/// An engine with an empty store, and a client.
 fn kept(config: &[(&str, &str)]) -> (Engine, SessionId) {
     let mut engine = engine();
     engine.expect_store();
@@ -30,7 +32,7 @@ fn kept(config: &[(&str, &str)]) -> (Engine, SessionId) {
     (engine, session)
 }
 
-/// Lets the store take everything, and time pass for a snapshot.
+/// Acknowledges all writes, and runs enough ticks to finish a snapshot.
 fn settle(engine: &mut Engine) {
     for _ in 0..50 {
         while engine.next_write(0).is_some() {
@@ -128,7 +130,7 @@ fn a_save_that_lacked_memory_refuses_no_writes_after_a_later_rewrite() {
     assert_eq!(ask(&mut engine, a, "SET a 2"), "+OK\r\n");
 }
 
-/// Has the store take everything but the manifest, whose write is under way when this returns.
+/// Acknowledges all writes before the manifest. Returns with the manifest's write in flight.
 fn until_the_manifest(engine: &mut Engine) {
     for _ in 0..50 {
         while let Some(write) = engine.next_write(0) {
@@ -201,7 +203,7 @@ fn a_save_that_is_unblocked_answers_null() {
     assert_eq!(text(&mut engine, a), "$-1\r\n");
 }
 
-/// What stands in the next write, `flushing` objects being on their way: names, and whether it is durable.
+/// Acknowledges the next write, given `flushing` objects in flight. Returns its object names and whether it is durable.
 fn next(engine: &mut Engine, flushing: u32) -> Option<(Vec<String>, bool)> {
     let write = engine.next_write(flushing)?;
     engine.wrote(Ok(()));
@@ -222,7 +224,7 @@ fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebo
     let (names, durable) = next(&mut engine, 3).unwrap();
     assert!(names[0].starts_with("chunk/") && !durable);
     assert_eq!(next(&mut engine, 1), None, "all chunks are to be there before the manifest");
-    // The log goes on meanwhile; only its sync waits a little.
+    // The log is still written meanwhile. Only its sync is delayed.
     ask(&mut engine, a, "SET a 2");
     let (names, durable) = next(&mut engine, 1).unwrap();
     assert!(names[0].starts_with("log/") && !durable);
@@ -232,11 +234,11 @@ fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebo
     assert_eq!(next(&mut engine, 0), Some((Vec::new(), true)), "the log's sync");
     assert_eq!(next(&mut engine, 0), Some((Vec::new(), true)), "the chunks'");
     assert_eq!(next(&mut engine, 0), Some((vec![MANIFEST.to_owned()], true)));
-    // What is not needed any more goes when nothing is on its way.
+    // Obsolete objects are deleted once nothing is in flight.
     engine.tick();
     assert_eq!(next(&mut engine, 1), None);
     assert!(next(&mut engine, 0).is_some());
-    // Who waits is not kept waiting.
+    // A client that waits for SAVE is not delayed by objects in flight.
     ask(&mut engine, a, "SET a 3");
     settle(&mut engine);
     assert_eq!(ask(&mut engine, a, "SAVE"), "");
@@ -311,7 +313,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
     ask(&mut engine, a, "SET a 1");
     settle(&mut engine);
     ask(&mut engine, a, "SET b 2");
-    // One is under way, and goes with what was there.
+    // This write is in flight, and is lost with the old contents of the store.
     assert!(engine.next_write(0).is_some());
     engine.persist.rewrite_store(&mut engine.keyspace);
     ask(&mut engine, a, "SET c 3");
@@ -342,7 +344,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
     assert_eq!(ask(&mut next, session, "MGET a b c"), "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
 }
 
-/// Lets a store take everything.
+/// Applies all writes to an in-memory store.
 fn keep(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) {
     for _ in 0..50 {
         while let Some(write) = engine.next_write(0) {
@@ -360,12 +362,12 @@ fn keep(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) {
     }
 }
 
-/// Lets a store take everything, and gives it to a new engine.
+/// Applies all writes to the store, and recovers a new engine from it.
 fn reopened(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) -> (Engine, SessionId) {
     reopened_after(engine, store, &[])
 }
 
-/// The same, when the master of the new one is `master`.
+/// Like [`reopened`], but the new engine is a replica of `master`, unless that is empty.
 fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, master: &[u8]) -> (Engine, SessionId) {
     keep(engine, store);
     let mut next = self::engine();

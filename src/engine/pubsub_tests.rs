@@ -1,3 +1,5 @@
+//! Tests of Pub/Sub and keyspace notifications.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::keyspace::Class;
 

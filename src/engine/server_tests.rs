@@ -1,3 +1,5 @@
+//! Tests of TIME, SHUTDOWN, LOLWUT, DEBUG and the HELP subcommands.
+
 use crate::engine::tests::{ask, engine, text};
 
 #[test]

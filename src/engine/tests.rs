@@ -1,16 +1,18 @@
+//! Helpers for all engine tests, and tests of pipelining, effects, key versions and active expiration.
+
 use super::*;
 
 pub(crate) fn engine() -> Engine {
     Engine::new(crate::catalog::table(), Setup { seed: 1, now_us: 1_000_000, databases: 16 })
 }
 
-/// What a session answers to an inline command.
+/// Sends an inline command, and returns the session's output.
 pub(super) fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
     engine.receive(id, format!("{line}\r\n").as_bytes());
     text(engine, id)
 }
 
-/// Takes what a session has to send.
+/// Takes a session's pending output.
 pub(super) fn text(engine: &mut Engine, id: SessionId) -> String {
     let text = String::from_utf8_lossy(engine.sessions.output(id)).into_owned();
     engine.sent(id, text.len());
@@ -184,7 +186,7 @@ fn a_key_that_stands_where_the_one_before_stood_is_found_at_its_own_place() {
     let mut engine = engine();
     let id = engine.open(true);
     let mut out = Vec::new();
-    // The same bytes of memory hold another key for each call, as the host's buffer does.
+    // Each call has a different key at the same address, as in the host's reused buffer.
     let mut line = *b"SETk0v0";
     let spans = [(0, 3), (3, 2), (5, 2)].map(|(start, len)| crate::resp::Span { start, len });
     for digit in b'0'..=b'9' {
@@ -207,7 +209,7 @@ fn expired_keys_stay_a_small_part_of_what_is_in_memory() {
     let mut rng = crate::bytes::Rng::new(7);
     let mut deadlines = Vec::new();
     let (mut now, mut due, mut most) = (1000i64, 0, 0);
-    // Ten seconds in which 20 keys come every millisecond, each of which lives for up to two.
+    // For ten seconds, add 20 keys per millisecond, each with a TTL of up to two seconds.
     for step in 0..10_000 {
         now += 1;
         engine.set_clock(now * 1000);

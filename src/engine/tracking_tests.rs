@@ -1,3 +1,5 @@
+//! Tests of CLIENT TRACKING, the invalidation messages for client-side caching.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 

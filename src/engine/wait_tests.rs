@@ -1,3 +1,5 @@
+//! Tests of the timeouts of WAIT and WAITAOF.
+
 use crate::engine::tests::{ask, engine, text};
 
 #[test]

@@ -1,4 +1,4 @@
-//! Whether a user may run a command with these arguments.
+//! Checks a command, its keys and its channels against a user's ACL rules.
 
 use super::rules::{Selector, User};
 use crate::bytes::glob;
@@ -6,7 +6,8 @@ use crate::commands::spec::flags;
 use crate::engine::table::Command;
 use crate::resp::{Args, Fault};
 
-/// What was refused, by weight: of several selectors' reasons the heaviest is told, and of its arguments the last.
+/// The reason for a denial, in ascending priority. If several selectors deny a command, the highest priority is
+/// reported, and among equals the last argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reason {
     Command,
@@ -15,14 +16,14 @@ pub(crate) enum Reason {
     Channel,
 }
 
-/// A refusal, and the argument it is about.
+/// The reason for a denial, and the index of the denied argument.
 pub(crate) type Denial = (Reason, usize);
 
-/// A key among the arguments: where, whether it is read, whether it is written.
+/// A key's index in the arguments, whether it is read, and whether it is written.
 type KeyUse = (usize, bool, bool);
 
 impl User {
-    /// Whether some selector allows the command as a whole.
+    /// Succeeds if a single selector allows the command with all its keys and channels.
     pub(crate) fn check(&self, command: Command, args: Args) -> Result<(), Denial> {
         if cfg!(not(feature = "acl")) {
             return Ok(());
@@ -38,13 +39,13 @@ impl User {
         Err(heaviest)
     }
 
-    /// Whether some selector allows the command and all keys there are, to read: commands that build names of keys
-    /// from patterns need that.
+    /// Whether a selector allows both the command and all keys. Commands that build key names from patterns need this.
     fn reads_every_key(&self, command: Command, args: Args) -> bool {
         self.selectors.iter().any(|selector| selector.all_keys && selector.allows(command, args))
     }
 
-    /// The error of SORT's options that read keys which its arguments do not name.
+    /// Rejects the BY and GET options of SORT, which read keys that the arguments do not name, unless the user may
+    /// access all keys.
     pub(crate) fn check_patterns(&self, command: Command, args: Args) -> Result<(), Fault> {
         if cfg!(not(feature = "acl"))
             || !matches!(command.spec.name, "sort" | "sort_ro")
@@ -103,12 +104,12 @@ impl Selector {
     }
 }
 
-/// Whether one of the allowed patterns covers a channel; a pattern to listen to must be one of them itself.
+/// Whether an allowed pattern matches a channel. A PSUBSCRIBE pattern must equal an allowed pattern exactly.
 pub(crate) fn allows_channel(allowed: &[Box<[u8]>], name: &[u8], is_pattern: bool) -> bool {
     allowed.iter().any(|known| if is_pattern { **known == *name } else { glob::matches(known, name, false) })
 }
 
-/// The keys of a command. Arguments that do not say which are keys say none: the command itself will refuse them.
+/// The keys of a command. Returns none if the arguments are malformed, because the command will reject them itself.
 fn keys_of(command: Command, args: Args) -> Vec<KeyUse> {
     let mut keys = Vec::new();
     let sound = command.spec.visit_keys(args, &mut |at, declared| {
@@ -118,7 +119,7 @@ fn keys_of(command: Command, args: Args) -> Vec<KeyUse> {
         }
         let writes = has("insert") || has("update") || has("delete");
         let (reads, writes) = match command.spec.name {
-            // Their options say what they do.
+            // For these commands, the kind of access depends on the options.
             "set" => ((3..args.len()).any(|at| args.is(at, "get")), true),
             "bitfield" => (true, bitfield_writes(args)),
             _ => (has("access"), writes),
@@ -131,7 +132,7 @@ fn keys_of(command: Command, args: Args) -> Vec<KeyUse> {
     keys
 }
 
-/// Whether BITFIELD does more than GET; what it would refuse counts as writing.
+/// Whether BITFIELD has an operation other than GET. Invalid syntax counts as a write.
 fn bitfield_writes(args: Args) -> bool {
     let mut at = 2;
     while at < args.len() {
@@ -145,7 +146,7 @@ fn bitfield_writes(args: Args) -> bool {
     false
 }
 
-/// Which arguments are channels, and whether they are patterns. Leaving a channel is always allowed.
+/// The range of arguments that are channels, and whether they are patterns. Unsubscribing is always allowed.
 pub(super) fn channels_of(command: Command, args: Args) -> Option<(std::ops::Range<usize>, bool)> {
     match command.spec.name {
         "subscribe" | "ssubscribe" => Some((1..args.len(), false)),

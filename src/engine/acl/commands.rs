@@ -129,7 +129,7 @@ crate::commands! {
     }
 }
 
-/// Most bits that GENPASS makes.
+/// The longest password that ACL GENPASS generates, in bits.
 const MOST_BITS: i64 = 4096;
 
 fn cat(engine: &mut Engine, mut call: Call) -> Handled {
@@ -206,7 +206,7 @@ fn genpass(engine: &mut Engine, mut call: Call) -> Handled {
         .entropy
         .as_mut()
         .ok_or(Fault::Text("ERR ACL GENPASS requires a secure random source, which the host did not provide"))?;
-    // Four bits to a digit.
+    // Each hexadecimal digit encodes four bits.
     let digits = (bits as usize).div_ceil(4);
     let mut chance = vec![0; digits.div_ceil(2)];
     fill(&mut chance);

@@ -1,4 +1,4 @@
-//! The file of users: ACL SAVE and ACL LOAD. The host reads and writes it, see [`crate::engine::Host`].
+//! ACL SAVE and ACL LOAD. The host reads and writes the ACL file: see [`crate::engine::Host`].
 
 use super::rules::{merge_brackets, RuleFault, User};
 use super::{Acl, DEFAULT_NAME};
@@ -49,7 +49,7 @@ pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl Acl {
-    /// The users as lines of a file.
+    /// One line per user, in ACL file format.
     pub(in crate::engine) fn user_lines(&self) -> impl ExactSizeIterator<Item = Vec<u8>> + '_ {
         self.names.iter().map(|(name, &id)| {
             let rules = self.user(id).map_or(Vec::new(), User::describe);
@@ -57,7 +57,7 @@ impl Acl {
         })
     }
 
-    /// Reads a file's users, which start from nothing; all that is wrong with it, by the line, when something is.
+    /// Parses an ACL file, ignoring the existing users. On failure, returns the errors of all invalid lines.
     fn read_users(&self, table: &Table, file: &[u8], text: &[u8]) -> Result<Users, String> {
         let (mut users, mut errors) = (Users::default(), String::new());
         let file = String::from_utf8_lossy(file);
@@ -87,7 +87,7 @@ impl Acl {
         let mut user = User::new(self.all_channels);
         for word in words {
             user.apply(table, &word, self.all_channels).map_err(|fault| match fault {
-                // Others may be of passwords.
+                // Only this error quotes the rule, because other rules may contain passwords.
                 RuleFault::UnknownName => {
                     format!("Error in applying operation '{}': {}", String::from_utf8_lossy(&word), fault.text())
                 }

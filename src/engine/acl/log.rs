@@ -1,16 +1,16 @@
-//! ACL LOG: what was refused, newest first; what repeats within a minute is counted, not listed again.
+//! ACL LOG: recent denials, newest first. A denial that repeats within a minute increments the count of its entry.
 
 use super::check::Reason;
 use crate::resp::Reply;
 use std::collections::VecDeque;
 
-/// Entries that are looked at for a repetition.
+/// The number of recent entries that are searched for an identical denial.
 const LOOK_BACK: usize = 10;
 
-/// Milliseconds within which the same refusal counts as a repetition.
+/// Identical denials at most this many milliseconds apart share an entry.
 const REPEATS_WITHIN: i64 = 60_000;
 
-/// Longest part of a client's own words that is kept.
+/// Object names and user names come from clients, and are truncated to this many bytes.
 const KEPT: usize = 4096;
 
 struct Entry {
@@ -25,7 +25,7 @@ struct Entry {
     updated: i64,
 }
 
-/// The log.
+/// A bounded list of denials, newest first.
 pub(crate) struct Log {
     entries: VecDeque<Entry>,
     next: i64,
@@ -38,7 +38,7 @@ impl Default for Log {
     }
 }
 
-/// What is noted of a refusal.
+/// The details of a denial to log.
 pub(crate) struct Refusal<'a> {
     pub(crate) reason: Reason,
     /// `toplevel`, `multi` or `lua`.
@@ -49,7 +49,7 @@ pub(crate) struct Refusal<'a> {
 }
 
 impl Log {
-    /// Sets `acllog-max-len`, which counts from the next entry on.
+    /// Sets `acllog-max-len`. The log is trimmed when the next entry is added.
     pub(crate) fn set_longest(&mut self, longest: usize) {
         self.longest = longest;
     }
@@ -79,7 +79,7 @@ impl Log {
         self.entries.clear();
     }
 
-    /// Answers the newest `count` entries.
+    /// Replies with the newest `count` entries.
     pub(crate) fn write(&self, reply: &mut Reply, count: usize, now: i64) {
         let count = count.min(self.entries.len());
         reply.array(count);

@@ -1,9 +1,12 @@
-//! Access control: who a session is, and what that user may do. [`rules`] reads and writes users' rules, [`check`]
-//! holds a command against them, [`log`] remembers refusals, [`commands`] is the ACL command.
-//! [`read_only`] adds the limits of the read-only HTTP token.
+//! Access control lists (ACL): authentication, users and their permissions.
 //!
-//! A session whose user may do everything is marked so, and its commands cost one look at the mark; marks are renewed
-//! whenever a user changes. Sessions in this program are nobody's: they may do everything until they authenticate.
+//!
+//! [`rules`] parses and formats rules, [`check`] checks a command against them, [`log`] records denials, and
+//! [`commands`] implements the ACL command. [`read_only`] adds the limits of the read-only HTTP token.
+//!
+//!
+//! A session whose user has all permissions is flagged as unrestricted, so its commands only test that flag. The flags
+//! are updated whenever a user changes. In-process sessions have no user and are unrestricted until they authenticate.
 
 mod check;
 pub(crate) mod commands;
@@ -26,21 +29,20 @@ use check::{allows_channel, Denial, Reason};
 use log::{Log, Refusal};
 use rules::{has_spaces, merge_brackets, User};
 
-/// Its name.
 const DEFAULT_NAME: &[u8] = b"default";
 
 const WRONG_PASSWORD: Fault = Fault::Text("WRONGPASS invalid username-password pair or user is disabled.");
 
-/// Fills bytes with chance that is good for secrets.
+/// Fills a buffer with cryptographically secure random bytes.
 pub type Entropy = Box<dyn FnMut(&mut [u8]) + Send>;
 
-/// The users, and what they were refused.
+/// The users, and the log and counters of denials.
 pub struct Acl {
     names: OrderedMap<Box<[u8]>, UserId>,
     users: Vec<Option<User>>,
     /// The approximate memory of the users that were added or changed.
     bytes: usize,
-    /// Nobody needs to authenticate: the default user is on and takes any password.
+    /// No authentication is required: the default user is enabled and has `nopass`.
     open: bool,
     /// `acl-pubsub-default`: new selectors allow every channel.
     all_channels: bool,
@@ -64,7 +66,7 @@ impl Relocate for Acl {
 }
 
 impl Acl {
-    /// The default user alone.
+    /// Creates an ACL with only the default user.
     pub(crate) fn new(table: &Table) -> Self {
         Acl {
             names: OrderedMap::single(DEFAULT_NAME.into(), DEFAULT),
@@ -88,7 +90,6 @@ impl Acl {
         Some((id, self.user(id)?))
     }
 
-    /// The id of the user of this name.
     pub(crate) fn id_of(&self, name: &[u8]) -> Option<UserId> {
         self.names.get(name).copied()
     }
@@ -110,7 +111,7 @@ impl Acl {
         id == NOBODY || self.user(id).is_some_and(User::is_unrestricted)
     }
 
-    /// Adds the growth of the lists for another user.
+    /// Adds to `need` the allocations that adding one user requires.
     pub(super) fn add_growth(&self, need: &mut Need) {
         need.piece(self.names.growth(1)).piece(list_growth(&self.users, 1));
     }
@@ -157,25 +158,25 @@ impl Acl {
         id
     }
 
-    /// Gives the engine a source of chance for secrets, which ACL GENPASS needs: a host hands in its system's. The
-    /// engine's own chance follows from its seed and is no secret.
+    /// Sets the secure random source that ACL GENPASS requires. The engine's own generator is determined by its seed,
+    /// and so is unsuitable for secrets.
     pub fn set_entropy(&mut self, fill: impl FnMut(&mut [u8]) + Send + 'static) {
         self.entropy = Some(Box::new(fill));
     }
 
-    /// Whether anybody who connects is let in without a password: the default user is on and takes any. Setting
-    /// `requirepass` and ACL SETUSER both have a say in it.
+    /// Whether new connections are accepted without a password, because the default user is enabled and has `nopass`.
+    /// Both `requirepass` and ACL SETUSER affect this.
     #[inline(always)]
     pub fn needs_no_password(&self) -> bool {
         self.open
     }
 
-    /// Whether the default user's password may be anything, so that naming one alone makes no sense.
+    /// Whether the default user has `nopass`, in which case AUTH without a user name is an error.
     pub(crate) fn default_needs_no_password(&self) -> bool {
         self.user(DEFAULT).is_some_and(|user| user.nopass)
     }
 
-    /// Sets `requirepass`: the default user's only password, or none when it is empty.
+    /// Sets `requirepass`, which replaces the default user's passwords. An empty password means `nopass`.
     pub(crate) fn set_default_password(&mut self, password: &[u8]) {
         if let Some(mut user) = self.user(DEFAULT).cloned() {
             user.set_password(password);
@@ -236,7 +237,8 @@ impl Acl {
         session.authenticated = session.internal || self.open;
     }
 
-    /// Makes a session a user's, if the password fits. `word` is the command that asked, for the log.
+    /// Logs a session in as a user if the password is valid. `word` is the name of the calling command, for the ACL
+    /// log.
     pub(crate) fn authenticate(
         &mut self,
         sessions: &mut Sessions,
@@ -451,7 +453,7 @@ impl Acl {
     }
 }
 
-/// What the log and DRYRUN say of a refusal.
+/// The message for a denial, as ACL DRYRUN and NOPERM errors report it.
 fn refusal(name: &[u8], command: Command, denial: Denial, args: Args) -> Vec<u8> {
     let (reason, at) = denial;
     let full = command.spec.name.as_bytes();
@@ -463,7 +465,7 @@ fn refusal(name: &[u8], command: Command, denial: Denial, args: Args) -> Vec<u8>
     [b"User ", name, rest[0], rest[1], rest[2]].concat()
 }
 
-/// The channels a user may hear after a change; none when it may hear all that it could before.
+/// If a change may have revoked access to a channel, returns the channel patterns that are still allowed.
 fn lost_channels(before: &User, after: &User) -> Option<Vec<Box<[u8]>>> {
     if after.selectors.iter().any(|selector| selector.all_channels) {
         return None;

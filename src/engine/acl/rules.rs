@@ -1,4 +1,4 @@
-//! Users and their rules: reading the words of ACL SETUSER, and writing them back in Redis' canonical form.
+//! Users and selectors. Parses the rules of ACL SETUSER, and formats them in Redis' canonical form.
 
 use crate::bytes::sha256::{sha256, write_hex};
 use crate::commands::spec::{Spec, CATEGORIES};
@@ -6,7 +6,7 @@ use crate::engine::table::{Command, Table};
 use crate::resp::{split_inline, Args};
 use crate::structures::ordered::OrderedMap;
 
-/// Why a rule was refused; [`RuleFault::text`] is Redis' wording.
+/// Why a rule is invalid. [`RuleFault::text`] returns Redis' error message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RuleFault {
     UnknownName,
@@ -40,7 +40,7 @@ impl RuleFault {
     }
 }
 
-/// Keys that match may be read, written, or both.
+/// A glob pattern that grants read access, write access or both to the keys that match.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyPattern {
     pub(crate) pattern: Box<[u8]>,
@@ -59,20 +59,20 @@ impl KeyPattern {
     }
 }
 
-/// Rules that must allow a command together: its name, its keys and its channels.
+/// A set of permissions. A command runs only if one selector allows its name, its keys and its channels.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Selector {
-    /// Every command, without looking further.
+    /// All commands are allowed, so the bitmap need not be checked.
     pub(crate) all_commands: bool,
     pub(crate) all_keys: bool,
     pub(crate) all_channels: bool,
-    /// Starts from `+@all`: commands that are not known yet would be allowed.
+    /// The rules start from `+@all`, which also allows commands that are added in the future.
     future: bool,
     /// A bit for each command, by its index in the table.
     commands: Vec<u64>,
-    /// First arguments with which a command is allowed that is not allowed otherwise.
+    /// For an otherwise denied command, the first arguments that are allowed, as in `+select|0`.
     first_args: OrderedMap<u16, Vec<Box<[u8]>>>,
-    /// The command rules as they were given, what later ones replaced left out; each with its sign.
+    /// The command rules in the order given, each with its `+` or `-`. Overridden rules are removed.
     rules: Vec<Box<[u8]>>,
     pub(crate) keys: Vec<KeyPattern>,
     pub(crate) channels: Vec<Box<[u8]>>,
@@ -83,7 +83,7 @@ impl Selector {
         Selector { all_channels, ..Selector::default() }
     }
 
-    /// Whether the command may run with these arguments, keys and channels aside.
+    /// Whether the command is allowed with these arguments. Keys and channels are not checked.
     pub(crate) fn allows(&self, command: Command, args: Args) -> bool {
         self.all_commands || self.bit(command.index) || {
             let words = self.first_args.get(&command.index);
@@ -118,7 +118,8 @@ impl Selector {
     }
 
     fn set_category(&mut self, table: &Table, category: &str, allow: bool) {
-        // A container comes before its subcommands: its own category decides for all of them, then theirs.
+        // A container command precedes its subcommands in the table. Its category applies to all of them first, and
+        // then their own categories apply.
         for &command in table.commands() {
             if command.spec.categories().contains(&category) {
                 self.set_command(table, command, allow);
@@ -133,7 +134,7 @@ impl Selector {
         self.first_args.clear();
     }
 
-    /// Notes a command rule; those that it makes void go.
+    /// Records a command rule, and removes the earlier rules that it overrides.
     fn note(&mut self, name: &[u8], allow: bool) {
         let name = name.to_ascii_lowercase();
         self.rules.retain(|rule| {
@@ -144,7 +145,6 @@ impl Selector {
         self.rules.push([sign, &name].concat().into());
     }
 
-    /// Applies one rule.
     fn apply(&mut self, table: &Table, rule: &[u8]) -> Result<(), RuleFault> {
         let is = |word: &str| rule.eq_ignore_ascii_case(word.as_bytes());
         if is("allkeys") || is("~*") || is("resetkeys") {
@@ -314,21 +314,21 @@ impl Selector {
     }
 }
 
-/// Who may do what.
+/// An ACL user: its state, password hashes and permissions.
 #[derive(Clone, Debug)]
 pub(crate) struct User {
     pub(crate) enabled: bool,
-    /// Any password will do.
+    /// Any password is accepted.
     pub(crate) nopass: bool,
-    /// RESTORE checks its payload all the same: here it always does. Kept because it is shown.
+    /// Stored only for display. RESTORE always validates its payload.
     skip_sanitize: bool,
     pub(crate) passwords: Vec<[u8; 32]>,
-    /// The root selector, then those in brackets.
+    /// The root selector, followed by the selectors in parentheses.
     pub(crate) selectors: Vec<Selector>,
 }
 
 impl User {
-    /// A user who may do nothing and cannot log in.
+    /// Creates a disabled user without permissions.
     pub(crate) fn new(all_channels: bool) -> Self {
         User {
             enabled: false,
@@ -339,7 +339,7 @@ impl User {
         }
     }
 
-    /// The user everybody is at first: may do everything, needs no password.
+    /// Creates the initial default user, which has all permissions and needs no password.
     pub(crate) fn open(table: &Table) -> Self {
         let root = Selector {
             commands: vec![u64::MAX; table.commands().len() / 64 + 1],
@@ -355,12 +355,12 @@ impl User {
         &mut self.selectors[0]
     }
 
-    /// Whether nothing need be checked.
+    /// Whether a selector allows everything, so that permission checks can be skipped.
     pub(crate) fn is_unrestricted(&self) -> bool {
         self.selectors.iter().any(|rules| rules.all_commands && rules.all_keys && rules.all_channels)
     }
 
-    /// Whether `password` is one of the user's. The time it takes says nothing about how much of a hash fits.
+    /// Whether the user is enabled and accepts `password`. Hashes are compared in constant time.
     pub(crate) fn accepts(&self, password: &[u8]) -> bool {
         if !self.enabled {
             return false;
@@ -374,7 +374,7 @@ impl User {
         fits
     }
 
-    /// Replaces all passwords: by one, or by none needed when it is empty.
+    /// Replaces all passwords with this one. An empty password means `nopass`.
     pub(crate) fn set_password(&mut self, password: &[u8]) {
         self.nopass = password.is_empty();
         self.passwords.clear();
@@ -383,7 +383,7 @@ impl User {
         }
     }
 
-    /// Applies one rule; `all_channels` is what `acl-pubsub-default` gives to new selectors.
+    /// Applies one rule. `all_channels` is the `acl-pubsub-default` for new selectors.
     pub(crate) fn apply(&mut self, table: &Table, rule: &[u8], all_channels: bool) -> Result<(), RuleFault> {
         match rule.to_ascii_lowercase().as_slice() {
             b"" => {}
@@ -413,7 +413,7 @@ impl User {
                 [b'(', inner @ .., b')'] => {
                     let mut selector = Selector::new(all_channels);
                     let (mut bytes, mut spans) = (Vec::new(), Vec::new());
-                    // Quotes that do not fit leave nothing to apply, as in Redis.
+                    // As in Redis, unbalanced quotes produce an empty selector.
                     if split_inline(inner, &mut bytes, &mut spans) {
                         for rule in Args::new(&bytes, &spans).iter_from(0) {
                             selector.apply(table, rule)?;
@@ -427,7 +427,7 @@ impl User {
         Ok(())
     }
 
-    /// The words that stand for its state.
+    /// The user's flags, as ACL GETUSER shows them.
     pub(crate) fn flags(&self) -> Vec<&'static str> {
         let mut flags = vec![if self.enabled { "on" } else { "off" }];
         if self.nopass {
@@ -437,7 +437,7 @@ impl User {
         flags
     }
 
-    /// The hashes of its passwords in hexadecimal digits.
+    /// The password hashes in hexadecimal.
     pub(crate) fn hashes(&self) -> Vec<Vec<u8>> {
         let hex = |hash: &[u8; 32]| {
             let mut text = Vec::with_capacity(64);
@@ -447,7 +447,7 @@ impl User {
         self.passwords.iter().map(hex).collect()
     }
 
-    /// The user in one line, its name left out: what ACL SETUSER would make it again from.
+    /// The user's rules on one line, without its name, as ACL LIST shows them.
     pub(crate) fn describe(&self) -> Vec<u8> {
         let mut out = self.flags().join(" ").into_bytes();
         for hash in self.hashes() {
@@ -463,7 +463,7 @@ impl User {
     }
 }
 
-/// Whether a name or pattern holds what parts words.
+/// Whether a name or pattern contains whitespace or a NUL byte.
 pub(crate) fn has_spaces(text: &[u8]) -> bool {
     text.iter().any(|&byte| byte == 0 || byte == 0x0b || byte.is_ascii_whitespace())
 }
@@ -484,11 +484,11 @@ fn read_hash(text: &[u8]) -> Result<[u8; 32], RuleFault> {
     Ok(hash)
 }
 
-/// Puts the words of a selector in brackets that spaces parted together again; the word whose bracket stays open, if
-/// one does.
+/// Joins the arguments of each parenthesized selector into one rule. If a parenthesis is not closed, fails with the
+/// argument that opened it.
 pub(crate) fn merge_brackets<'a>(words: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Vec<u8>>, &'a [u8]> {
     let mut merged = Vec::new();
-    // The word that opened it, and the selector so far.
+    // The argument that opened the current selector, and the selector so far.
     let mut open: Option<(&[u8], Vec<u8>)> = None;
     for word in words {
         match &mut open {
@@ -512,7 +512,7 @@ pub(crate) fn merge_brackets<'a>(words: impl Iterator<Item = &'a [u8]>) -> Resul
     }
 }
 
-/// The commands of a category, by name.
+/// The commands in an ACL category.
 pub(crate) fn in_category(table: &Table, category: &str) -> Vec<&'static Spec> {
     let specs = table.commands().iter().map(|command| command.spec);
     specs.filter(|spec| spec.categories().contains(&category)).collect()

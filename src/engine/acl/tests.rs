@@ -1,3 +1,5 @@
+//! Tests of ACL rules, permission checks, authentication and the ACL log.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 
@@ -203,7 +205,7 @@ fn who_is_removed_or_may_hear_no_more_is_closed() {
     assert!(engine.sessions.is_to_close(other));
     let reply = ask(&mut engine, admin, "ACL DELUSER default");
     assert_eq!(reply, "-ERR The 'default' user cannot be removed\r\n");
-    // Who removes itself still gets the answer.
+    // A client that deletes its own user still gets the reply.
     ask(&mut engine, admin, "ACL SETUSER eve on nopass +@all");
     ask(&mut engine, admin, "AUTH eve x");
     assert_eq!(ask(&mut engine, admin, "ACL DELUSER eve"), ":1\r\n");

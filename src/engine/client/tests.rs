@@ -1,3 +1,5 @@
+//! Tests of the CLIENT command, and of the limits on connections and their buffers.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::OutputLimit;
 

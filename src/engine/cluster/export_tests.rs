@@ -1,3 +1,5 @@
+//! Tests of slot migrations that a host drives by exporting and importing batches of keys.
+
 use crate::bytes::{key_slot, Rng, SlotSet};
 use crate::cluster::SlotMap;
 use crate::engine::digest::of_value;
@@ -23,7 +25,7 @@ fn pair() -> [Engine; 2] {
     pair
 }
 
-/// What is in some slots, in order.
+/// The keys in these slots with the digests of their values, sorted.
 fn contents(engine: &Engine, slots: &SlotSet) -> Vec<(Box<[u8]>, String)> {
     let entries = engine.keyspace.database(0).iter().filter(|entry| slots.has(key_slot(entry.key())));
     let mut all: Vec<_> = entries.map(|entry| (entry.key().into(), of_value(entry).text())).collect();
@@ -31,7 +33,7 @@ fn contents(engine: &Engine, slots: &SlotSet) -> Vec<(Box<[u8]>, String)> {
     all
 }
 
-/// A write of some kind to one of a few hundred keys.
+/// Runs a random write on one of a few hundred keys.
 fn write(engine: &mut Engine, id: u32, rng: &mut Rng) {
     let key = rng.below(400);
     let line = match rng.below(14) {
@@ -100,7 +102,7 @@ fn keys_move_while_they_are_written() {
             }
         }
         while there.tick().is_some_and(|at| at <= there.keyspace.now() + 1) {}
-        // A key that is due is gone on both sides, removed or not.
+        // Remove expired keys on both sides, so that the comparison does not depend on active expiration.
         for engine in [&mut here, &mut there] {
             while engine.keyspace.expire_some(10_000) {}
         }
@@ -121,7 +123,7 @@ fn commands_wait_for_the_new_owner() {
     assert_eq!(ask(&mut here, client, "EXEC"), "");
     assert_eq!(ask(&mut here, other, "GET bar"), "$1\r\n1\r\n");
     assert_eq!(ask(&mut here, other, "FLUSHALL"), "");
-    // Who cannot wait is told so.
+    // A synchronous call cannot wait, so it gets an error.
     let kept = crate::engine::session::KeptArgs::of([&b"GET"[..], b"foo"].into_iter());
     let mut out = Vec::new();
     here.call(own, kept.args(), &mut out);

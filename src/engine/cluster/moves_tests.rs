@@ -1,10 +1,12 @@
+//! Tests of atomic slot migration with CLUSTER MIGRATESLOTS, in the simulated cluster.
+
 use crate::bytes::{key_slot, Rng};
 use crate::engine::cluster::simulation::{begun, client, say, World, MASTERS, NODES};
 use crate::engine::simulation::seeds;
 use crate::engine::tests::text;
 use crate::engine::SessionId;
 
-/// What a node says of its newest move.
+/// The state of a node's latest migration.
 fn state(world: &mut World, at: usize) -> String {
     let told = world.tell(at, "CLUSTER GETSLOTMIGRATIONS");
     let mut lines = told.lines().skip_while(|line| *line != "state").skip(2);
@@ -94,7 +96,8 @@ fn a_move_ends_without_a_trace() {
     let asked = format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {}", ids[1]);
     let begin = |world: &mut World| {
         world.tell(0, &asked);
-        // A batch takes some steps, and there are dozens.
+        // Wait for the first batch. Each takes a few steps and there are dozens, so the migration is still running
+        // afterwards.
         for _ in 0..100 {
             world.pass(50);
             if world.tell(1, "DBSIZE") != ":0\r\n" {
@@ -113,17 +116,17 @@ fn a_move_ends_without_a_trace() {
     assert_eq!((state(&mut world, 0), state(&mut world, 1)), ("cancelled".into(), "failed".into()));
     assert_eq!(world.tell(0, "CLUSTER COUNTKEYSINSLOT 3300"), ":600\r\n");
     assert_eq!(world.tell(0, "SET {b}1 1"), "+OK\r\n");
-    // Who deletes all at the target deletes what is not sent again.
+    // FLUSHALL on the target deletes keys that will not be sent again, so the migration must fail.
     begin(&mut world);
     world.tell(1, "FLUSHALL");
     world.until("the move has failed", |world| state(world, 0) == "failed");
     assert_eq!(world.tell(0, "CLUSTER COUNTKEYSINSLOT 3300"), ":600\r\n");
 }
 
-/// A client that counts, and follows MOVED.
+/// A client that increments one key and follows MOVED redirections.
 struct Counter {
     key: String,
-    /// Acknowledged, and asked for without an answer.
+    /// The last acknowledged value. `open` is the node and session of a request that has no reply yet.
     done: i64,
     open: Option<(usize, SessionId)>,
     at: usize,
@@ -161,13 +164,13 @@ impl Counter {
     }
 }
 
-/// Ranges move at random between masters that stand still and lose their links, while clients count.
+/// Migrates random slot ranges between masters that stall and lose connections, while clients increment counters.
 fn run(seed: u64) {
     let mut world = World::new(seed);
     world.begin();
     let mut rng = Rng::new(seed ^ 77);
     for at in MASTERS..NODES {
-        // What a failover loses is none of this.
+        // A failover can lose writes, which is not what this test checks.
         assert_eq!(world.tell(at, "CONFIG SET cluster-replica-no-failover yes"), "+OK\r\n");
     }
     let ids: Vec<String> =

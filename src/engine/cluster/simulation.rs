@@ -1,8 +1,13 @@
-//! Whole clusters in one thread, with a clock of their own: nodes crash, stand still and lose each other, and what happens follows
-//! from a seed. Whatever happens, nobody votes twice in an epoch, and who is left in peace agrees on whose each slot is.
+//! Simulates a cluster in one thread on a manual clock. A seed determines the crashes, stalls and partitions.
 //!
-//! An epoch has one winner, with one exception that lies in Redis' protocol. A partition can hide a failover from one side. The old master
-//! then votes there and its successor on the other side, so there are more voters than masters, and two majorities.
+//!
+//! Two invariants are checked: no node votes twice in an epoch, and once the faults stop, all nodes agree on the owner
+//! of each slot.
+//!
+//!
+//! An epoch also has only one winner, with one exception that is inherent in Redis' protocol. A partition can hide a
+//! failover from one side. The old master then votes there and its successor on the other side, so there are more
+//! voters than masters, and two majorities.
 
 use crate::bytes::crc16::SLOTS;
 use crate::engine::simulation::{seeds, with_client, Net, Options, LOOPBACK};
@@ -15,7 +20,7 @@ use std::rc::Rc;
 
 /// `cluster-node-timeout`, in milliseconds.
 const TIMEOUT: i64 = 500;
-/// Milliseconds of a step.
+/// The length of a simulation step, in milliseconds.
 const STEP: i64 = 50;
 pub(super) const MASTERS: usize = 3;
 pub(super) const NODES: usize = 6;
@@ -124,7 +129,7 @@ impl World {
         self.restart(at, node);
     }
 
-    /// A node crashes without its disk, and begins as a stranger. Answers who it was.
+    /// Restarts a node without its `nodes.conf`, so that it gets a new ID. Returns the old ID.
     fn wipe(&mut self, at: usize) -> String {
         let id = self.id(at);
         self.records.borrow_mut().files.remove(&at);
@@ -136,7 +141,8 @@ impl World {
         self.tell(at, "CLUSTER MYID").lines().nth(1).unwrap_or_default().to_owned()
     }
 
-    /// What an administrator does about that: all forget who it was, it joins again, and gets the slots that nobody has.
+    /// Repairs the cluster after a wipe, as an administrator would: the other nodes forget the old ID, and the node
+    /// rejoins and takes the unassigned slots.
     fn replace(&mut self, at: usize, id: &str) {
         self.pass(12 * TIMEOUT);
         for other in (0..NODES).filter(|&other| other != at) {
@@ -156,13 +162,13 @@ impl World {
         }
     }
 
-    /// Whose each slot is, as a node sees it.
+    /// The owner of each slot, according to one node.
     pub(super) fn owners(&self, at: usize) -> Vec<Option<crate::cluster::NodeId>> {
         let cluster = self.servers[at].cluster.state.as_ref().expect("a node");
         (0..SLOTS).map(|slot| cluster.owner(slot).map(|node| node.id)).collect()
     }
 
-    /// Three masters and a replica of each.
+    /// Forms a cluster of three masters with one replica each.
     pub(super) fn begin(&mut self) {
         for at in 0..MASTERS {
             let (from, to) = (at * SLOTS as usize / MASTERS, (at + 1) * SLOTS as usize / MASTERS - 1);
@@ -190,7 +196,7 @@ impl World {
         });
     }
 
-    /// Lets time go by until something holds.
+    /// Advances the clock until a condition holds. Panics after 50 simulated seconds.
     pub(super) fn until(&mut self, what: &str, holds: impl Fn(&mut World) -> bool) {
         for _ in 0..100 {
             self.pass(500);
@@ -203,7 +209,7 @@ impl World {
     }
 }
 
-/// Runs the world of `seed`.
+/// Injects the faults that `seed` selects, and checks that the cluster recovers.
 fn run(seed: u64) -> World {
     let mut world = World::new(seed);
     world.begin();
@@ -259,7 +265,7 @@ fn a_cluster_settles_after_an_old_master_and_its_successor_both_voted() {
     }
 }
 
-/// A client more at a node.
+/// Opens another client on a node.
 pub(super) fn client(world: &mut World, at: usize) -> SessionId {
     world.at(at).open(false)
 }
@@ -268,7 +274,7 @@ pub(super) fn say(world: &mut World, at: usize, client: SessionId, line: &str) -
     ask(world.at(at), client, line)
 }
 
-/// The slot of `b` is 3300: the first node's.
+/// Returns a ready cluster and its node IDs. The key `b` is in slot 3300, which the first node owns.
 pub(super) fn begun() -> (World, [String; NODES]) {
     let mut world = World::new(1);
     world.begin();
@@ -283,7 +289,7 @@ fn who_asks_the_wrong_node_is_sent_to_the_right_one() {
     assert_eq!(world.tell(1, "GET b"), "-MOVED 3300 127.0.0.1:7000\r\n");
     assert!(world.tell(0, "MGET b a").starts_with("-CROSSSLOT "));
     world.pass(200);
-    // Its replica reads for who allows that.
+    // The replica serves reads only after READONLY.
     assert_eq!(world.tell(3, "GET b"), "-MOVED 3300 127.0.0.1:7000\r\n");
     world.tell(3, "READONLY");
     assert_eq!(world.tell(3, "GET b"), "$1\r\n1\r\n");
@@ -305,7 +311,7 @@ fn a_slot_that_moves_is_served_by_both() {
     assert_eq!(world.tell(0, "GET {b}3"), "-ASK 3300 127.0.0.1:7001\r\n");
     assert!(world.tell(0, "MGET b {b}3").starts_with("-TRYAGAIN "));
 
-    // A key goes over. Who would write it meanwhile waits, and is sent after it.
+    // A write to a key that is being migrated waits, and is then redirected to the target.
     assert_eq!(world.tell(0, "MIGRATE 127.0.0.1 7001 b 0 5000"), "");
     let writer = client(&mut world, 0);
     assert_eq!(say(&mut world, 0, writer, "INCR b"), "");
@@ -358,7 +364,7 @@ fn what_this_program_writes_during_a_move_moves_too() {
     world.tell(0, &format!("CLUSTER SETSLOT 3300 MIGRATING {}", ids[1]));
     assert_eq!(world.tell(0, "MIGRATE 127.0.0.1 7001 \"\" 0 5000 KEYS b {b}2 {b}3"), "");
     let own = world.at(0).open(true);
-    // The keys are on their way before the first step.
+    // Put the keys in transit before the first step.
     world.collect_from(0);
     assert_eq!(say(&mut world, 0, own, "SET b new"), "+OK\r\n");
     assert_eq!(say(&mut world, 0, own, "DEL {b}2"), ":1\r\n");

@@ -21,13 +21,13 @@ pub(super) fn is_disabled(_: &Engine, value: &Value) -> Result<(), &'static str>
 
 const COUNT: Kind = Int(0, i32::MAX as i64);
 
-/// Numbers parted by blanks.
+/// Parses numbers that are separated by whitespace.
 fn numbers<T>(value: &Value, read: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
     let text = String::from_utf8(value.bytes()).ok()?;
     text.split_whitespace().map(read).collect()
 }
 
-/// Refuses what is no name of a locale, though no locale is used here.
+/// Checks the syntax of a locale name, although Cachelet uses no locale.
 fn is_locale(_: &Engine, value: &Value) -> Result<(), &'static str> {
     let name = value.bytes();
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"_.-@".contains(byte);
@@ -57,7 +57,7 @@ pub(super) fn are_shares(_: &Engine, value: &Value) -> Result<(), &'static str> 
     }
 }
 
-/// All of them, by name.
+/// The parameters without effect, in alphabetical order.
 pub(super) static KEPT: &[Parameter] = &[
     kept("active-defrag-cycle-max", Int(1, 99), "25"),
     kept("active-defrag-cycle-min", Int(1, 99), "1"),

@@ -1,4 +1,4 @@
-//! What configuration values look like: reading them, and writing them as CONFIG GET shows them.
+//! The types of configuration values: parsing them, and formatting them for CONFIG GET.
 
 use crate::bytes::number::parse_i64;
 use crate::engine::pubsub::{NOTIFY_KEYEVENT, NOTIFY_KEYSPACE};
@@ -6,38 +6,38 @@ use crate::engine::OutputLimit;
 use crate::keyspace::Class;
 use std::borrow::Cow;
 
-/// What a parameter accepts.
+/// The type of a parameter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
     /// `yes` or `no`.
     Flag,
     /// An integer in this range.
     Int(i64, i64),
-    /// Any count, of which the nearest in this range is taken.
+    /// A non-negative integer, which is clamped to this range.
     Nearest(i64, i64),
-    /// Bytes in this range, with Redis' units.
+    /// A size in this range, in bytes or with a unit such as `mb`.
     Memory(i64, i64),
-    /// Bytes, or a share of `maxmemory` as `5%`: a negative number then.
+    /// A size, or a percentage of `maxmemory` such as `5%`. A percentage is stored as a negative number.
     Share,
     /// One of these words.
     Choice(&'static [&'static str]),
-    /// Some of these words, of which the first stands for none; a bit for each of the others.
+    /// Any combination of these words, stored as a bit mask. The first word means none, and each other word has a bit.
     Choices(&'static [&'static str]),
-    /// Any bytes.
+    /// An arbitrary string.
     Text,
-    /// Any words.
+    /// A string that a configuration file may give as several arguments.
     Words,
-    /// A host and a port, or nothing.
+    /// A host and a port, or empty.
     Address,
-    /// Letters of event classes.
+    /// The event class letters of `notify-keyspace-events`.
     Events,
-    /// Class, hard limit, soft limit, seconds; several times.
+    /// Groups of client class, hard limit, soft limit and seconds.
     OutputLimits,
-    /// Seconds and changes; several times.
+    /// Pairs of seconds and number of changes.
     SavePoints,
 }
 
-/// A value that was read.
+/// A parsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
     Flag(bool),
@@ -45,18 +45,18 @@ pub(crate) enum Value {
     Choice(usize),
     Text(Vec<u8>),
     Events(u32),
-    /// Only the classes that were named.
+    /// Client classes that the value does not mention are `None`.
     OutputLimits([Option<OutputLimit>; 3]),
     SavePoints(Vec<(i64, i64)>),
 }
 
 impl Kind {
-    /// Whether a line of a configuration file may give several words.
+    /// Whether a directive in a configuration file may have several arguments.
     pub(crate) fn takes_words(self) -> bool {
         matches!(self, Kind::Address | Kind::Choices(_) | Kind::Words | Kind::OutputLimits | Kind::SavePoints)
     }
 
-    /// Reads a value; the text behind Redis' "CONFIG SET failed" when it is none.
+    /// Parses a value. The error is the reason that follows "CONFIG SET failed" in Redis.
     pub(crate) fn parse(self, text: &[u8]) -> Result<Value, Cow<'static, str>> {
         let in_range = |number: i64, min: i64, max: i64| {
             if (min..=max).contains(&number) {
@@ -136,7 +136,7 @@ impl Kind {
     }
 }
 
-/// The place of a word among those that may be given.
+/// The index of `text` in `names`, ignoring case.
 fn choose(names: &[&str], text: &[u8]) -> Result<usize, Cow<'static, str>> {
     let found = names.iter().position(|name| text.eq_ignore_ascii_case(name.as_bytes()));
     found.ok_or_else(|| format!("argument(s) must be one of the following: {}", names.join(", ")).into())
@@ -146,7 +146,7 @@ fn words(text: &[u8]) -> Vec<&[u8]> {
     text.split(|byte| byte.is_ascii_whitespace()).filter(|word| !word.is_empty()).collect()
 }
 
-/// Reads bytes with a unit: `k` is 1000, `kb` 1024, and so on up to `gb`; in any case.
+/// Parses a size with an optional, case-insensitive unit: `k` is 1000, `kb` is 1024, and so on up to `gb`.
 pub(crate) fn parse_memory(text: &[u8]) -> Option<i64> {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (number, unit) = text.split_at(digits);
@@ -160,11 +160,11 @@ pub(crate) fn parse_memory(text: &[u8]) -> Option<i64> {
         b"gb" => 1i64 << 30,
         _ => return None,
     };
-    // Digits alone, so that a leading zero is no error.
+    // `number` has only digits. Unlike `parse_i64`, this accepts leading zeros.
     std::str::from_utf8(number).ok()?.parse::<i64>().ok()?.checked_mul(factor)
 }
 
-/// Letters in the order in which Redis shows them.
+/// The event classes that `A` includes, in the order in which Redis shows them.
 const CLASSES: &[(u8, u32)] = &[
     (b'g', Class::GENERIC),
     (b'$', Class::STRING),
@@ -177,7 +177,7 @@ const CLASSES: &[(u8, u32)] = &[
     (b't', Class::STREAM),
     (b'd', Class::MODULE),
 ];
-/// Letters that `A` does not stand for.
+/// The flags that `A` does not include.
 const CHANNELS: &[(u8, u32)] = &[
     (b'a', Class::ARRAY),
     (b'n', Class::NEW),
@@ -219,7 +219,7 @@ fn show_events(flags: u32) -> String {
     classes + &letters(CHANNELS).collect::<String>()
 }
 
-/// The classes of clients under the names that CONFIG GET shows.
+/// The client classes, as CONFIG GET names them.
 const CLIENT_CLASSES: [&str; 3] = ["normal", "slave", "pubsub"];
 
 fn parse_output_limits(words: &[&[u8]]) -> Result<Value, Cow<'static, str>> {

@@ -1,7 +1,9 @@
-//! Configuration: the declared parameters with their values, CONFIG, and the same for a host that starts an engine.
+//! Configuration: the values of the parameters, the CONFIG command, and the directives that a host applies at startup.
 //!
-//! [`table`] has a row for every parameter with an effect. [`kept`] and [`later`] list the others, which [`ignored`] reports.
-//! The host adds its own, such as ports and files, with [`Config::set_host_parameter`]. CONFIG SET cannot change those.
+//!
+//! [`table`] has a row for every parameter with an effect. [`kept`] and [`later`] list the others, which [`ignored`]
+//! reports. The host adds its own, such as ports and files, with [`Config::set_host_parameter`]. CONFIG SET cannot
+//! change those.
 
 mod ignored;
 mod kept;
@@ -83,12 +85,12 @@ crate::commands! {
 
 /// The values of all parameters.
 pub struct Config {
-    /// How many there were at first.
+    /// The number of databases that the engine was created with.
     databases: usize,
     host: Box<dyn Host>,
     store: Option<SettingsStore>,
     warn: Option<ignored::Warn>,
-    /// `loglevel`: what is less important is not told.
+    /// `loglevel`. Lines of a lower level are not logged.
     log_level: i64,
     /// `enable-debug-command`.
     debug_allowed: DebugAllowed,
@@ -98,7 +100,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// Every parameter at its default, which is also what a new engine does, with so many databases.
+    /// Creates the default configuration, which matches the behavior of a new engine with this many databases.
     pub(crate) fn new(databases: usize) -> Self {
         Config {
             databases,
@@ -130,7 +132,7 @@ impl Config {
         }
     }
 
-    /// What this name stands for: a parameter of the engine's, by its place, or one of the host's, which wins over what is only kept.
+    /// Looks up a parameter by name. A host parameter takes precedence only over an engine parameter without effect.
     fn look(&self, name: &[u8]) -> Option<Named<'_>> {
         let own = find(name);
         if own.is_none_or(|(index, _)| is_kept(index)) {
@@ -154,12 +156,12 @@ impl Config {
         }
     }
 
-    /// The value of a parameter as CONFIG GET shows it; `None` when there is none of this name.
+    /// The value of a parameter as CONFIG GET shows it, or `None` if the name is unknown.
     pub fn parameter(&self, name: &str) -> Option<Vec<u8>> {
         self.look(name.as_bytes()).map(|named| self.shown(named))
     }
 
-    /// The current name of the parameter that has this name or alias, in any case.
+    /// The canonical name for a parameter's name or alias, ignoring case.
     pub fn canonical_name(name: &str) -> Option<&'static str> {
         find(name.as_bytes()).map(|(_, parameter)| parameter.name)
     }
@@ -173,13 +175,13 @@ impl Config {
         &*self.host
     }
 
-    /// Shows a parameter that belongs to the host (a port, a file) in CONFIG GET. It cannot be changed by clients. A
-    /// parameter that the engine honours itself wins over one of the same name.
+    /// Adds a host parameter, such as a port or a file, to CONFIG GET. Clients cannot change it. An engine parameter of
+    /// the same name takes precedence if it has an effect.
     pub fn set_host_parameter(&mut self, name: &str, value: &[u8]) {
         self.host_parameters.insert(name.to_ascii_lowercase(), value.to_vec());
     }
 
-    /// Says that clients changed by a command of its own what is also a parameter.
+    /// Records a value that changed outside CONFIG SET, as through REPLICAOF, without applying it.
     pub(super) fn note_parameter(&mut self, name: &str, text: Vec<u8>) {
         if let Some((index, _)) = find(name.as_bytes()) {
             self.set_value(index, Value::Text(text));
@@ -239,7 +241,7 @@ impl Config {
     }
 }
 
-/// What a name stands for.
+/// The result of a lookup: an engine parameter with its index, or the value of a host parameter.
 enum Named<'a> {
     Own(usize, &'static Parameter),
     Host(&'a [u8]),
@@ -248,17 +250,16 @@ enum Named<'a> {
 /// One line of a configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Directive {
-    /// Its number, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// The parameter, as written.
+    /// The name of the directive, as written.
     pub name: String,
-    /// What follows the name.
+    /// The arguments, without quotes.
     pub args: Vec<Vec<u8>>,
 }
 
-/// Reads a configuration file of redis.conf's form: a parameter and its values on a line, quoted as inline commands are;
-/// `#` starts a line that says nothing. Fails with a text that names the first line whose quotes do not fit. Costs
-/// O(bytes).
+/// Parses a file in `redis.conf` format: one directive per line, quoted like an inline command. Lines that start with
+/// `#` are comments. The error names the first line with unbalanced quotes. O(bytes).
 pub fn read_directives(text: &[u8]) -> Result<Vec<Directive>, String> {
     let mut directives = Vec::new();
     for (at, line) in text.split(|&byte| byte == b'\n').enumerate() {
@@ -282,8 +283,8 @@ pub fn read_directives(text: &[u8]) -> Result<Vec<Directive>, String> {
 }
 
 impl Engine {
-    /// Sets a parameter as a line of a configuration file or an option at the start does; `at_start` parameters
-    /// included. Fails with Redis' text when there is no such parameter, or the value does not fit.
+    /// Applies a configuration directive or startup option. Unlike CONFIG SET, this accepts `at_start` parameters.
+    /// Fails with Redis' message if the name is unknown or the value is invalid.
     pub fn configure(&mut self, name: &str, args: &[&[u8]]) -> Result<(), String> {
         self.sessions.next_epoch();
         if name.eq_ignore_ascii_case("user") {
@@ -315,11 +316,11 @@ impl Engine {
         Ok(())
     }
 
-    /// Stores a value that was checked and makes it so.
+    /// Applies and stores a validated value.
     fn put(&mut self, index: usize, mut value: Value) {
         (at(index).apply)(self, &value);
         self.memory.note_encoding_limits(&self.keyspace.limits);
-        // Classes that were not named keep their limits.
+        // Client classes that the value does not mention keep their limits.
         if let Value::OutputLimits(given) = &mut value {
             if let Value::OutputLimits(held) = self.config.value(index) {
                 for (given, held) in given.iter_mut().zip(held) {
@@ -350,7 +351,7 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
     for pattern in call.args.iter_from(2) {
         if !pattern.iter().any(|byte| b"*?[".contains(byte)) {
             let lower = pattern.to_ascii_lowercase();
-            // A name is answered as it was asked for.
+            // The reply spells the name as the request did.
             if let Some(named) = engine.config.look(pattern).filter(|_| seen.insert(lower)) {
                 found.push((pattern.into(), engine.config.shown(named)));
             }
@@ -385,7 +386,7 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
     if args.len() % 2 != 0 {
         return Err(Fault::Syntax);
     }
-    // First everything is looked up, then everything is read, then everything is set: as the errors of Redis show.
+    // Look up all names, then parse all values, then apply them. This reports the same error as Redis.
     let (mut chosen, mut names) = (Vec::new(), OrderedSet::new());
     for at in (2..args.len()).step_by(2) {
         let name = args.at(at);
@@ -463,11 +464,11 @@ fn rewrite(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Writes the configuration file anew; with `defaults` also what nobody changed.
+/// Rewrites the configuration file. With `defaults`, it also writes the parameters that have their default value.
 pub(super) fn rewrite_all(engine: &Engine, defaults: bool) -> Result<(), Fault> {
     let mut settings = Vec::new();
     for (index, parameter) in all() {
-        // The host's are told by their lines as they stand.
+        // The lines of host parameters stay unchanged in the file.
         if matches!(engine.config.look(parameter.name.as_bytes()), Some(Named::Host(_))) {
             continue;
         }

@@ -9,30 +9,30 @@ use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
 
-/// One parameter.
+/// The declaration of a configuration parameter.
 pub(crate) struct Parameter {
     pub(crate) name: &'static str,
-    /// An older name for the same thing.
+    /// Another name that Redis or Valkey uses for the parameter.
     pub(crate) alias: Option<&'static str>,
     pub(crate) kind: Kind,
     pub(crate) default: &'static str,
     /// For a parameter without effect: the value that describes what Cachelet always does, if that is not the default.
     pub(crate) always: Option<&'static str>,
-    /// Can be given only at the start.
+    /// It can be set only at startup, not with CONFIG SET.
     pub(crate) at_start: bool,
     /// Only `cachelet serve` acts on it.
     pub(crate) is_server_only: bool,
     pub(crate) secrecy: Secrecy,
-    /// Refuses values that are well formed but that this build cannot honour.
+    /// Rejects values that parse but are invalid or unsupported in this build.
     pub(crate) check: fn(&Engine, &Value) -> Result<(), &'static str>,
-    /// Makes it so.
+    /// Applies a validated value to the engine.
     pub(crate) apply: fn(&mut Engine, &Value),
 }
 
 /// How a host may store a parameter's value.
 #[derive(Clone, Copy)]
 pub(crate) enum Secrecy {
-    /// As it is.
+    /// In plain text.
     Public,
     /// Not at all: it is part of a credential that must be presented in clear.
     Credential,
@@ -114,24 +114,24 @@ impl Value {
 
 const MB: i64 = 1 << 20;
 const GB: i64 = 1 << 30;
-/// Most entries or bytes of a compact form.
+/// A non-negative integer.
 const COUNT: Kind = Kind::Int(0, i64::MAX);
 
-/// A count of 31 bits.
+/// A non-negative integer that fits in an `i32`.
 const COUNT31: Kind = Kind::Int(0, i32::MAX as i64);
 
-/// A century: nothing is added to that comes out of 64 bits.
+/// A century in milliseconds. Durations are capped at this value, so that adding them to a time cannot overflow.
 const LONGEST: i64 = 100 * 365 * 86_400_000;
 
 const PORT: Kind = Kind::Int(0, 65535);
 
-/// A parameter that is looked up where it is wanted: by the host, or once in a while.
+/// The `apply` function of a parameter that the host or the engine reads on demand.
 fn looked_up(_: &mut Engine, _: &Value) {}
 
-/// How a signal ends the server.
+/// The options of a shutdown that a signal triggers.
 const ENDINGS: Kind = Kind::Choices(&["default", "save", "nosave", "now", "force"]);
 
-/// Refuses an end that both saves and does not.
+/// Rejects the combination of `save` and `nosave`.
 fn saves_or_not(_: &Engine, value: &Value) -> Result<(), &'static str> {
     match value.int() & 3 {
         3 => Err("shutdown options SAVE and NOSAVE can't be used simultaneously"),
@@ -139,7 +139,7 @@ fn saves_or_not(_: &Engine, value: &Value) -> Result<(), &'static str> {
     }
 }
 
-/// Refuses a log in a store that is not fit for one.
+/// Rejects enabling the append-only log unless the storage supports it.
 fn needs_log_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     needs_store(engine, wanted)?;
     if wanted && !engine.persist.takes_log() {
@@ -148,7 +148,7 @@ fn needs_log_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Refuses to be what this build cannot be.
+/// Rejects cluster mode in a build without it.
 fn can_be_node(wanted: bool) -> Result<(), &'static str> {
     match wanted && !cfg!(feature = "cluster") {
         true => Err("cluster mode requires the full build of Cachelet"),
@@ -156,7 +156,7 @@ fn can_be_node(wanted: bool) -> Result<(), &'static str> {
     }
 }
 
-/// Refuses what only makes sense for a database that is kept somewhere.
+/// Rejects a persistence setting if the database has no usable storage.
 fn needs_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     if wanted && !engine.persist.settings.expects_store {
         return Err("persistence is disabled. Open the database with the storage option");
@@ -167,7 +167,7 @@ fn needs_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// All that change something, by name.
+/// The parameters that have an effect, in alphabetical order.
 pub(super) static PARAMETERS: &[Parameter] = &[
     parameter(
         "acl-pubsub-default",
@@ -212,7 +212,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             }
         },
     ),
-    // Above 2 GB the places of arguments would not fit 32 bits.
+    // Above 2 GB, argument offsets would not fit in 32 bits.
     parameter("client-query-buffer-limit", Kind::Memory(MB, 2 * GB), "1073741824", |engine, value| {
         engine.sessions.limits.input = value.size();
     }),
@@ -317,7 +317,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("latency-monitor-threshold", COUNT, "0", |engine, value| {
         engine.metrics.set_latency_threshold(value.size() as u64);
     }),
-    // Commands of clients in this program are left out: to read the clock takes as long as many of them.
+    // This excludes fast commands of in-process clients, because reading the clock takes as long as many of them.
     parameter("latency-tracking", Kind::Flag, "yes", |engine, value| {
         engine.metrics.set_latency_tracking(value.is_yes());
     }),
@@ -524,13 +524,13 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     .at_start()
     .server_only(),
     parameter("syslog-ident", Kind::Text, "redis", looked_up).at_start().server_only(),
-    // More than Redis has: a thousand clients that connect at once would try again a second later.
+    // Higher than in Redis. With a short backlog, a burst of a thousand connections makes clients retry a second later.
     parameter("tcp-backlog", COUNT31, "4096", looked_up).at_start().server_only(),
     parameter("tcp-keepalive", COUNT31, "300", looked_up),
     parameter("timeout", Kind::Int(0, i32::MAX as i64), "0", |engine, value| {
         engine.sessions.set_idle_limit(value.int(), engine.keyspace.now())
     }),
-    // The host is told when a client changes these.
+    // The host reloads its TLS configuration when CONFIG SET changes these.
     parameter("tls-auth-clients", Kind::Choice(&["no", "yes", "optional"]), "yes", looked_up).server_only(),
     parameter("tls-ca-cert-dir", Kind::Text, "", looked_up).server_only(),
     parameter("tls-ca-cert-file", Kind::Text, "", looked_up).server_only(),
@@ -561,24 +561,24 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     .alias("zset-max-ziplist-value"),
 ];
 
-/// Who may use DEBUG.
+/// The clients that may use DEBUG.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DebugAllowed {
-    /// Nobody.
+    /// No client.
     #[default]
     No,
-    /// Everybody.
+    /// All clients.
     Yes,
-    /// Clients in this program or on this machine.
+    /// In-process clients and connections from this machine.
     Local,
 }
 
-/// All parameters, with their places.
+/// All parameters, with their indexes.
 pub(super) fn all() -> impl Iterator<Item = (usize, &'static Parameter)> {
     PARAMETERS.iter().chain(KEPT).chain(LATER).enumerate()
 }
 
-/// The parameter at a place.
+/// The parameter at an index.
 pub(super) fn at(index: usize) -> &'static Parameter {
     PARAMETERS.iter().chain(KEPT).chain(LATER).nth(index).expect("the index of a parameter")
 }
@@ -588,7 +588,7 @@ pub(super) fn is_kept(index: usize) -> bool {
     index >= PARAMETERS.len()
 }
 
-/// The parameter of this name or older name, in any case.
+/// Finds a parameter by its name or alias, ignoring case.
 pub(crate) fn find(name: &[u8]) -> Option<(usize, &'static Parameter)> {
     all().find(|(_, parameter)| {
         let is = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);

@@ -1,3 +1,5 @@
+//! Tests of CONFIG, configuration files and the settings store.
+
 use super::kept::KEPT;
 use super::later::LATER;
 use super::table::PARAMETERS;

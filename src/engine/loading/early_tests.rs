@@ -1,3 +1,5 @@
+//! Tests of serving reads while the database is still loading.
+
 use crate::bytes::Rng;
 use crate::engine::large_values::{contents, noise, run};
 use crate::engine::recovery_tests::{Disk, SMALL_OBJECTS};

@@ -1,3 +1,5 @@
+//! Tests of the MEMORY command.
+
 use crate::engine::tests::{ask, engine};
 use crate::memory::Usage;
 

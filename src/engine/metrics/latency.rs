@@ -1,5 +1,7 @@
-//! LATENCY: when something took long, and how the times of each command are spread. Fed by the stopwatch of
-//! [`super::slowlog`]; empty without one.
+//! The LATENCY command: latency spikes by event, and a latency histogram per command.
+//!
+//!
+//! The timings come from the stopwatch in [`super::slowlog`]. Without a stopwatch, nothing is recorded.
 
 use super::{Metrics, Section};
 use crate::bytes::decimal::{parse_decimal, Fixed};
@@ -85,50 +87,50 @@ crate::commands! {
     }
 }
 
-/// Most samples of one event.
+/// The maximum number of samples per event.
 const SAMPLES: usize = 160;
 
-/// Buckets of a histogram: the first up to 1.024 µs, each twice as wide as the one before, the last about a second, as
-/// Redis'; what takes longer is counted in the last.
+/// The number of histogram buckets. As in Redis, the first ends at 1.024 µs, each bound doubles, and the last is about
+/// a second. Longer durations count in the last bucket.
 const BUCKETS: usize = 21;
 
 #[derive(Default)]
 struct Event {
-    /// Seconds since 1970 and milliseconds: the longest of that second.
+    /// Unix time in seconds, and the highest latency of that second in milliseconds.
     samples: VecDeque<(i64, u64)>,
     longest: u64,
 }
 
-/// What is known of times.
+/// The latency monitor and the command histograms.
 #[derive(Default)]
 pub(super) struct Latency {
-    /// `latency-monitor-threshold` in milliseconds; 0 for no monitor.
+    /// `latency-monitor-threshold`, in milliseconds. 0 disables the monitor.
     threshold: u64,
-    /// No histograms are kept: `latency-tracking no`.
+    /// Histograms are disabled by `latency-tracking no`.
     pub(super) is_untracked: bool,
     events: OrderedMap<&'static str, Event>,
-    /// By index in the command table.
+    /// Keyed by the index in the command table.
     histograms: OrderedMap<u16, [u64; BUCKETS]>,
 }
 
-/// The upper end of a bucket, as Redis names it, in microseconds.
+/// The upper bound of a bucket in microseconds, as Redis reports it.
 fn bucket_end(bucket: usize) -> i64 {
     ((1i64 << (10 + bucket)) + (1 << (3 + bucket)) - 1) / 1000
 }
 
 impl Latency {
-    /// Whether each command is to be timed by itself, the fast ones as well.
+    /// Whether every command must be timed individually, including fast ones.
     pub(crate) fn wants_every_command(&self) -> bool {
         self.threshold > 0
     }
 
-    /// Notes that a command ran so often, and how long each time.
+    /// Adds `count` calls of `nanos` each to a command's histogram.
     pub(crate) fn count(&mut self, index: u16, nanos: u64, count: u64) {
         let bucket = (u64::BITS - (nanos.max(1) - 1).leading_zeros()).saturating_sub(10) as usize;
         self.histograms.or_default(index)[bucket.min(BUCKETS - 1)] += count;
     }
 
-    /// Notes how long a command took.
+    /// Records the duration of one command.
     pub(crate) fn note_command(&mut self, command: Command, nanos: u64, now: i64) {
         if !self.is_untracked {
             self.count(command.index, nanos, 1);
@@ -137,7 +139,7 @@ impl Latency {
         self.note(event, nanos / 1_000_000, now);
     }
 
-    /// Notes how long an event took, if that was long enough.
+    /// Records the duration of an event if it reaches the threshold.
     pub(crate) fn note(&mut self, name: &'static str, millis: u64, now: i64) {
         if self.threshold == 0 || millis < self.threshold {
             return;
@@ -207,7 +209,7 @@ fn reset(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Rows and columns of a drawing.
+/// The size of LATENCY GRAPH, in characters.
 const ROWS: u64 = 4;
 const COLUMNS: usize = 80;
 
@@ -232,7 +234,7 @@ fn graph(engine: &mut Engine, mut call: Call) -> Handled {
         }));
         text.push('\n');
     }
-    // Below each column how long ago it was, its letters one under the other.
+    // Label each column with the age of its sample, written vertically.
     let now = engine.keyspace.now().div_euclid(1000);
     let ages: Vec<Vec<char>> = shown.iter().map(|sample| age((now - sample.0).max(0)).chars().collect()).collect();
     text.push('\n');
@@ -244,7 +246,7 @@ fn graph(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// A span of seconds in its largest whole unit.
+/// Formats a duration in its largest whole unit, such as `5m`.
 fn age(seconds: i64) -> String {
     match seconds {
         0..=59 => format!("{seconds}s"),
@@ -291,7 +293,7 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// INFO's section: how long commands take, for the shares that `latency-tracking-info-percentiles` names.
+/// The `latencystats` section of INFO, with the percentiles in `latency-tracking-info-percentiles`.
 pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
     let shares = engine.config.parameter("latency-tracking-info-percentiles").unwrap_or_default();
     let shares = String::from_utf8_lossy(&shares);

@@ -1,3 +1,5 @@
+//! Tests of the latency monitor and the command histograms.
+
 use crate::engine::metrics::slowlog::tests::take;
 use crate::engine::tests::{ask, engine};
 

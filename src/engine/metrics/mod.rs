@@ -13,10 +13,10 @@ use slowlog::Slowlog;
 use std::cell::Cell;
 use std::fmt::Display;
 
-/// Most kinds of errors that are counted: the first words come from clients when commands like DEBUG ERROR run.
+/// The maximum number of distinct error codes to count. Clients can invent codes, for example with DEBUG ERROR.
 const MAX_ERROR_KINDS: usize = 128;
 
-/// Counters for INFO that are not the keyspace's.
+/// Counters for INFO, except those that the keyspace maintains.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stats {
     /// Sessions ever opened.
@@ -27,39 +27,39 @@ pub struct Stats {
     pub bytes_in: u64,
     /// Bytes handed to the host.
     pub bytes_out: u64,
-    /// The same of what replicas are sent, and their masters.
+    /// Replication bytes received and sent.
     pub(crate) replicated: [u64; 2],
-    /// How often bytes came, and went.
+    /// The number of reads and of writes.
     pub(crate) turns: [u64; 2],
-    /// Errors answered.
+    /// Error replies.
     pub errors: u64,
     /// Sessions closed because their output grew past its limit.
     pub output_limit_closed: u64,
     /// Sessions closed because their input grew past its limit.
     pub input_limit_closed: u64,
-    /// Scripts of EVAL that made way for others.
+    /// EVAL scripts that were evicted from the script cache.
     pub(crate) evicted_scripts: u64,
-    /// Errors that a master's commands, or those of a log, came to here.
+    /// Commands from a master or from the log that failed here.
     pub(crate) unexpected_errors: u64,
-    /// Slices of expiry that left something for the next, and the nanoseconds of all.
+    /// Active expiration slices that ended with work remaining. `expiry_nanos` is the total time of all slices.
     pub(crate) capped_expiries: u64,
     pub(crate) expiry_nanos: u64,
     /// Sessions closed because all of them together held too much memory.
     pub evicted_sessions: u64,
-    /// Sessions turned away because there were too many.
+    /// Connections that were rejected by `maxclients` or protected mode.
     pub rejected: u64,
 }
 
-/// What happened to one command.
+/// The counters of one command, for INFO commandstats.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CommandStats {
-    /// How often it ran.
+    /// Calls that ran.
     pub calls: u64,
-    /// How often a gate stopped it.
+    /// Calls that an admission check rejected.
     pub rejected: u64,
-    /// How often it answered with an error.
+    /// Calls that ran and returned an error.
     pub failed: u64,
-    /// How long it took in all, in nanoseconds, as far as it was timed: see [`Metrics::set_stopwatch`].
+    /// The total duration of the timed calls, in nanoseconds. See [`Metrics::set_stopwatch`].
     pub nanos: u64,
 }
 
@@ -69,7 +69,7 @@ type Sample = (i64, [u64; 5]);
 /// The counters at one moment. See [`Metrics::restore`].
 pub(super) struct Checkpoint(Stats, Vec<CommandStats>, OrderedMap<String, u64>);
 
-/// What the engine has done since it started, or since CONFIG RESETSTAT.
+/// The engine's statistics since it started, or since CONFIG RESETSTAT.
 pub struct Metrics {
     /// Independent counters, which any part of the engine increments.
     pub stats: Stats,
@@ -135,7 +135,7 @@ impl Metrics {
         self.command_stats[command.index as usize].failed += 1;
     }
 
-    /// Counts an error that is answered.
+    /// Counts an error reply.
     pub(crate) fn count_error(&mut self, kind: String) {
         self.stats.errors += 1;
         if self.error_stats.len() < MAX_ERROR_KINDS || self.error_stats.contains_key(&kind) {
@@ -176,7 +176,7 @@ impl Metrics {
     }
 }
 
-/// The text of INFO while it is written.
+/// A buffer for the text of INFO.
 pub(super) struct Section(pub String);
 
 impl Section {
@@ -194,7 +194,7 @@ impl Section {
     }
 }
 
-/// Bytes as people read them.
+/// Formats a size for the `_human` fields of INFO, such as `3.00M`.
 pub(super) fn human(bytes: u64) -> String {
     let units = ["K", "M", "G", "T", "P"];
     let power = (1..=units.len()).take_while(|&power| bytes >= 1 << (10 * power)).last();

@@ -1,11 +1,14 @@
-//! How long commands take: the stopwatch, SLOWLOG, and who is timed at all.
+//! Command timing and the SLOWLOG command.
 //!
-//! The engine has no clock of its own while a command runs. A host that has one lends it
-//! ([`Metrics::set_stopwatch`]); reading it costs some ten nanoseconds, so it is read only around commands whose time
-//! somebody asks for. Of those that are declared FAST or O(1) none can reach `slowlog-log-slower-than` while that is
-//! some milliseconds: they are timed only when it is lower, or LATENCY wants them.
 //!
-//! For `latency-tracking` those of a pipeline that follow each other share the time between two readings.
+//! The engine's clock does not advance during a command, so the host provides a stopwatch with
+//! [`Metrics::set_stopwatch`]. Reading it costs tens of nanoseconds, so commands are timed only when necessary. A
+//! command that is declared FAST or O(1) cannot reach a `slowlog-log-slower-than` of a millisecond or more. It is timed
+//! only if the threshold is lower, or if the latency monitor is on.
+//!
+//!
+//! For `latency-tracking`, consecutive untimed commands of a pipeline are timed as one batch, and share its time
+//! evenly.
 
 use super::Metrics;
 use crate::bytes::number::parse_i64;
@@ -63,19 +66,19 @@ crate::commands! {
     }
 }
 
-/// Reads a clock that never goes back, in nanoseconds from any beginning.
+/// Reads a monotonic clock, in nanoseconds since an arbitrary origin.
 pub type Stopwatch = fn() -> u64;
 
-/// Most arguments of an entry, the last telling how many more there were.
+/// The maximum number of arguments in an entry. If there are more, the last one says how many were omitted.
 const MAX_ARGS: usize = 32;
 
-/// Most bytes of an argument, before it tells how many more there were.
+/// Arguments are truncated to this many bytes, followed by the number of omitted bytes.
 const MAX_ARG: usize = 128;
 
-/// Entries answered when none asks for more.
+/// The default count of SLOWLOG GET.
 const DEFAULT_COUNT: i64 = 10;
 
-/// Below this many microseconds even a command without a loop may count as slow.
+/// If the threshold is below this many microseconds, even an O(1) command can reach it.
 const ANY: i64 = 1000;
 
 struct Entry {
@@ -88,12 +91,12 @@ struct Entry {
     name: Vec<u8>,
 }
 
-/// Who is timed.
+/// The commands that are timed individually.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Timed {
     #[default]
     Nobody,
-    /// What can be slow.
+    /// Only commands that may be slow.
     Slow,
     Everybody,
 }
@@ -102,27 +105,27 @@ enum Timed {
 pub(super) struct Slowlog {
     stopwatch: Option<Stopwatch>,
     timed: Timed,
-    /// `slowlog-log-slower-than`, in microseconds; negative for no log.
+    /// `slowlog-log-slower-than`, in microseconds. A negative value disables the log.
     threshold: i64,
     /// `slowlog-max-len`.
     limit: usize,
     next: i64,
-    /// The latest first.
+    /// Newest first.
     entries: VecDeque<Entry>,
-    /// Commands of one input follow each other at once: where one that was timed ended the next begins. Reading the clock
-    /// takes as long as many a command.
+    /// A pipeline is running, so the end time of a timed command, `ended`, is reused as the next start time. Reading
+    /// the clock takes as long as a fast command.
     carries: bool,
     ended: Option<u64>,
     shared: Shared,
 }
 
-/// Commands that ran since the clock was read, where each by itself is not timed.
+/// The commands that ran since the last clock reading without being timed individually.
 #[derive(Default)]
 struct Shared {
     is_wanted: bool,
     since: u64,
     count: u64,
-    /// How often each ran, by its index; and which did.
+    /// Calls by command index. `commands` lists the indexes whose count is not zero.
     counts: Vec<u32>,
     commands: Vec<u16>,
 }
@@ -161,8 +164,8 @@ impl Default for Slowlog {
 }
 
 impl Metrics {
-    /// Lends the engine a clock to time commands with, or takes it away. Without one SLOWLOG and LATENCY stay empty and
-    /// INFO's times zero.
+    /// Sets or removes the clock that times commands. Without one, SLOWLOG and LATENCY stay empty and the durations in
+    /// INFO are zero.
     pub fn set_stopwatch(&mut self, stopwatch: Option<Stopwatch>) {
         self.slowlog.stopwatch = stopwatch;
         self.choose_timed();
@@ -190,7 +193,7 @@ impl Metrics {
         self.slowlog.entries.truncate(limit);
     }
 
-    /// Decides anew who is timed.
+    /// Recomputes which commands are timed, after a setting has changed.
     pub(super) fn choose_timed(&mut self) {
         let threshold = self.slowlog.threshold;
         self.slowlog.timed = if self.slowlog.stopwatch.is_none() {
@@ -204,12 +207,12 @@ impl Metrics {
         };
     }
 
-    /// Whether even what cannot be slow is timed.
+    /// Whether fast commands are timed individually too.
     pub(crate) fn times_everybody(&self) -> bool {
         self.slowlog.timed == Timed::Everybody
     }
 
-    /// Begins, or ends, a run of commands with nothing between them.
+    /// Marks the start (`true`) or end (`false`) of a pipeline, whose commands run back to back.
     #[inline]
     pub(crate) fn carry(&mut self, carries: bool) {
         if self.slowlog.shared.count > 0 {
@@ -220,7 +223,8 @@ impl Metrics {
         log.shared.is_wanted = carries && !self.latency.is_untracked && log.stopwatch.is_some();
     }
 
-    /// Reads the clock before a command, when its time is wanted.
+    /// Returns the start time if the command is timed individually. Otherwise adds it to the current batch, if batches
+    /// are timed.
     #[inline]
     pub(crate) fn start_timing(&mut self, command: Command) -> Option<(Stopwatch, u64)> {
         let log = &mut self.slowlog;
@@ -243,7 +247,7 @@ impl Metrics {
         Some((stopwatch, log.ended.take().unwrap_or_else(stopwatch)))
     }
 
-    /// Reads the clock, and gives those that ran since it was read last an even share of the time.
+    /// Divides the time since the last reading evenly among the commands of the batch. Returns the new reading.
     #[inline(never)]
     fn share_time(&mut self) -> u64 {
         let (stopwatch, shared) = (self.slowlog.stopwatch, &mut self.slowlog.shared);
@@ -257,8 +261,8 @@ impl Metrics {
         now
     }
 
-    /// Notes how long a command took that was begun with a reading of the clock. One that only began to wait is not noted:
-    /// it will be when it is served.
+    /// Records the duration of a command for which [`Metrics::start_timing`] returned a start time. A command that
+    /// blocks is recorded only when it is served.
     pub(crate) fn end_timing(
         &mut self,
         session: Option<&Session>,

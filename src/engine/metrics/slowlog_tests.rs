@@ -1,9 +1,11 @@
+//! Tests of SLOWLOG and command timing, with a fake stopwatch.
+
 use crate::engine::tests::{ask, engine};
 use crate::resp::{Args, Span};
 use std::cell::Cell;
 
 thread_local! {
-    /// Nanoseconds now, and how far each reading moves them.
+    /// The current time in nanoseconds, and how far each reading advances it.
     static CLOCK: Cell<(u64, u64)> = const { Cell::new((0, 0)) };
 }
 
@@ -13,7 +15,7 @@ fn stopwatch() -> u64 {
     now
 }
 
-/// Lets every command take so many microseconds.
+/// Installs a stopwatch that advances by `micros` with each reading.
 pub(crate) fn take(engine: &mut crate::engine::Engine, micros: u64) {
     CLOCK.set((0, micros * 1000));
     engine.metrics.set_stopwatch(Some(stopwatch));
@@ -49,12 +51,12 @@ fn the_others_of_a_pipeline_share_its_time_evenly() {
     take(&mut engine, 300);
     ask(&mut engine, id, "SET a 1\r\nGET a\r\nGET a\r\nKEYS *\r\nGET a");
     let stats = ask(&mut engine, id, "INFO commandstats");
-    // The clock is read at the beginning, before and behind KEYS, and at the end.
+    // The clock is read at the start, before and after KEYS, and at the end.
     for line in ["set:calls=1,usec=100,", "get:calls=3,usec=500,", "keys:calls=1,usec=300,"] {
         assert!(stats.contains(line), "{line} in {stats}");
     }
     assert!(ask(&mut engine, id, "LATENCY HISTOGRAM get").contains("$5\r\ncalls\r\n:3\r\n"));
-    // A client in this program has its own time measured where it can be slow.
+    // An in-process call is timed only if the command may be slow.
     let inside = engine.open(true);
     let args = [&b"GET"[..], b"a"].concat();
     let spans = [Span { start: 0, len: 3 }, Span { start: 3, len: 1 }];

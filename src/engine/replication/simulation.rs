@@ -1,11 +1,12 @@
-//! Whole groups of servers in one thread: what happens, and when each byte arrives, follows from a seed.
+//! Simulates a master and its replicas in one thread. A seed determines the commands, the faults and when each byte
+//! arrives.
 
 use crate::bytes::Rng;
 use crate::engine::simulation::{seeds, Net, Workload};
 
 const SERVERS: usize = 4;
 
-/// Writes of every family, on few keys; `%` is a number, `@` a key's.
+/// Writes to every data type, on a few keys. `%` becomes a random digit, and `@` a random key suffix.
 const WRITES: &[&str] = &[
     "SET s@ %",
     "SET s@ % PX %00",
@@ -68,7 +69,7 @@ fn line(rng: &mut Rng) -> String {
     pattern.chars().map(fill).collect()
 }
 
-/// Runs the world of `seed`: one master that changes, links that break, clocks that differ. At the end all hold the same.
+/// Runs random writes with changes of master, broken links and clock skew, and checks that all servers converge.
 fn run(seed: u64) {
     let mut rng = Rng::new(seed);
     let mut net = Net::new(SERVERS, seed);
@@ -84,7 +85,7 @@ fn run(seed: u64) {
                 net.cut(place);
             }
             1 => {
-                // Follows the master, or who follows it: never in a ring.
+                // Replicate from the master or from a replica with a lower index, which rules out cycles.
                 let (server, other) = (rng.below(SERVERS), rng.below(SERVERS));
                 if server != master {
                     let target = if other < server && other != master { other } else { master };

@@ -75,7 +75,7 @@ fn what_has_expired_is_hidden_by_a_replica_and_deleted_by_its_master() {
     assert_eq!(net.ask(1, "GET a"), "$-1\r\n");
     assert_eq!(net.ask(1, "EXISTS a"), ":0\r\n");
     assert_eq!(net.ask(1, "DBSIZE"), ":1\r\n");
-    // For the master it is there still.
+    // The key has not expired on the master.
     net.ask(0, "APPEND a 2");
     net.ask(0, "PERSIST a");
     assert_eq!(net.ask(1, "GET a"), "$2\r\n12\r\n");
@@ -113,7 +113,7 @@ fn a_master_hands_over_to_a_replica_that_has_all() {
     net.ask(0, "SET a 1");
     assert_eq!(net.ask(0, "FAILOVER TO elsewhere 1"), "-ERR FAILOVER target HOST and PORT is not a replica.\r\n");
     assert_eq!(net.ask(0, "FAILOVER TIMEOUT 5000"), "+OK\r\n");
-    // Writes wait, and are refused by the replica that this server is by then.
+    // A write waits, and is rejected once this server has become a replica.
     assert_eq!(net.ask(0, "SET a 2"), "");
     assert!(net.servers[0].info(|name| name == "replication").contains("waiting-for-sync"));
     for _ in 0..4 {
@@ -149,7 +149,8 @@ fn a_snapshot_is_of_one_instant_while_others_write() {
     assert_eq!(net.servers[0].replication.syncs, [2, 0, 0]);
 }
 
-/// What a master sends who has to know the length of a snapshot first, in so many pieces, while `write` is called between them.
+/// Synchronizes a replica that needs the snapshot's length in advance, and calls `write` after each piece of output.
+/// Returns the bytes sent and the number of pieces.
 fn measured(master: &mut Engine, mut write: impl FnMut(&mut Engine, usize)) -> (Vec<u8>, usize) {
     let id = master.open(false);
     master.receive(id, b"PSYNC ? -1\r\n");
@@ -284,7 +285,7 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
     assert_eq!(good, 300);
 }
 
-/// Begins a script that takes several slices, and is none of the writes.
+/// Starts a script that runs for several time slices. `script` is the command and the beginning of its source.
 fn begin_long(net: &mut Net, server: usize, script: &str) {
     assert_eq!(net.ask(server, &format!("{script} for i = 1, 9000000 do end return 'done'\" 0")), "");
     assert!(net.servers[server].scripts.is_running());
@@ -292,7 +293,7 @@ fn begin_long(net: &mut Net, server: usize, script: &str) {
 
 #[test]
 fn what_a_master_sends_waits_for_the_script_that_runs() {
-    // A snapshot would come while it runs, or commands.
+    // The master sends either a snapshot or commands while the script runs.
     for is_connected in [false, true] {
         let mut net = Net::new(2, 1);
         net.ask(0, "SET a 1");
@@ -349,7 +350,7 @@ fn a_database_that_is_not_here_is_not_selected_by_the_link() {
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 0\r\n${}\r\n", "a".repeat(40), file.len());
     server.receive(link, &[head.as_bytes(), &file, b"SET a 1\r\n"].concat());
     assert_eq!(net.tell(0, "GET a"), "$1\r\n1\r\n");
-    // So it is when a log names one, and there are fewer by now.
+    // The same applies if the log names a database that no longer exists.
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -368,11 +369,11 @@ fn a_replica_that_takes_over_by_force_is_followed() {
     }
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
-    // It does not get this.
+    // The replica never receives this write.
     net.tell(0, "SET a 1");
     assert_eq!(net.tell(0, "FAILOVER TO host 1 TIMEOUT 100 FORCE"), "+OK\r\n");
     net.cut(0);
-    // It is called by the next tick.
+    // The next tick connects to the new master.
     net.wait(0, 200);
     net.wait(0, 1);
     net.settle();

@@ -1,4 +1,5 @@
-//! Replicas without a connection that stays: those that call now and then, and those that are called.
+//! Replicas without a permanent outgoing connection: those that poll their master, and those that the master connects
+//! to.
 
 use crate::engine::simulation::Net;
 use crate::engine::tests::{ask, text};
@@ -19,7 +20,7 @@ fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
     net.collect();
     assert_eq!((net.connection_count(), net.ask(1, "GET a")), (0, "$1\r\n2\r\n".into()));
     assert_eq!(net.servers[0].replication.syncs, [1, 1, 0]);
-    // Who waits for something has it called at once, and keeps it there.
+    // `keep_link` connects at once, and keeps the connection open for the given time.
     net.ask(0, "SET a 3");
     let now = net.servers[1].keyspace.now();
     net.servers[1].replication.keep_link(1500, now);
@@ -46,7 +47,7 @@ fn a_master_that_does_not_say_how_far_it_is_is_left_when_it_is_silent() {
     assert_eq!(net.connection_count(), 0);
 }
 
-/// Has server 0 call server 1 and be followed by it; the session there.
+/// Connects server 0 to server 1 as its master. Returns the session on server 1.
 fn feed(net: &mut Net) -> u32 {
     let [master, replica] = [0, 1].map(|at| net.servers[at].open(false));
     net.connect((1, replica), (0, master));
@@ -70,13 +71,13 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     assert_eq!(net.digest(0), net.digest(1));
     assert_eq!(net.servers[1].replication.next_tick(net.servers[1].keyspace.now()), None, "time wakes nobody");
     let kept = net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session).unwrap();
-    // Half a command is nothing that can be kept.
+    // A session with a partial command cannot be serialized.
     net.servers[1].receive(session, b"*1\r\n$4\r\n");
     assert_eq!(net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session), None);
     net.servers[1].receive(session, b"PING\r\n");
     let later = net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session).unwrap();
     assert_ne!(kept, later);
-    // It wakes, and goes on; where the data is from another moment it does not.
+    // The session resumes only from a state that matches the replica's current offset.
     let again = net.servers[1].open(false);
     assert!(!net.servers[1].resume(again, &kept));
     assert!(net.servers[1].resume(again, &later));

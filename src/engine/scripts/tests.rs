@@ -1,7 +1,9 @@
+//! Tests of long-running scripts, the script cache, functions and logging from Lua.
+
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 
-/// Sends a script that takes several slices: it writes, counts, and writes again.
+/// Starts a script that runs for several time slices: it writes, runs `middle`, and writes again.
 fn begin_long(engine: &mut Engine, id: SessionId, middle: &str) {
     let script = format!("redis.call('set','a',1) {middle} redis.call('set','b',redis.call('time')[1]) return 'done'");
     assert_eq!(ask(engine, id, &format!("EVAL \"{script}\" 0")), "");

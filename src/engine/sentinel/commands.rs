@@ -1,4 +1,4 @@
-//! The commands that only a sentinel has, or has its own way.
+//! The SENTINEL command, and the Sentinel versions of INFO, PUBLISH and ROLE.
 
 use super::super::{Call, Engine, PowerHandler};
 use super::{shown, write_map};
@@ -154,7 +154,7 @@ crate::commands! {
 
 const NO_MASTER: Fault = Fault::Text("ERR No such master with that name");
 
-/// A word of a command.
+/// An argument as a string.
 fn word(call: &Call, at: usize) -> String {
     String::from_utf8_lossy(call.args.at(at)).into_owned()
 }
@@ -163,7 +163,7 @@ fn words(call: &Call, from: usize) -> Vec<String> {
     call.args.iter_from(from).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
-/// Runs what a command does, and then what follows from it.
+/// Runs a command on the state machine, and then carries out the requests that it produced.
 fn change(
     engine: &mut Engine,
     call: &mut Call,
@@ -171,12 +171,12 @@ fn change(
 ) -> Handled {
     let Some(sentinel) = engine.sentinel.at(engine.keyspace.now()) else { return Err(Fault::Syntax) };
     let result = run(sentinel, &mut call.reply());
-    // What is to be on the disk before the reply leaves is.
+    // This saves any changed state before the reply is sent.
     engine.serve_sentinel();
     result.map(|()| Outcome::Done)
 }
 
-/// The same for what concerns the master that is named.
+/// Like [`change`], for a subcommand whose first argument names a master.
 fn of_master(
     engine: &mut Engine,
     call: &mut Call,
@@ -272,7 +272,7 @@ fn config(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let pairs: Vec<(String, &str)> = words.chunks(2).map(|pair| (pair[0].to_ascii_lowercase(), &pair[1][..])).collect();
     let mut new_level = None;
-    // All fit, or none is set.
+    // The first pass only validates, so an invalid value changes nothing.
     change(engine, &mut call, |sentinel, reply| {
         for is_real in [false, true] {
             for (at, (name, value)) in pairs.iter().enumerate() {
@@ -301,7 +301,7 @@ fn config(engine: &mut Engine, mut call: Call) -> Handled {
     })?;
     if let Some(new) = new_level {
         level = new;
-        // It was looked at above.
+        // The level was validated above.
         let _ = engine.configure("loglevel", &[level.as_bytes()]);
     }
     Ok(Outcome::Done)
@@ -423,7 +423,7 @@ fn masters(engine: &mut Engine, mut call: Call) -> Handled {
     })
 }
 
-/// Answers what is known of a master's instances of one kind.
+/// Replies with the replicas or the other Sentinels of a master.
 fn list(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     of_master(engine, &mut call, |master, core, reply| {
         let is_shown = |who: &Instance| master.node(*who).kind == kind && master.node(*who).is_announced;

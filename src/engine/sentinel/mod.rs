@@ -1,4 +1,7 @@
-//! A sentinel as an engine: its clients are sessions, what it watches stands behind links. What it decides is [`crate::sentinel`]'s.
+//! Sentinel mode: connects the state machine in [`crate::sentinel`] to the engine.
+//!
+//!
+//! Clients are ordinary sessions. Monitored servers and other Sentinels are reached through outgoing links.
 
 mod commands;
 mod shown;
@@ -11,13 +14,13 @@ use crate::bytes::constant::{compare, find};
 use crate::resp::{Reply, ReplyScanner};
 use crate::sentinel::{Request, Sentinel};
 
-/// Whether this build can be one. Where it cannot, what follows from it is never asked for, and so left out.
+/// Whether this build supports Sentinel mode. If not, checking this constant lets the compiler remove the code.
 const IS_HERE: bool = cfg!(feature = "sentinel");
 
-/// Most bytes of a reply that a link may bring.
+/// A link is closed if an incomplete reply exceeds this many bytes.
 const LONGEST: usize = 1 << 20;
 
-/// The commands of others that a sentinel has, too.
+/// The ordinary commands that are also available in Sentinel mode.
 const SHARED: [&str; 11] = [
     "acl",
     "auth",
@@ -40,11 +43,11 @@ pub(super) struct SentinelMode {
 /// The state machine and its links.
 struct Watch {
     sentinel: Sentinel,
-    /// Its links by their numbers there, and as sessions here.
+    /// The state machine's number for each link, and the link's session.
     links: Vec<(u32, SessionId)>,
 }
 
-/// Whether a sentinel has a command that others have.
+/// Whether an ordinary command or subcommand is available in Sentinel mode.
 pub const fn has(name: &str) -> bool {
     let name = name.as_bytes();
     let container = if let Some(bar) = find(name, b'|') { name.split_at(bar).0 } else { name };
@@ -74,7 +77,7 @@ impl SentinelMode {
         Some(&mut watch.sentinel)
     }
 
-    /// Takes a line of the configuration file that begins with `sentinel`.
+    /// Applies a `sentinel` directive from the configuration file.
     pub(super) fn configure(&mut self, args: &[&[u8]], now: i64) -> Result<(), String> {
         let words: Vec<_> = args.iter().map(|word| String::from_utf8_lossy(word)).collect();
         let words: Vec<&str> = words.iter().map(|word| &word[..]).collect();
@@ -87,7 +90,7 @@ impl SentinelMode {
         self.watch.as_ref().filter(|_| IS_HERE).map(|watch| watch.sentinel.next_tick())
     }
 
-    /// Has the host write the configuration file; fine where there is none.
+    /// Asks the host to write the configuration file. Succeeds if the host has no such file.
     fn save(&mut self, host: &dyn Host, now: i64) -> Result<(), String> {
         let lines = self.at(now).map(|sentinel| sentinel.lines()).unwrap_or_default();
         match host.save_sentinel(&lines) {
@@ -96,7 +99,7 @@ impl SentinelMode {
         }
     }
 
-    /// One of the sentinel's links ended.
+    /// Reports a closed link to the state machine.
     pub(super) fn link_closed(&mut self, link: u32, now: i64) {
         if let Some(watch) = &mut self.watch {
             watch.links.retain(|(number, _)| *number != link);
@@ -106,7 +109,7 @@ impl SentinelMode {
         }
     }
 
-    /// The section of INFO.
+    /// The `sentinel` section of INFO.
     fn info(&mut self, host: &dyn Host, now: i64) -> String {
         let scripts = host.pending_scripts();
         let running = scripts.iter().filter(|script| script.is_running).count();
@@ -139,14 +142,14 @@ impl SentinelMode {
 }
 
 impl Engine {
-    /// Does what the sentinel wants done.
+    /// Carries out the state machine's pending requests.
     pub(super) fn serve_sentinel(&mut self) {
         loop {
             let requests = self.sentinel.at(self.keyspace.now()).map(Sentinel::requests).unwrap_or_default();
             if requests.is_empty() {
                 return;
             }
-            // Once, and before anybody is told: there is nothing older to write.
+            // Save before anything is sent. Once is enough, because it writes the latest state.
             if requests.contains(&Request::Save) {
                 if let Err(why) = self.sentinel.save(self.config.host(), self.keyspace.now()) {
                     self.config.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
@@ -196,7 +199,7 @@ impl Engine {
         }
     }
 
-    /// Takes what the host saw happen, as to a script: it is logged, and published unless it is of level 0.
+    /// Logs an event from the host, such as the result of a script, and publishes it unless its level is 0 (debug).
     pub fn tell_event(&mut self, level: u8, name: &str, text: &str) {
         self.config.log(level, format!("{name} {text}").as_bytes());
         if level > 0 {
@@ -204,7 +207,7 @@ impl Engine {
         }
     }
 
-    /// Takes what came through one of the sentinel's links.
+    /// Passes the complete replies that arrived on a link to the state machine.
     pub(super) fn receive_for_sentinel(&mut self, id: SessionId, input: &[u8]) {
         let Some(session) = self.sessions.get_mut(id) else { return };
         session.pending.extend_from_slice(input);

@@ -1,4 +1,4 @@
-//! What a sentinel tells of what it watches.
+//! Formats the state of monitored instances for SENTINEL MASTER, REPLICAS and SENTINELS, and for INFO.
 
 use crate::sentinel::{Core, Instance, Kind, Master, ReconfigState, Sentinel, Stage};
 use std::fmt::Write;
@@ -29,7 +29,7 @@ fn flags(master: &Master, who: Instance) -> String {
     flags.join(",")
 }
 
-/// All that is told of an instance.
+/// The fields that describe a master, a replica or another Sentinel.
 pub(super) fn instance(core: &Core, master: &Master, who: Instance) -> Vec<(&'static str, String)> {
     let (node, options) = (master.node(who), &master.options);
     let since = |at: i64| if at == 0 { 0 } else { core.now - at }.to_string();
@@ -94,7 +94,7 @@ pub(super) fn instance(core: &Core, master: &Master, who: Instance) -> Vec<(&'st
     fields
 }
 
-/// The section of INFO, for so many scripts that run or are to run.
+/// The `sentinel` section of INFO. `scripts` counts both running and queued scripts.
 pub(super) fn info(sentinel: &Sentinel, running: usize, scripts: usize) -> String {
     let core = &sentinel.core;
     let since = core.tilted.map_or(-1, |since| (core.now - since) / 1000);

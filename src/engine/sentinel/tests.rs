@@ -1,3 +1,5 @@
+//! Tests of the commands, configuration file and links of an engine in Sentinel mode.
+
 use crate::engine::tests::{ask, text};
 use crate::engine::{Engine, Host, HostResult, SessionId, Setup};
 use std::cell::RefCell;
@@ -16,7 +18,7 @@ impl Host for Recorder {
     }
 }
 
-/// A sentinel that watches a master, and its client.
+/// A Sentinel that monitors one master, and a client.
 fn watching() -> (Engine, SessionId) {
     let mut engine = Engine::new(crate::catalog::table_of(true), Setup { now_us: 1_000_000_000, ..Setup::default() });
     engine.config.set_host(Box::new(Recorder));
@@ -60,7 +62,7 @@ fn a_vote_is_on_the_disk_before_it_is_answered_and_is_given_once() {
     let session = engine.sessions.get_mut(client).unwrap();
     session.resp3 = false;
     engine.receive(client, format!("{}\r\n", vote(&one, 5)).as_bytes());
-    // Nothing was handed to the host yet.
+    // The reply has not been sent yet.
     let saved = SAVED.take();
     assert!(saved.last().is_some_and(|text| text.contains("leader-epoch m 5") && text.contains("current-epoch 5")));
     assert_eq!(text(&mut engine, client), reply(&one, 5));
