@@ -17,7 +17,7 @@ fn hello_switches_the_protocol_of_its_own_reply() {
 }
 
 #[test]
-fn a_password_keeps_strangers_out() {
+fn requirepass_rejects_unauthenticated_clients() {
     let mut engine = engine();
     engine.configure("requirepass", &[b"secret"]).unwrap();
     let id = engine.open(false);
@@ -37,7 +37,7 @@ fn a_password_keeps_strangers_out() {
 }
 
 #[test]
-fn reset_forgets_what_a_connection_gathered() {
+fn reset_clears_the_connection_state() {
     let mut engine = engine();
     let id = engine.open(false);
     for line in ["CLIENT SETNAME bob", "SELECT 3", "WATCH k", "SUBSCRIBE c", "SSUBSCRIBE c"] {
@@ -52,7 +52,7 @@ fn reset_forgets_what_a_connection_gathered() {
 }
 
 #[test]
-fn quit_answers_and_closes() {
+fn quit_replies_and_closes() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.receive(id, b"QUIT\r\nPING\r\n");
@@ -62,7 +62,7 @@ fn quit_answers_and_closes() {
 }
 
 #[test]
-fn select_refuses_what_is_no_database() {
+fn select_rejects_invalid_indexes() {
     let mut engine = engine();
     let id = engine.open(false);
     assert_eq!(ask(&mut engine, id, "SELECT 16"), "-ERR DB index is out of range\r\n");

@@ -15,7 +15,7 @@ const VALUES: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn every_type_has_the_digest_that_a_redis_server_answers() {
+fn every_type_has_the_same_digest_as_in_redis() {
     let mut engine = engine();
     engine.configure("enable-debug-command", &[b"yes"]).unwrap();
     let id = engine.open(false);
@@ -27,7 +27,7 @@ fn every_type_has_the_digest_that_a_redis_server_answers() {
 }
 
 #[test]
-fn the_digest_of_all_data_knows_databases_and_expiries_of_fields() {
+fn the_dataset_digest_covers_databases_and_field_expiration() {
     let mut engine = engine();
     engine.configure("enable-debug-command", &[b"yes"]).unwrap();
     let id = engine.open(false);

@@ -3,7 +3,7 @@
 use crate::engine::tests::{ask, engine, text};
 
 #[test]
-fn a_session_is_the_same_again_in_another_engine() {
+fn a_session_resumes_unchanged_in_another_engine() {
     let mut engine = engine();
     let id = engine.open(false);
     for line in [
@@ -22,7 +22,7 @@ fn a_session_is_the_same_again_in_another_engine() {
     let (again, sender) = (other.open(false), other.open(false));
     assert!(other.resume(again, &bytes));
     assert_eq!(other.sessions.remember(&other.acl, &other.replication, again).unwrap(), bytes);
-    assert_eq!(text(&mut other, again), "", "nothing is told twice");
+    assert_eq!(text(&mut other, again), "", "subscriptions are not confirmed again");
     let info = ask(&mut other, again, "CLIENT INFO");
     for part in ["name=ada", "db=3", "resp=3", "sub=2", "psub=1", "ssub=1", "user=default"] {
         assert!(info.contains(part), "{part}: {info}");
@@ -36,7 +36,7 @@ fn a_session_is_the_same_again_in_another_engine() {
 }
 
 #[test]
-fn what_cannot_be_made_again_is_not_remembered() {
+fn a_session_with_unrestorable_state_is_not_serialized() {
     for line in ["MULTI", "WATCH a", "BLPOP a 0", "CLIENT TRACKING ON", "MONITOR", "CLIENT REPLY OFF", "*1\r\n$4\r\nPI"]
     {
         let mut engine = engine();

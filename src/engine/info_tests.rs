@@ -8,7 +8,7 @@ fn field(text: &str, name: &str) -> Option<String> {
 }
 
 #[test]
-fn sections_come_in_order_and_as_asked() {
+fn info_returns_the_requested_sections_in_order() {
     let mut engine = engine();
     let id = engine.open(false);
     let titles = |text: &str| {
@@ -31,7 +31,7 @@ fn sections_come_in_order_and_as_asked() {
 }
 
 #[test]
-fn figures_are_true() {
+fn info_counters_match_the_commands_that_ran() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     for line in ["SET k v", "SET l v", "GET k", "GET nothing", "WATCH l", "FOO", "HSET k f v", "SELECT 99"] {
@@ -59,7 +59,7 @@ fn figures_are_true() {
     ] {
         assert_eq!(field(&text, name).as_deref(), Some(value), "{name} in {text}");
     }
-    assert_eq!(field(&text, "used_memory"), None, "nobody said how much");
+    assert_eq!(field(&text, "used_memory"), None, "the host reports no memory usage");
     assert_eq!(field(&text, "run_id").unwrap().len(), 40);
     engine.memory.set_source(
         &mut engine.keyspace,
@@ -77,7 +77,7 @@ fn figures_are_true() {
 }
 
 #[test]
-fn commands_stopped_by_a_gate_are_counted_as_rejected() {
+fn commands_that_fail_admission_are_counted_as_rejected() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "GET");

@@ -4,7 +4,7 @@ use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 
 /// An engine with DEBUG enabled, and a client.
-fn asking() -> (Engine, SessionId) {
+fn debug_engine() -> (Engine, SessionId) {
     let mut engine = engine();
     engine.configure("enable-debug-command", &[b"yes"]).unwrap();
     let client = engine.open(false);
@@ -18,12 +18,12 @@ fn dialed(engine: &mut Engine) -> (SessionId, (String, u16)) {
             return (id, address);
         }
     }
-    panic!("nothing is to be dialed")
+    panic!("no session wants to connect")
 }
 
 #[test]
-fn another_server_is_asked_and_the_client_goes_on_behind_its_reply() {
-    let ((mut here, client), mut there) = (asking(), engine());
+fn a_pipeline_continues_after_the_remote_reply() {
+    let ((mut here, client), mut there) = (debug_engine(), engine());
     assert_eq!(ask(&mut here, client, "DEBUG LINK other 6379 RPUSH list a b\r\nPING"), "");
     let (link, address) = dialed(&mut here);
     assert_eq!(address, ("other".into(), 6379));
@@ -39,24 +39,24 @@ fn another_server_is_asked_and_the_client_goes_on_behind_its_reply() {
 }
 
 #[test]
-fn a_link_that_ends_too_early_or_talks_nonsense_is_an_error_for_who_asked() {
-    let (mut engine, client) = asking();
-    for nonsense in [None, Some(b"HTTP/1.1 400 Bad Request\r\n")] {
+fn a_truncated_or_invalid_remote_reply_is_an_io_error() {
+    let (mut engine, client) = debug_engine();
+    for garbage in [None, Some(b"HTTP/1.1 400 Bad Request\r\n")] {
         assert_eq!(ask(&mut engine, client, "DEBUG LINK other 6379 PING"), "");
         let (link, _) = dialed(&mut engine);
-        match nonsense {
+        match garbage {
             Some(bytes) => engine.receive(link, bytes),
             None => engine.receive(link, b"+PO"),
         }
-        assert_eq!(engine.sessions.is_to_close(link), nonsense.is_some());
+        assert_eq!(engine.sessions.is_to_close(link), garbage.is_some());
         engine.close(link);
         assert!(text(&mut engine, client).starts_with("-IOERR "));
     }
 }
 
 #[test]
-fn a_link_is_given_up_when_nobody_waits_for_it() {
-    let (mut engine, client) = asking();
+fn a_link_closes_when_its_client_disconnects() {
+    let (mut engine, client) = debug_engine();
     ask(&mut engine, client, "DEBUG LINK other 6379 PING");
     let (link, _) = dialed(&mut engine);
     engine.close(client);

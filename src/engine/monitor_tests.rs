@@ -12,7 +12,7 @@ fn a_line_is_printable_whatever_the_argument() {
 }
 
 #[test]
-fn who_is_gone_is_shown_nothing() {
+fn a_disconnected_monitor_is_removed() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     assert_eq!(ask(&mut engine, a, "MONITOR"), "+OK\r\n");

@@ -18,7 +18,7 @@ const STORE: Store = Store {
 };
 
 /// An engine with an empty store, and a client.
-fn kept(config: &[(&str, &str)]) -> (Engine, SessionId) {
+fn persistent_engine(config: &[(&str, &str)]) -> (Engine, SessionId) {
     let mut engine = engine();
     engine.expect_store();
     for (name, value) in config {
@@ -45,7 +45,7 @@ fn settle(engine: &mut Engine) {
 #[test]
 fn a_snapshot_leaves_most_ticks_to_clients_that_send_commands() {
     let ticks = |is_busy: bool| {
-        let (mut engine, a) = kept(&[]);
+        let (mut engine, a) = persistent_engine(&[]);
         (0..20_000).for_each(|key| drop(ask(&mut engine, a, &format!("SET key:{key} value:{key}"))));
         ask(&mut engine, a, "BGSAVE");
         let is_done = |_: &u32| {
@@ -67,8 +67,8 @@ fn a_snapshot_leaves_most_ticks_to_clients_that_send_commands() {
 }
 
 #[test]
-fn snapshots_are_begun_scheduled_and_refused_in_redis_words() {
-    let (mut engine, a) = kept(&[]);
+fn snapshots_are_started_scheduled_and_rejected_with_the_replies_of_redis() {
+    let (mut engine, a) = persistent_engine(&[]);
     assert_eq!(ask(&mut engine, a, "BGSAVE NOW"), "-ERR syntax error\r\n");
     assert_eq!(ask(&mut engine, a, "BGSAVE"), "+Background saving started\r\n");
     assert_eq!(ask(&mut engine, a, "BGSAVE"), "-ERR Background save already in progress\r\n");
@@ -86,8 +86,8 @@ fn snapshots_are_begun_scheduled_and_refused_in_redis_words() {
 }
 
 #[test]
-fn waitaof_answers_when_the_log_is_durable_and_save_when_the_snapshot_is_named() {
-    let (mut engine, a) = kept(&[("appendonly", "yes"), ("appendfsync", "no")]);
+fn waitaof_replies_when_the_log_is_durable_and_save_when_the_manifest_is_written() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes"), ("appendfsync", "no")]);
     ask(&mut engine, a, "SET a 1");
     assert_eq!(ask(&mut engine, a, "WAITAOF 0 0 0"), "*2\r\n:0\r\n:0\r\n");
     assert_eq!(ask(&mut engine, a, "WAITAOF 1 0 0"), "");
@@ -100,8 +100,8 @@ fn waitaof_answers_when_the_log_is_durable_and_save_when_the_snapshot_is_named()
 }
 
 #[test]
-fn a_save_that_fails_answers_err_and_refuses_writes_until_one_succeeds() {
-    let (mut engine, a) = kept(&[("save", "900 1")]);
+fn a_failed_save_returns_an_error_and_rejects_writes_until_one_succeeds() {
+    let (mut engine, a) = persistent_engine(&[("save", "900 1")]);
     ask(&mut engine, a, "SET a 1");
     assert_eq!(ask(&mut engine, a, "SAVE"), "");
     assert!(engine.next_write(0).is_some());
@@ -117,7 +117,7 @@ fn a_save_that_fails_answers_err_and_refuses_writes_until_one_succeeds() {
 
 #[test]
 fn a_save_that_lacked_memory_refuses_no_writes_after_a_later_rewrite() {
-    let (mut engine, a) = kept(&[("save", "900 1")]);
+    let (mut engine, a) = persistent_engine(&[("save", "900 1")]);
     ask(&mut engine, a, "SET a 1");
     crate::memory::tests::LARGEST.set(1000);
     let mut reply = ask(&mut engine, a, "SAVE");
@@ -145,8 +145,8 @@ fn until_the_manifest(engine: &mut Engine) {
 }
 
 #[test]
-fn a_snapshot_that_the_store_is_about_to_name_is_not_taken_for_the_one_that_save_asks_for() {
-    let (mut engine, a) = kept(&[]);
+fn save_is_not_completed_by_the_manifest_of_an_earlier_snapshot() {
+    let (mut engine, a) = persistent_engine(&[]);
     ask(&mut engine, a, "SET a 1");
     ask(&mut engine, a, "BGREWRITEAOF");
     until_the_manifest(&mut engine);
@@ -161,8 +161,8 @@ fn a_snapshot_that_the_store_is_about_to_name_is_not_taken_for_the_one_that_save
 }
 
 #[test]
-fn a_log_that_begins_anew_does_not_wait_for_what_the_last_one_had_under_way() {
-    let (mut engine, a) = kept(&[("appendonly", "yes")]);
+fn a_restarted_log_does_not_wait_for_writes_of_the_previous_log() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes")]);
     ask(&mut engine, a, "SET a 1");
     assert!(engine.next_write(0).is_some());
     ask(&mut engine, a, "CONFIG SET appendonly no");
@@ -175,8 +175,8 @@ fn a_log_that_begins_anew_does_not_wait_for_what_the_last_one_had_under_way() {
 }
 
 #[test]
-fn a_wait_for_the_log_that_timed_out_leaves_nothing_for_the_next_one() {
-    let (mut engine, a) = kept(&[("appendonly", "yes"), ("appendfsync", "no")]);
+fn a_timed_out_waitaof_does_not_affect_the_next_one() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes"), ("appendfsync", "no")]);
     ask(&mut engine, a, "SET a 1");
     assert_eq!(ask(&mut engine, a, "WAITAOF 1 0 5"), "");
     let write = engine.next_write(0);
@@ -194,8 +194,8 @@ fn a_wait_for_the_log_that_timed_out_leaves_nothing_for_the_next_one() {
 }
 
 #[test]
-fn a_save_that_is_unblocked_answers_null() {
-    let (mut engine, a) = kept(&[]);
+fn an_unblocked_save_returns_null() {
+    let (mut engine, a) = persistent_engine(&[]);
     let b = engine.open(false);
     let id = ask(&mut engine, a, "CLIENT ID").trim_matches([':', '\r', '\n']).to_owned();
     assert_eq!(ask(&mut engine, a, "SAVE"), "");
@@ -211,8 +211,8 @@ fn next(engine: &mut Engine, flushing: u32) -> Option<(Vec<String>, bool)> {
 }
 
 #[test]
-fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebody_waits_for_it() {
-    let (mut engine, a) = kept(&[("appendonly", "yes"), ("appendfsync", "everysec")]);
+fn syncs_are_delayed_while_snapshot_objects_flush_unless_a_client_waits() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes"), ("appendfsync", "everysec")]);
     ask(&mut engine, a, "SET a 1");
     settle(&mut engine);
     ask(&mut engine, a, "BGSAVE");
@@ -220,10 +220,10 @@ fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebo
         engine.tick();
     }
     assert_eq!(next(&mut engine, 0), Some((Vec::new(), true)), "the log's sync, before its next segment");
-    assert_eq!(next(&mut engine, 4), None, "enough is on its way");
+    assert_eq!(next(&mut engine, 4), None, "too many objects are in flight");
     let (names, durable) = next(&mut engine, 3).unwrap();
     assert!(names[0].starts_with("chunk/") && !durable);
-    assert_eq!(next(&mut engine, 1), None, "all chunks are to be there before the manifest");
+    assert_eq!(next(&mut engine, 1), None, "all chunks must be stored before the manifest");
     // The log is still written meanwhile. Only its sync is delayed.
     ask(&mut engine, a, "SET a 2");
     let (names, durable) = next(&mut engine, 1).unwrap();
@@ -247,7 +247,7 @@ fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebo
 }
 
 #[test]
-fn a_store_that_is_not_fit_for_a_log_gets_none() {
+fn appendonly_is_rejected_if_the_store_supports_no_log() {
     let mut engine = engine();
     engine.expect_store();
     let mut recovery = engine.begin_recovery(Store { logs: false, eventual: true, ..STORE }, Vec::new(), Mode::Refuse);
@@ -261,8 +261,8 @@ fn a_store_that_is_not_fit_for_a_log_gets_none() {
 }
 
 #[test]
-fn a_log_that_goes_on_while_it_is_rewritten_counts_what_came_meanwhile() {
-    let (mut engine, a) = kept(&[("appendonly", "yes"), ("appendfsync", "always")]);
+fn the_log_size_includes_writes_during_a_rewrite() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes"), ("appendfsync", "always")]);
     let bytes = |engine: &mut Engine| {
         let info = ask(engine, a, "INFO persistence");
         let field = |name: &str| -> u64 {
@@ -278,7 +278,7 @@ fn a_log_that_goes_on_while_it_is_rewritten_counts_what_came_meanwhile() {
     ask(&mut engine, a, "SET b 1");
     while next(&mut engine, 0).is_some() {}
     settle(&mut engine);
-    assert!(bytes(&mut engine) > 0, "the second SET stands behind the snapshot");
+    assert!(bytes(&mut engine) > 0, "the second SET follows the snapshot");
     ask(&mut engine, a, "BGREWRITEAOF");
     settle(&mut engine);
     assert_eq!(bytes(&mut engine), 0);
@@ -286,7 +286,7 @@ fn a_log_that_goes_on_while_it_is_rewritten_counts_what_came_meanwhile() {
 
 #[test]
 fn shutdown_save_writes_a_snapshot_beside_the_log() {
-    let (mut engine, a) = kept(&[("appendonly", "yes")]);
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes")]);
     let saved = |engine: &mut Engine| {
         let goal = engine.request_durable(Erase::Nothing);
         for _ in 0..50 {
@@ -308,8 +308,8 @@ fn shutdown_save_writes_a_snapshot_beside_the_log() {
 }
 
 #[test]
-fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
-    let (mut engine, a) = kept(&[("appendonly", "yes"), ("appendfsync", "always")]);
+fn all_data_is_rewritten_after_the_store_was_emptied() {
+    let (mut engine, a) = persistent_engine(&[("appendonly", "yes"), ("appendfsync", "always")]);
     ask(&mut engine, a, "SET a 1");
     settle(&mut engine);
     ask(&mut engine, a, "SET b 2");
@@ -345,7 +345,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
 }
 
 /// Applies all writes to an in-memory store.
-fn keep(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) {
+fn write_to_store(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) {
     for _ in 0..50 {
         while let Some(write) = engine.next_write(0) {
             for (operation, name, bytes) in write.operations {
@@ -369,7 +369,7 @@ fn reopened(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) -> (Engi
 
 /// Like [`reopened`], but the new engine is a replica of `master`, unless that is empty.
 fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, master: &[u8]) -> (Engine, SessionId) {
-    keep(engine, store);
+    write_to_store(engine, store);
     let mut next = self::engine();
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();
@@ -384,7 +384,7 @@ fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, ma
 }
 
 #[test]
-fn functions_are_kept_by_the_log_and_by_snapshots() {
+fn functions_persist_in_the_log_and_in_snapshots() {
     let load = |name: &str| {
         let program = format!("redis.register_function('{name}', function() return '{name}' end)");
         format!("FUNCTION LOAD \"#!lua name={name}\\n{program}\"")
@@ -406,7 +406,7 @@ fn functions_are_kept_by_the_log_and_by_snapshots() {
 }
 
 #[test]
-fn who_was_a_master_meanwhile_does_not_go_on_with_the_old_stream() {
+fn a_replica_that_restarted_as_a_master_does_not_resume_its_old_stream() {
     let mut store = BTreeMap::new();
     let (mut engine, _) = reopened_after(&mut engine(), &mut store, b"host 1");
     engine.tick();
@@ -417,14 +417,14 @@ fn who_was_a_master_meanwhile_does_not_go_on_with_the_old_stream() {
     let history = "a".repeat(40);
     let file = crate::rdb::file::FileWriter::for_replicas(0)
         .next(&self::engine().keyspace, usize::MAX)
-        .expect("there is room");
+        .expect("enough memory");
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {history} 0\r\n${}\r\n", file.len());
     engine.receive(link.unwrap(), &[head.as_bytes(), &file].concat());
-    keep(&mut engine, &mut store);
+    write_to_store(&mut engine, &mut store);
     engine.receive(link.unwrap(), b"SET a 1\r\n");
     let follows = |engine: &Engine| engine.info(|name| name == "replication").contains(&history);
     let (mut engine, _) = reopened_after(&mut engine, &mut store, b"host 1");
-    assert!(follows(&engine), "it goes on where it was");
+    assert!(follows(&engine), "it resumes the old stream");
     let (mut engine, a) = reopened(&mut engine, &mut store);
     assert_eq!(ask(&mut engine, a, "GET a\r\nSET b 1"), "$1\r\n1\r\n+OK\r\n");
     let (engine, _) = reopened_after(&mut engine, &mut store, b"host 1");
@@ -432,7 +432,7 @@ fn who_was_a_master_meanwhile_does_not_go_on_with_the_old_stream() {
 }
 
 #[test]
-fn while_a_keyspace_is_read_back_others_are_told_that_it_loads() {
+fn commands_get_a_loading_error_during_recovery() {
     let mut engine = engine();
     engine.configure("maxmemory", &[b"1"]).unwrap();
     let a = engine.open(false);

@@ -33,7 +33,7 @@ fn messages_reach_channels_patterns_and_shards_in_both_protocols() {
 }
 
 #[test]
-fn unsubscribing_from_everything_names_each_or_says_null() {
+fn unsubscribe_without_arguments_reports_each_channel_or_null() {
     let mut engine = engine();
     let a = engine.open(false);
     assert_eq!(ask(&mut engine, a, "UNSUBSCRIBE"), "*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n");

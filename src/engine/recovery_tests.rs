@@ -97,7 +97,7 @@ fn large_values_reopen_from_the_log_and_from_a_snapshot() {
 }
 
 #[test]
-fn a_snapshot_keeps_its_instant_while_large_values_and_one_slot_are_written() {
+fn a_snapshot_stays_consistent_while_large_values_and_one_slot_are_written() {
     let ((mut disk, mut engine), mut rng) = (Disk::create(SMALL_OBJECTS), Rng::new(2));
     fill(&mut engine, &mut rng);
     (0..5000).for_each(|n| drop(run(&mut engine, &format!("SET {{tag}}{n}"), &[&noise(&mut rng, 200)])));

@@ -3,7 +3,7 @@
 use crate::engine::tests::{ask, engine, text};
 
 #[test]
-fn time_is_the_instant_that_was_handed_in() {
+fn time_returns_the_clock_that_the_host_set() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.set_clock(1_700_000_000_000_123);
@@ -12,7 +12,7 @@ fn time_is_the_instant_that_was_handed_in() {
 }
 
 #[test]
-fn shutdown_is_a_wish_that_can_be_taken_back() {
+fn a_requested_shutdown_can_be_aborted() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     for line in ["SHUTDOWN foo", "SHUTDOWN SAVE NOSAVE", "SHUTDOWN ABORT NOW"] {
@@ -28,10 +28,10 @@ fn shutdown_is_a_wish_that_can_be_taken_back() {
 }
 
 #[test]
-fn a_shutdown_whose_writes_fail_is_called_off_and_answered_unless_it_is_by_force() {
+fn a_shutdown_whose_writes_fail_is_aborted_with_an_error_unless_forced() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
-    assert!(engine.refuse_shutdown(), "a signal of the host's is called off as well");
+    assert!(engine.refuse_shutdown(), "a shutdown by signal is aborted too");
     assert_eq!(ask(&mut engine, a, "SHUTDOWN"), "");
     assert!(engine.refuse_shutdown() && !engine.shutdown.is_requested());
     assert_eq!(text(&mut engine, a), "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
@@ -41,11 +41,11 @@ fn a_shutdown_whose_writes_fail_is_called_off_and_answered_unless_it_is_by_force
     assert_eq!(text(&mut engine, a), "");
     assert_eq!(ask(&mut engine, b, "SHUTDOWN ABORT"), "+OK\r\n");
     assert!(engine.refuse_shutdown());
-    assert_eq!(text(&mut engine, a), "", "its wish was taken back before");
+    assert_eq!(text(&mut engine, a), "", "its request was already aborted");
 }
 
 #[test]
-fn lolwut_names_the_version_and_leaves_chance_alone() {
+fn lolwut_shows_the_version_and_does_not_advance_the_rng() {
     let mut engine = engine();
     let id = engine.open(false);
     let mut untouched = engine.keyspace.rng.clone();
@@ -55,7 +55,7 @@ fn lolwut_names_the_version_and_leaves_chance_alone() {
 }
 
 #[test]
-fn debug_is_closed_until_it_is_opened() {
+fn debug_requires_enable_debug_command() {
     let mut engine = engine();
     let (near, far, inside) = (engine.open(false), engine.open(false), engine.open(true));
     engine.sessions.get_mut(near).unwrap().address = "127.0.0.1:5".into();
@@ -71,7 +71,7 @@ fn debug_is_closed_until_it_is_opened() {
 }
 
 #[test]
-fn debug_helps_tests() {
+fn debug_subcommands_inspect_and_change_state() {
     let mut engine = engine();
     engine.configure("enable-debug-command", &[b"yes"]).unwrap();
     let id = engine.open(false);
@@ -108,7 +108,7 @@ fn debug_helps_tests() {
 }
 
 #[test]
-fn help_is_written_from_the_table() {
+fn help_is_generated_from_the_command_table() {
     let mut engine = engine();
     let id = engine.open(false);
     for container in ["CLIENT", "CONFIG", "PUBSUB"] {

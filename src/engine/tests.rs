@@ -67,7 +67,7 @@ fn effects_are_numbered_and_a_transaction_is_one_unit() {
 }
 
 #[test]
-fn a_unit_within_a_unit_is_one_with_it() {
+fn a_nested_unit_merges_into_the_outer_one() {
     let mut engine = engine();
     engine.record_effects(true);
     let id = engine.open(false);
@@ -86,7 +86,7 @@ fn a_unit_within_a_unit_is_one_with_it() {
 }
 
 #[test]
-fn a_pipeline_sent_whole_is_answered_piece_by_piece() {
+fn a_large_pipeline_runs_as_its_replies_are_read() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.receive(id, format!("SET k {}\r\n", "x".repeat(60000)).as_bytes());
@@ -132,7 +132,7 @@ fn a_client_that_never_reads_is_bounded() {
 }
 
 #[test]
-fn whatever_changes_a_key_moves_its_version_and_reading_it_does_not() {
+fn writes_change_the_version_of_a_key_and_reads_do_not() {
     let mut engine = engine();
     let id = engine.open(false);
     let set = "SET k v";
@@ -182,7 +182,7 @@ fn whatever_changes_a_key_moves_its_version_and_reading_it_does_not() {
 }
 
 #[test]
-fn a_key_that_stands_where_the_one_before_stood_is_found_at_its_own_place() {
+fn different_keys_in_a_reused_buffer_are_not_confused() {
     let mut engine = engine();
     let id = engine.open(true);
     let mut out = Vec::new();
@@ -203,7 +203,7 @@ fn a_key_that_stands_where_the_one_before_stood_is_found_at_its_own_place() {
 }
 
 #[test]
-fn expired_keys_stay_a_small_part_of_what_is_in_memory() {
+fn expired_keys_stay_a_small_fraction_of_stored_keys() {
     let mut engine = engine();
     let id = engine.open(true);
     let mut rng = crate::bytes::Rng::new(7);

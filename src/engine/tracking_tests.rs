@@ -11,7 +11,7 @@ fn tracker(engine: &mut Engine, options: &str) -> SessionId {
 }
 
 #[test]
-fn the_changes_of_one_input_are_told_together() {
+fn invalidations_of_one_pipeline_are_batched() {
     let mut engine = engine();
     let a = tracker(&mut engine, "BCAST");
     let b = engine.open(false);
@@ -20,7 +20,7 @@ fn the_changes_of_one_input_are_told_together() {
 }
 
 #[test]
-fn keys_that_expire_unseen_are_told_too() {
+fn active_expiration_sends_invalidations() {
     let mut engine = engine();
     let a = tracker(&mut engine, "");
     ask(&mut engine, a, "SET k 1 PX 10");
@@ -48,7 +48,7 @@ fn nothing_is_recorded_without_trackers_nor_left_behind_by_them() {
 }
 
 #[test]
-fn whoever_gets_the_place_of_one_that_is_gone_hears_nothing() {
+fn a_reused_session_id_gets_no_stale_invalidations() {
     let mut engine = engine();
     let (a, b) = (tracker(&mut engine, ""), tracker(&mut engine, ""));
     ask(&mut engine, b, "GET k");
@@ -73,7 +73,7 @@ fn the_table_stays_near_its_limit() {
 }
 
 #[test]
-fn clients_are_marked_in_the_list() {
+fn client_info_shows_tracking_flags() {
     let mut engine = engine();
     let a = tracker(&mut engine, "BCAST");
     let b = engine.open(false);

@@ -3,7 +3,7 @@
 use crate::engine::tests::{ask, engine, text};
 
 #[test]
-fn a_wait_ends_in_time_and_input_goes_on() {
+fn wait_times_out_and_the_pipeline_continues() {
     let mut engine = engine();
     let id = engine.open(false);
     assert_eq!(ask(&mut engine, id, "WAIT 1 50\r\nWAITAOF 0 2 10\r\nPING"), "");

@@ -29,14 +29,14 @@ impl User {
             return Ok(());
         }
         let mut keys = None;
-        let mut heaviest = (Reason::Command, 0);
+        let mut reported = (Reason::Command, 0);
         for selector in &self.selectors {
             match selector.check(command, args, &mut keys) {
                 Ok(()) => return Ok(()),
-                Err(denial) => heaviest = heaviest.max(denial),
+                Err(denial) => reported = reported.max(denial),
             }
         }
-        Err(heaviest)
+        Err(reported)
     }
 
     /// Whether a selector allows both the command and all keys. Commands that build key names from patterns need this.
@@ -81,12 +81,12 @@ impl Selector {
         }
         if !self.all_keys {
             for &(at, reads, writes) in keys.get_or_insert_with(|| keys_of(command, args)).iter() {
-                let fits = self.keys.iter().any(|known| {
+                let is_allowed = self.keys.iter().any(|known| {
                     (known.read || !reads)
                         && (known.write || !writes)
                         && glob::matches(&known.pattern, args.at(at), false)
                 });
-                if !fits {
+                if !is_allowed {
                     return Err((Reason::Key, at));
                 }
             }
@@ -112,7 +112,7 @@ pub(crate) fn allows_channel(allowed: &[Box<[u8]>], name: &[u8], is_pattern: boo
 /// The keys of a command. Returns none if the arguments are malformed, because the command will reject them itself.
 fn keys_of(command: Command, args: Args) -> Vec<KeyUse> {
     let mut keys = Vec::new();
-    let sound = command.spec.visit_keys(args, &mut |at, declared| {
+    let is_valid = command.spec.visit_keys(args, &mut |at, declared| {
         let has = |wanted: &str| declared.split('.').any(|flag| flag == wanted);
         if has("not_key") {
             return;
@@ -126,7 +126,7 @@ fn keys_of(command: Command, args: Args) -> Vec<KeyUse> {
         };
         keys.push((at, reads, writes));
     });
-    if !sound {
+    if !is_valid {
         keys.clear();
     }
     keys

@@ -130,7 +130,7 @@ crate::commands! {
 }
 
 /// The longest password that ACL GENPASS generates, in bits.
-const MOST_BITS: i64 = 4096;
+const MAX_GENPASS_BITS: i64 = 4096;
 
 fn cat(engine: &mut Engine, mut call: Call) -> Handled {
     let names: Vec<&str> = match (call.args.len(), call.args.get(2)) {
@@ -160,8 +160,8 @@ fn deluser(engine: &mut Engine, mut call: Call) -> Handled {
     engine.config.store_changes(&existing.map(|name| directive::change(name, None)).collect::<Vec<_>>())?;
     let mut removed = 0;
     for name in names {
-        let Some(cut_off) = engine.acl.remove_user(&engine.sessions, name) else { continue };
-        engine.log_out(Some(call.session), cut_off);
+        let Some(revoked) = engine.acl.remove_user(&engine.sessions, name) else { continue };
+        engine.log_out(Some(call.session), revoked);
         removed += 1;
     }
     call.reply().count(removed);
@@ -195,10 +195,10 @@ fn genpass(engine: &mut Engine, mut call: Call) -> Handled {
         (3, Some(bits)) => parse_i64(bits).ok_or(Fault::NotInteger)?,
         _ => return Err(Fault::bad_subcommand(call.args)),
     };
-    if !(1..=MOST_BITS).contains(&bits) {
+    if !(1..=MAX_GENPASS_BITS).contains(&bits) {
         return Err(Fault::made(format!(
             "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to \
-             {MOST_BITS}"
+             {MAX_GENPASS_BITS}"
         )));
     }
     let fill = engine
@@ -208,10 +208,10 @@ fn genpass(engine: &mut Engine, mut call: Call) -> Handled {
         .ok_or(Fault::Text("ERR ACL GENPASS requires a secure random source, which the host did not provide"))?;
     // Each hexadecimal digit encodes four bits.
     let digits = (bits as usize).div_ceil(4);
-    let mut chance = vec![0; digits.div_ceil(2)];
-    fill(&mut chance);
-    let mut text = Vec::with_capacity(chance.len() * 2);
-    write_hex(&mut text, &chance);
+    let mut random_bytes = vec![0; digits.div_ceil(2)];
+    fill(&mut random_bytes);
+    let mut text = Vec::with_capacity(random_bytes.len() * 2);
+    write_hex(&mut text, &random_bytes);
     call.reply().bulk(&text[..digits]);
     Ok(Outcome::Done)
 }
@@ -278,8 +278,8 @@ fn setuser(engine: &mut Engine, mut call: Call) -> Handled {
     engine.make_room_for_text(engine.acl.bytes_of(call.args.at(2)) + call.args.size())?;
     let user = engine.acl.with_rules(&engine.table, call.args.at(2), call.args.iter_from(3))?;
     engine.config.store_changes(&[directive::change(call.args.at(2), Some(&user))])?;
-    let cut_off = engine.acl.put_user(&mut engine.sessions, call.args.at(2), user);
-    engine.log_out(Some(call.session), cut_off);
+    let revoked = engine.acl.put_user(&mut engine.sessions, call.args.at(2), user);
+    engine.log_out(Some(call.session), revoked);
     call.reply().ok();
     Ok(Outcome::Done)
 }

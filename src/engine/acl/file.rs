@@ -1,6 +1,6 @@
 //! ACL SAVE and ACL LOAD. The host reads and writes the ACL file: see [`crate::engine::Host`].
 
-use super::rules::{merge_brackets, RuleFault, User};
+use super::rules::{merge_selectors, RuleFault, User};
 use super::{Acl, DEFAULT_NAME};
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, HostError, SessionId, Sessions, Table};
@@ -42,8 +42,8 @@ pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
             "ERR {errors}WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
         ))
     })?;
-    let cut_off = engine.acl.replace_users(&mut engine.sessions, &engine.table, users);
-    engine.log_out(Some(call.session), cut_off);
+    let revoked = engine.acl.replace_users(&mut engine.sessions, &engine.table, users);
+    engine.log_out(Some(call.session), revoked);
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -83,7 +83,7 @@ impl Acl {
     }
 
     fn read_user<'a>(&self, table: &Table, words: impl Iterator<Item = &'a [u8]>) -> Result<User, String> {
-        let words = merge_brackets(words).map_err(|_| "Unmatched parenthesis in selector definition".to_owned())?;
+        let words = merge_selectors(words).map_err(|_| "Unmatched parenthesis in selector definition".to_owned())?;
         let mut user = User::new(self.all_channels);
         for word in words {
             user.apply(table, &word, self.all_channels).map_err(|fault| match fault {
@@ -103,13 +103,13 @@ impl Acl {
             users.insert(DEFAULT_NAME.into(), User::open(table));
         }
         let gone: Vec<Box<[u8]>> = self.names.keys().filter(|name| !users.contains_key(*name)).cloned().collect();
-        let mut cut_off = Vec::new();
+        let mut revoked = Vec::new();
         for name in gone {
-            cut_off.append(&mut self.remove_user(sessions, &name).unwrap_or_default());
+            revoked.append(&mut self.remove_user(sessions, &name).unwrap_or_default());
         }
         for (name, user) in users {
-            cut_off.append(&mut self.put_user(sessions, &name, user));
+            revoked.append(&mut self.put_user(sessions, &name, user));
         }
-        cut_off
+        revoked
     }
 }

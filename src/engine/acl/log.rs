@@ -5,13 +5,13 @@ use crate::resp::Reply;
 use std::collections::VecDeque;
 
 /// The number of recent entries that are searched for an identical denial.
-const LOOK_BACK: usize = 10;
+const GROUPING_ENTRIES: usize = 10;
 
 /// Identical denials at most this many milliseconds apart share an entry.
-const REPEATS_WITHIN: i64 = 60_000;
+const GROUPING_WINDOW_MS: i64 = 60_000;
 
 /// Object names and user names come from clients, and are truncated to this many bytes.
-const KEPT: usize = 4096;
+const MAX_NAME_BYTES: usize = 4096;
 
 struct Entry {
     count: i64,
@@ -29,12 +29,12 @@ struct Entry {
 pub(crate) struct Log {
     entries: VecDeque<Entry>,
     next: i64,
-    longest: usize,
+    max_len: usize,
 }
 
 impl Default for Log {
     fn default() -> Self {
-        Log { entries: VecDeque::new(), next: 0, longest: 128 }
+        Log { entries: VecDeque::new(), next: 0, max_len: 128 }
     }
 }
 
@@ -50,17 +50,18 @@ pub(crate) struct Refusal<'a> {
 
 impl Log {
     /// Sets `acllog-max-len`. The log is trimmed when the next entry is added.
-    pub(crate) fn set_longest(&mut self, longest: usize) {
-        self.longest = longest;
+    pub(crate) fn set_max_len(&mut self, max_len: usize) {
+        self.max_len = max_len;
     }
 
     pub(crate) fn add(&mut self, refusal: Refusal, now: i64) {
         let Refusal { reason, context, object, username, client } = refusal;
-        let (object, username) = (&object[..object.len().min(KEPT)], &username[..username.len().min(KEPT)]);
-        let same = self.entries.iter().take(LOOK_BACK).position(|entry| {
+        let (object, username) =
+            (&object[..object.len().min(MAX_NAME_BYTES)], &username[..username.len().min(MAX_NAME_BYTES)]);
+        let same = self.entries.iter().take(GROUPING_ENTRIES).position(|entry| {
             entry.reason == reason
                 && entry.context == context
-                && (now - entry.updated).abs() <= REPEATS_WITHIN
+                && (now - entry.updated).abs() <= GROUPING_WINDOW_MS
                 && *entry.object == *object
                 && *entry.username == *username
         });
@@ -72,7 +73,7 @@ impl Log {
                 Entry { count: 1, reason, context, object, username, client, id, created: now, updated: now }
             }
         };
-        crate::memory::push_recent(&mut self.entries, entry, self.longest);
+        crate::memory::push_recent(&mut self.entries, entry, self.max_len);
     }
 
     pub(crate) fn clear(&mut self) {

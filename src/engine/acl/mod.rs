@@ -27,7 +27,7 @@ use crate::resp::{Args, Fault};
 use crate::structures::ordered::OrderedMap;
 use check::{allows_channel, Denial, Reason};
 use log::{Log, Refusal};
-use rules::{has_spaces, merge_brackets, User};
+use rules::{has_spaces, merge_selectors, User};
 
 const DEFAULT_NAME: &[u8] = b"default";
 
@@ -218,7 +218,7 @@ impl Acl {
 
     /// Sets `acllog-max-len`.
     pub(crate) fn set_log_limit(&mut self, entries: usize) {
-        self.log.set_longest(entries);
+        self.log.set_max_len(entries);
     }
 
     /// The number of denied commands, keys, logins and channels.
@@ -388,7 +388,7 @@ impl Acl {
         if has_spaces(name) {
             return Err(Fault::Text("ERR Usernames can't contain spaces or null characters"));
         }
-        let words = merge_brackets(words).map_err(|start| {
+        let words = merge_selectors(words).map_err(|start| {
             Fault::made([b"ERR Unmatched parenthesis in acl selector starting at '", start, b"'."].concat())
         })?;
         let all_channels = self.all_channels;
@@ -405,22 +405,22 @@ impl Acl {
     /// Stores a user and updates its sessions. Returns those that subscribe to channels which it may no longer use.
     /// They must be logged out.
     fn put_user(&mut self, sessions: &mut Sessions, name: &[u8], user: User) -> Vec<SessionId> {
-        let heard = self.find(name).and_then(|(_, before)| lost_channels(before, &user));
+        let allowed = self.find(name).and_then(|(_, before)| lost_channels(before, &user));
         let id = self.put(name, user);
-        let cut_off = heard.map_or(Vec::new(), |heard| {
-            let is_cut_off = |session: &Session| {
+        let revoked = allowed.map_or(Vec::new(), |allowed| {
+            let is_revoked = |session: &Session| {
                 session.user == id
-                    && (session.patterns.iter().any(|pattern| !allows_channel(&heard, pattern, true))
-                        || session.channels.iter().any(|name| !allows_channel(&heard, name, false))
-                        || session.shard_channels.iter().any(|name| !allows_channel(&heard, name, false)))
+                    && (session.patterns.iter().any(|pattern| !allows_channel(&allowed, pattern, true))
+                        || session.channels.iter().any(|name| !allows_channel(&allowed, name, false))
+                        || session.shard_channels.iter().any(|name| !allows_channel(&allowed, name, false)))
             };
-            sessions.select(&is_cut_off)
+            sessions.select(&is_revoked)
         });
         let unrestricted = self.is_unrestricted(id);
         for session in sessions.iter_mut().filter(|session| session.user == id) {
             session.set_user(id, unrestricted);
         }
-        cut_off
+        revoked
     }
 
     /// Removes a user, if it exists. Returns its sessions, which must be logged out.
@@ -470,12 +470,13 @@ fn lost_channels(before: &User, after: &User) -> Option<Vec<Box<[u8]>>> {
     if after.selectors.iter().any(|selector| selector.all_channels) {
         return None;
     }
-    let heard: Vec<Box<[u8]>> = after.selectors.iter().flat_map(|selector| selector.channels.iter().cloned()).collect();
+    let allowed: Vec<Box<[u8]>> =
+        after.selectors.iter().flat_map(|selector| selector.channels.iter().cloned()).collect();
     let keeps = before
         .selectors
         .iter()
-        .all(|selector| !selector.all_channels && selector.channels.iter().all(|name| heard.contains(name)));
-    (!keeps).then_some(heard)
+        .all(|selector| !selector.all_channels && selector.channels.iter().all(|name| allowed.contains(name)));
+    (!keeps).then_some(allowed)
 }
 
 impl Engine {

@@ -366,12 +366,12 @@ impl User {
             return false;
         }
         let given = sha256(password);
-        let mut fits = self.nopass;
+        let mut is_match = self.nopass;
         for known in &self.passwords {
             let difference = known.iter().zip(given).fold(0, |all, (known, given)| all | (known ^ given));
-            fits |= std::hint::black_box(difference) == 0;
+            is_match |= std::hint::black_box(difference) == 0;
         }
-        fits
+        is_match
     }
 
     /// Replaces all passwords with this one. An empty password means `nopass`.
@@ -486,7 +486,7 @@ fn read_hash(text: &[u8]) -> Result<[u8; 32], RuleFault> {
 
 /// Joins the arguments of each parenthesized selector into one rule. If a parenthesis is not closed, fails with the
 /// argument that opened it.
-pub(crate) fn merge_brackets<'a>(words: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Vec<u8>>, &'a [u8]> {
+pub(crate) fn merge_selectors<'a>(words: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Vec<u8>>, &'a [u8]> {
     let mut merged = Vec::new();
     // The argument that opened the current selector, and the selector so far.
     let mut open: Option<(&[u8], Vec<u8>)> = None;

@@ -58,7 +58,7 @@ fn rules_are_kept_in_order_and_written_canonically() {
 }
 
 #[test]
-fn what_is_described_makes_the_same_user_again() {
+fn acl_list_output_recreates_the_same_user() {
     let mut engine = engine();
     let admin = engine.open(false);
     for rules in ["on >a >b ~x* +@all -@dangerous +info", "nopass %R~a &c +get (+set %W~b) (~c -@all +@string)"] {
@@ -70,7 +70,7 @@ fn what_is_described_makes_the_same_user_again() {
 }
 
 #[test]
-fn wrong_rules_change_nothing() {
+fn invalid_rules_change_nothing() {
     let mut engine = engine();
     let admin = engine.open(false);
     for (rules, why) in [
@@ -169,7 +169,7 @@ fn one_selector_must_allow_the_whole_command() {
 }
 
 #[test]
-fn exec_and_waits_hold_commands_against_the_rules_of_their_moment() {
+fn queued_and_blocked_commands_are_checked_against_the_current_rules() {
     let (mut engine, admin, bob) = with_user("+@all ~*");
     for line in ["MULTI", "SET k 1", "PING"] {
         ask(&mut engine, bob, line);
@@ -190,7 +190,7 @@ fn exec_and_waits_hold_commands_against_the_rules_of_their_moment() {
 }
 
 #[test]
-fn who_is_removed_or_may_hear_no_more_is_closed() {
+fn clients_are_closed_when_their_user_is_deleted_or_loses_a_subscribed_channel() {
     let (mut engine, admin, bob) = with_user("+@all ~* &a* &b");
     assert!(ask(&mut engine, bob, "SUBSCRIBE a1").starts_with("*3"));
     assert_eq!(ask(&mut engine, admin, "ACL SETUSER bob &c"), "+OK\r\n");
@@ -213,7 +213,7 @@ fn who_is_removed_or_may_hear_no_more_is_closed() {
 }
 
 #[test]
-fn the_default_user_can_be_shut() {
+fn the_default_user_can_be_disabled_and_restricted() {
     let (mut engine, admin, _) = with_user("+@all ~*");
     ask(&mut engine, admin, "ACL SETUSER default off");
     let late = engine.open(false);
@@ -233,7 +233,7 @@ fn the_default_user_can_be_shut() {
 }
 
 #[test]
-fn a_client_in_this_program_is_bound_by_nothing_until_it_asks_to_be() {
+fn an_in_process_client_is_unrestricted_until_it_authenticates() {
     let (mut engine, admin, _) = with_user("+get ~a");
     ask(&mut engine, admin, "ACL SETUSER default -@all resetkeys off");
     let inside = engine.open(true);
@@ -246,7 +246,7 @@ fn a_client_in_this_program_is_bound_by_nothing_until_it_asks_to_be() {
 }
 
 #[test]
-fn passwords_are_made_of_the_hosts_entropy_alone() {
+fn genpass_uses_only_the_hosts_entropy() {
     let mut engine = engine();
     let id = engine.open(false);
     assert!(ask(&mut engine, id, "ACL GENPASS").starts_with("-ERR ACL GENPASS requires a secure random source"));
@@ -269,7 +269,7 @@ fn clients_are_listed_and_closed_by_user() {
 }
 
 #[test]
-fn keys_behind_words_and_counts_are_found() {
+fn keys_after_keywords_and_key_counts_are_checked() {
     let (mut engine, _, bob) = with_user("+@all ~a*");
     let refused = "-NOPERM No permissions to access a key\r\n";
     for line in [
@@ -295,7 +295,7 @@ fn keys_behind_words_and_counts_are_found() {
 }
 
 #[test]
-fn whether_a_password_is_needed_is_the_default_users_matter() {
+fn the_default_user_determines_whether_a_password_is_needed() {
     let mut engine = engine();
     let admin = engine.open(true);
     assert!(engine.acl.needs_no_password());
@@ -314,7 +314,7 @@ fn whether_a_password_is_needed_is_the_default_users_matter() {
 }
 
 #[test]
-fn users_of_a_configuration_file() {
+fn user_directives_create_users() {
     let mut engine = engine();
     let admin = engine.open(true);
     assert_eq!(engine.configure("user", &[b"bob", b"on", b">x", b"~b:*", b"+get"]), Ok(()));
@@ -329,7 +329,7 @@ fn users_of_a_configuration_file() {
 }
 
 #[test]
-fn a_session_that_its_host_trusts_is_nobody() {
+fn a_session_that_the_host_trusts_needs_no_password() {
     let mut engine = engine();
     assert_eq!(engine.configure("requirepass", &[b"secret"]), Ok(()));
     let id = engine.open(false);

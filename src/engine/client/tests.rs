@@ -4,7 +4,7 @@ use crate::engine::tests::{ask, engine, text};
 use crate::engine::OutputLimit;
 
 #[test]
-fn a_line_names_the_fields_of_redis_in_order() {
+fn client_info_has_the_fields_of_redis_in_order() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.sessions.get_mut(id).unwrap().address = "10.0.0.1:99".into();
@@ -22,7 +22,7 @@ fn a_line_names_the_fields_of_redis_in_order() {
 }
 
 #[test]
-fn lists_filter_by_type_and_by_number() {
+fn client_list_filters_by_type_and_id() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     ask(&mut engine, b, "SUBSCRIBE c");
@@ -36,7 +36,7 @@ fn lists_filter_by_type_and_by_number() {
 }
 
 #[test]
-fn killing_by_address_by_filters_and_oneself() {
+fn client_kill_matches_addresses_filters_and_the_caller() {
     let mut engine = engine();
     let (a, b, c) = (engine.open(false), engine.open(false), engine.open(false));
     engine.sessions.get_mut(b).unwrap().address = "h:2".into();
@@ -88,7 +88,7 @@ fn a_paused_transaction_is_held_back_when_it_writes() {
 }
 
 #[test]
-fn replies_are_off_but_pushes_are_not() {
+fn client_reply_off_suppresses_replies_but_not_pushes() {
     let mut engine = engine();
     let a = engine.open(false);
     assert_eq!(ask(&mut engine, a, "CLIENT REPLY SKIP"), "");
@@ -102,7 +102,7 @@ fn replies_are_off_but_pushes_are_not() {
 }
 
 #[test]
-fn a_listener_that_does_not_read_is_cut_off() {
+fn a_subscriber_that_does_not_read_is_disconnected() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     engine.sessions.limits.output[2] = OutputLimit { hard: 5000, soft: 1000, seconds: 2 };
@@ -128,7 +128,7 @@ fn a_listener_that_does_not_read_is_cut_off() {
 }
 
 #[test]
-fn idle_sessions_and_those_too_many_are_closed() {
+fn idle_sessions_and_sessions_over_maxclients_are_closed() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     engine.sessions.limits.clients = 2;
@@ -224,13 +224,13 @@ fn unprocessed_input_of_all_sessions_together_is_bounded() {
         let held: usize = engine.sessions.iter().map(|(_, session)| session.pending.len()).sum();
         assert!(held <= 1 << 20);
     }
-    assert!(ids.iter().all(|&id| !engine.sessions.is_to_close(id)), "what is passed over closes nobody");
+    assert!(ids.iter().all(|&id| !engine.sessions.is_to_close(id)), "discarding input closes no session");
     let other = engine.open(false);
     assert_eq!(ask(&mut engine, other, "PING"), "+PONG\r\n");
 }
 
 #[test]
-fn a_request_larger_than_what_all_may_hold_is_refused_by_an_answer_and_the_next_one_runs() {
+fn a_request_over_the_total_input_limit_gets_an_error_and_the_next_one_runs() {
     let mut engine = engine();
     engine.sessions.limits.all_input = 1 << 20;
     let id = engine.open(false);

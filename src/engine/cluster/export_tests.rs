@@ -140,7 +140,7 @@ fn commands_wait_for_the_new_owner() {
 }
 
 #[test]
-fn the_gate_follows_the_map_of_a_host() {
+fn redirections_follow_the_hosts_slot_map() {
     let mut engine = engine();
     let id = engine.open(false);
     engine.set_slots(&map(5, "a:7000 0-8000\nmain:1 8001-12000")).unwrap();
@@ -163,7 +163,7 @@ fn the_gate_follows_the_map_of_a_host() {
 }
 
 #[test]
-fn dropped_keys_go_without_a_word_but_reach_replicas() {
+fn dropping_slots_is_replicated_but_sends_no_notifications() {
     let [mut here, _] = pair();
     let client = here.open(false);
     ask(&mut here, client, "CONFIG SET notify-keyspace-events KEA");
@@ -187,7 +187,7 @@ fn dropped_keys_go_without_a_word_but_reach_replicas() {
 }
 
 #[test]
-fn a_move_that_lost_keys_begins_again() {
+fn invalid_batches_are_rejected_and_a_flush_ends_the_import() {
     let [mut here, mut there] = pair();
     let client = there.open(false);
     let moved = slots(MOVED);
@@ -198,7 +198,7 @@ fn a_move_that_lost_keys_begins_again() {
     let mut batch = Vec::new();
     here.export_keys(export, 0, 100, &mut batch).unwrap();
     there.import_keys(import, &batch).unwrap();
-    assert!(here.export_keys(export, 3, 100, &mut batch).is_err(), "the other side has what was never made");
+    assert!(here.export_keys(export, 3, 100, &mut batch).is_err(), "acknowledges batches that were never exported");
     let foreign = b"*2\r\n$3\r\nDEL\r\n$3\r\nfoo\r\n";
     assert!(there.import_keys(import, foreign).unwrap_err().text().starts_with("CROSSSLOT"));
     assert!(there.import_keys(import, b"*1\r\n$8\r\nFLUSHALL\r\n").is_err());

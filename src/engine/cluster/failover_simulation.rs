@@ -1,6 +1,6 @@
 //! Manual failovers and write pauses in the simulated cluster.
 
-use super::simulation::{begun, client, say, World, MASTERS};
+use super::simulation::{client, ready_cluster, say, World, MASTERS};
 use crate::engine::simulation::{seeds, Workload};
 use crate::engine::tests::text;
 
@@ -28,7 +28,7 @@ fn cluster_failover_loses_no_acknowledged_write() {
 
 #[test]
 fn a_master_that_was_replaced_during_a_script_accepts_no_further_write() {
-    let (mut world, _) = begun();
+    let (mut world, _) = ready_cluster();
     world.tell(0, "EVAL_RO \"while true do end\" 0");
     let [writer, admin] = [(); 2].map(|()| client(&mut world, 0));
     assert_eq!(say(&mut world, 0, writer, "SET b 1"), "");
@@ -41,7 +41,7 @@ fn a_master_that_was_replaced_during_a_script_accepts_no_further_write() {
 
 #[test]
 fn asking_still_applies_to_a_command_that_was_paused() {
-    let (mut world, ids) = begun();
+    let (mut world, ids) = ready_cluster();
     world.tell(1, &format!("CLUSTER SETSLOT 3300 IMPORTING {}", ids[0]));
     world.tell(1, "CLIENT PAUSE 100 WRITE");
     assert_eq!(world.tell(1, "ASKING\r\nINCR b"), "+OK\r\n");

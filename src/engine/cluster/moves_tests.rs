@@ -1,21 +1,21 @@
 //! Tests of atomic slot migration with CLUSTER MIGRATESLOTS, in the simulated cluster.
 
 use crate::bytes::{key_slot, Rng};
-use crate::engine::cluster::simulation::{begun, client, say, World, MASTERS, NODES};
+use crate::engine::cluster::simulation::{client, ready_cluster, say, World, MASTERS, NODES};
 use crate::engine::simulation::seeds;
 use crate::engine::tests::text;
 use crate::engine::SessionId;
 
 /// The state of a node's latest migration.
 fn state(world: &mut World, at: usize) -> String {
-    let told = world.tell(at, "CLUSTER GETSLOTMIGRATIONS");
-    let mut lines = told.lines().skip_while(|line| *line != "state").skip(2);
+    let migrations = world.tell(at, "CLUSTER GETSLOTMIGRATIONS");
+    let mut lines = migrations.lines().skip_while(|line| *line != "state").skip(2);
     lines.next().unwrap_or("none").to_owned()
 }
 
 #[test]
-fn a_range_moves_at_once() {
-    let (mut world, ids) = begun();
+fn slot_ranges_migrate_atomically() {
+    let (mut world, ids) = ready_cluster();
     let writer = client(&mut world, 0);
     // The slot of `b` is 3300, that of `f` 3168.
     for key in 0..500 {
@@ -56,7 +56,7 @@ fn a_range_moves_at_once() {
 
 #[test]
 fn a_large_key_that_is_written_continuously_moves_whole_and_reaches_the_new_replica() {
-    let (mut world, ids) = begun();
+    let (mut world, ids) = ready_cluster();
     let (writer, element) = (client(&mut world, 0), "v".repeat(10_000));
     (0..400).for_each(|_| drop(say(&mut world, 0, writer, &format!("RPUSH {{b}}list {element}"))));
     world.tell(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {}", ids[1]));
@@ -73,8 +73,8 @@ fn a_large_key_that_is_written_continuously_moves_whole_and_reaches_the_new_repl
 }
 
 #[test]
-fn a_move_ends_without_a_trace() {
-    let (mut world, ids) = begun();
+fn an_invalid_cancelled_or_failed_migration_leaves_the_keys_on_the_source() {
+    let (mut world, ids) = ready_cluster();
     for (line, reply) in [
         ("CLUSTER MIGRATESLOTS SLOTSRANGE 1 NODE x 1 1", "-ERR Invalid or out of range slot\r\n"),
         (
@@ -133,7 +133,7 @@ struct Counter {
 }
 
 impl Counter {
-    fn hear(&mut self, reply: &str) {
+    fn on_reply(&mut self, reply: &str) {
         if let Some(count) = reply.strip_prefix(':') {
             let count: i64 = count.trim_end().parse().expect("a number");
             assert_eq!(count, self.done + 1, "{} has what was acknowledged, and nothing twice", self.key);
@@ -145,7 +145,7 @@ impl Counter {
         }
     }
 
-    fn go_on(&mut self, world: &mut World) {
+    fn poll(&mut self, world: &mut World) {
         let reply = match self.open {
             Some((at, _)) if world.is_stalled(at) => return,
             Some((at, session)) => text(world.at(at), session),
@@ -159,7 +159,7 @@ impl Counter {
         if !reply.is_empty() {
             let (at, session) = self.open.take().expect("it was asked");
             world.at(at).close(session);
-            self.hear(&reply);
+            self.on_reply(&reply);
         }
     }
 }
@@ -180,7 +180,7 @@ fn run(seed: u64) {
     let mut moved = 0;
     for _ in 0..60 {
         for counter in &mut counters {
-            counter.go_on(&mut world);
+            counter.poll(&mut world);
         }
         let at = rng.below(MASTERS);
         match rng.below(12) {
@@ -214,11 +214,11 @@ fn run(seed: u64) {
     assert!(moved > 0);
     world.until("all moves are over", |world| {
         (0..MASTERS).all(|at| {
-            let told = world.tell(at, "CLUSTER GETSLOTMIGRATIONS");
+            let migrations = world.tell(at, "CLUSTER GETSLOTMIGRATIONS");
             let over = ["success", "failed", "cancelled"]
                 .iter()
-                .map(|state| told.matches(&format!("\r\n{state}\r\n")).count());
-            over.sum::<usize>() == told.matches("slot_ranges").count()
+                .map(|state| migrations.matches(&format!("\r\n{state}\r\n")).count());
+            over.sum::<usize>() == migrations.matches("slot_ranges").count()
         })
     });
     world.until("all agree on one owner for each slot", |world| {
@@ -226,7 +226,7 @@ fn run(seed: u64) {
         first.iter().all(Option::is_some) && (1..NODES).all(|at| world.owners(at) == first)
     });
     for _ in 0..20 {
-        counters.iter_mut().for_each(|counter| counter.go_on(&mut world));
+        counters.iter_mut().for_each(|counter| counter.poll(&mut world));
         world.pass(100);
     }
     for counter in &counters {
@@ -245,6 +245,6 @@ fn run(seed: u64) {
 }
 
 #[test]
-fn what_was_acknowledged_moves_along() {
+fn migrations_lose_no_acknowledged_write() {
     seeds(3).for_each(run);
 }

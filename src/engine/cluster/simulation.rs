@@ -180,14 +180,14 @@ impl World {
         for at in 1..NODES {
             assert_eq!(self.tell(at, &format!("CLUSTER MEET 127.0.0.1 {PORT}")), "+OK\r\n");
         }
-        self.until("all know all", |world| {
+        self.until("all nodes know each other", |world| {
             (0..NODES).all(|at| world.tell(at, "CLUSTER INFO").contains("known_nodes:6\r\ncluster_size:3"))
         });
         for at in MASTERS..NODES {
             let id = self.id(at - MASTERS);
             assert_eq!(self.tell(at, &format!("CLUSTER REPLICATE {id}")), "+OK\r\n");
         }
-        self.until("all are served", |world| {
+        self.until("all nodes are ready", |world| {
             let is_ready = |world: &mut World, at: usize| {
                 world.tell(at, "CLUSTER INFO").contains("cluster_state:ok")
                     && (at < MASTERS || world.tell(at, "INFO replication").contains("master_link_status:up"))
@@ -205,7 +205,7 @@ impl World {
             }
         }
         let maps: Vec<String> = (0..NODES).map(|at| self.tell(at, "CLUSTER NODES")).collect();
-        panic!("seed {}: it never came that {what}\n{}", self.seed, maps.join("\n"));
+        panic!("seed {}: timed out waiting until {what}\n{}", self.seed, maps.join("\n"));
     }
 }
 
@@ -275,7 +275,7 @@ pub(super) fn say(world: &mut World, at: usize, client: SessionId, line: &str) -
 }
 
 /// Returns a ready cluster and its node IDs. The key `b` is in slot 3300, which the first node owns.
-pub(super) fn begun() -> (World, [String; NODES]) {
+pub(super) fn ready_cluster() -> (World, [String; NODES]) {
     let mut world = World::new(1);
     world.begin();
     let ids = std::array::from_fn(|at| world.id(at));
@@ -283,8 +283,8 @@ pub(super) fn begun() -> (World, [String; NODES]) {
 }
 
 #[test]
-fn who_asks_the_wrong_node_is_sent_to_the_right_one() {
-    let (mut world, _) = begun();
+fn the_wrong_node_redirects_with_moved() {
+    let (mut world, _) = ready_cluster();
     assert_eq!(world.tell(0, "SET b 1"), "+OK\r\n");
     assert_eq!(world.tell(1, "GET b"), "-MOVED 3300 127.0.0.1:7000\r\n");
     assert!(world.tell(0, "MGET b a").starts_with("-CROSSSLOT "));
@@ -301,8 +301,8 @@ fn who_asks_the_wrong_node_is_sent_to_the_right_one() {
 }
 
 #[test]
-fn a_slot_that_moves_is_served_by_both() {
-    let (mut world, ids) = begun();
+fn a_migrating_slot_is_served_by_source_and_target() {
+    let (mut world, ids) = ready_cluster();
     world.tell(0, "MSET b 1 {b}2 2");
     let waiting = client(&mut world, 0);
     assert_eq!(say(&mut world, 0, waiting, "BLPOP {b}list 0"), "");
@@ -346,8 +346,8 @@ fn a_slot_that_moves_is_served_by_both() {
 }
 
 #[test]
-fn keys_stay_where_the_target_refuses_their_database() {
-    let (mut world, _) = begun();
+fn migrate_keeps_the_keys_if_the_target_rejects_the_database() {
+    let (mut world, _) = ready_cluster();
     world.tell(0, "SET b 1");
     assert_eq!(world.tell(0, "MIGRATE 127.0.0.1 7001 b 99 5000"), "");
     world.pass(1000);
@@ -357,8 +357,8 @@ fn keys_stay_where_the_target_refuses_their_database() {
 }
 
 #[test]
-fn what_this_program_writes_during_a_move_moves_too() {
-    let (mut world, ids) = begun();
+fn in_process_writes_during_migrate_reach_the_target() {
+    let (mut world, ids) = ready_cluster();
     world.tell(0, "MSET b 1 {b}2 2 {b}3 3");
     world.tell(1, &format!("CLUSTER SETSLOT 3300 IMPORTING {}", ids[0]));
     world.tell(0, &format!("CLUSTER SETSLOT 3300 MIGRATING {}", ids[1]));
@@ -378,7 +378,7 @@ fn what_this_program_writes_during_a_move_moves_too() {
 }
 
 #[test]
-fn names_are_announced_that_the_file_can_hold() {
+fn announced_names_must_be_valid_in_nodes_conf() {
     let mut engine = engine();
     let client = engine.open(false);
     let mut set =

@@ -37,7 +37,7 @@ fn is_locale(_: &Engine, value: &Value) -> Result<(), &'static str> {
     }
 }
 
-fn are_adjustments(_: &Engine, value: &Value) -> Result<(), &'static str> {
+fn are_oom_scores(_: &Engine, value: &Value) -> Result<(), &'static str> {
     let count = value.bytes().split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).count();
     match numbers(value, |word| parse_i64(word.as_bytes()).filter(|number| (-2000..=2000).contains(number))) {
         _ if count != 3 => Err("wrong number of arguments"),
@@ -46,11 +46,11 @@ fn are_adjustments(_: &Engine, value: &Value) -> Result<(), &'static str> {
     }
 }
 
-pub(super) fn are_shares(_: &Engine, value: &Value) -> Result<(), &'static str> {
-    let infinity = |word: &str| parse_f64(word.as_bytes()).filter(|share| share.is_infinite());
+pub(super) fn are_percentiles(_: &Engine, value: &Value) -> Result<(), &'static str> {
+    let infinity = |word: &str| parse_f64(word.as_bytes()).filter(|percentile| percentile.is_infinite());
     match numbers(value, |word| parse_decimal(word.as_bytes()).or_else(|| infinity(word))) {
         None => Err("Invalid latency-tracking-info-percentiles parameters"),
-        Some(shares) if shares.iter().any(|share| !(0.0..=100.0).contains(share)) => {
+        Some(percentiles) if percentiles.iter().any(|percentile| !(0.0..=100.0).contains(percentile)) => {
             Err("latency-tracking-info-percentiles parameters should sit between [0.0,100.0]")
         }
         Some(_) => Ok(()),
@@ -96,7 +96,7 @@ pub(super) static KEPT: &[Parameter] = &[
     kept("max-new-tls-connections-per-cycle", Int(1, 1000), "1"),
     kept("no-appendfsync-on-rewrite", Flag, "no"),
     kept("oom-score-adj", Choice(&["no", "yes", "relative", "absolute"]), "no"),
-    kept("oom-score-adj-values", Words, "0 200 800").check(are_adjustments),
+    kept("oom-score-adj-values", Words, "0 200 800").check(are_oom_scores),
     kept("rdb-del-sync-files", Flag, "no"),
     kept("rdb-save-incremental-fsync", Flag, "yes"),
     kept("rdbchecksum", Flag, "yes").at_start(),

@@ -14,11 +14,11 @@ pub(crate) enum Kind {
     /// An integer in this range.
     Int(i64, i64),
     /// A non-negative integer, which is clamped to this range.
-    Nearest(i64, i64),
+    Clamped(i64, i64),
     /// A size in this range, in bytes or with a unit such as `mb`.
     Memory(i64, i64),
     /// A size, or a percentage of `maxmemory` such as `5%`. A percentage is stored as a negative number.
-    Share,
+    MemoryOrPercent,
     /// One of these words.
     Choice(&'static [&'static str]),
     /// Any combination of these words, stored as a bit mask. The first word means none, and each other word has a bit.
@@ -72,16 +72,16 @@ impl Kind {
             Kind::Int(min, max) => {
                 in_range(parse_i64(text).ok_or("argument couldn't be parsed into an integer")?, min, max)
             }
-            Kind::Nearest(min, max) => match Kind::Int(0, i32::MAX as i64).parse(text)? {
+            Kind::Clamped(min, max) => match Kind::Int(0, i32::MAX as i64).parse(text)? {
                 Value::Int(number) => Ok(Value::Int(number.clamp(min, max))),
                 value => Ok(value),
             },
             Kind::Memory(min, max) => in_range(parse_memory(text).ok_or("argument must be a memory value")?, min, max),
-            Kind::Share => {
+            Kind::MemoryOrPercent => {
                 let number = match text.strip_suffix(b"%") {
-                    Some(share) => match parse_i64(share) {
+                    Some(percent) => match parse_i64(percent) {
                         Some(101..) => return Err("percentage argument must be less or equal to 100".into()),
-                        share => share.filter(|&share| share >= 0).map(|share| -share),
+                        percent => percent.filter(|&percent| percent >= 0).map(|percent| -percent),
                     },
                     None => parse_memory(text),
                 };
@@ -115,7 +115,7 @@ impl Kind {
     pub(crate) fn show(self, value: &Value) -> Vec<u8> {
         match (self, value) {
             (_, Value::Flag(yes)) => if *yes { "yes" } else { "no" }.into(),
-            (Kind::Share, Value::Int(number)) if *number < 0 => format!("{}%", -number).into(),
+            (Kind::MemoryOrPercent, Value::Int(number)) if *number < 0 => format!("{}%", -number).into(),
             (Kind::Choices(names), Value::Int(0)) => names[0].into(),
             (Kind::Choices(names), Value::Int(bits)) => {
                 let chosen = names.iter().enumerate().filter(|(at, _)| bits << 1 >> at & 1 == 1);

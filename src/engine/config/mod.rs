@@ -133,7 +133,7 @@ impl Config {
     }
 
     /// Looks up a parameter by name. A host parameter takes precedence only over an engine parameter without effect.
-    fn look(&self, name: &[u8]) -> Option<Named<'_>> {
+    fn lookup(&self, name: &[u8]) -> Option<Named<'_>> {
         let own = find(name);
         if own.is_none_or(|(index, _)| is_kept(index)) {
             let lower = String::from_utf8_lossy(name).to_ascii_lowercase();
@@ -158,7 +158,7 @@ impl Config {
 
     /// The value of a parameter as CONFIG GET shows it, or `None` if the name is unknown.
     pub fn parameter(&self, name: &str) -> Option<Vec<u8>> {
-        self.look(name.as_bytes()).map(|named| self.shown(named))
+        self.lookup(name.as_bytes()).map(|named| self.shown(named))
     }
 
     /// The canonical name for a parameter's name or alias, ignoring case.
@@ -291,7 +291,7 @@ impl Engine {
             return self
                 .acl
                 .configure_user(&mut self.sessions, &self.table, args)
-                .map(|cut_off| self.log_out(None, cut_off));
+                .map(|revoked| self.log_out(None, revoked));
         }
         if name.eq_ignore_ascii_case("sentinel") {
             return self.sentinel.configure(args, self.keyspace.now());
@@ -352,7 +352,7 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
         if !pattern.iter().any(|byte| b"*?[".contains(byte)) {
             let lower = pattern.to_ascii_lowercase();
             // The reply spells the name as the request did.
-            if let Some(named) = engine.config.look(pattern).filter(|_| seen.insert(lower)) {
+            if let Some(named) = engine.config.lookup(pattern).filter(|_| seen.insert(lower)) {
                 found.push((pattern.into(), engine.config.shown(named)));
             }
             continue;
@@ -361,7 +361,7 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
         for name in own.chain(engine.config.host_parameters.keys().map(String::as_str)) {
             let bytes = name.as_bytes();
             if glob::matches(pattern, bytes, true) && seen.insert(bytes.to_vec()) {
-                let value = engine.config.look(bytes).map(|named| engine.config.shown(named));
+                let value = engine.config.lookup(bytes).map(|named| engine.config.shown(named));
                 found.push((bytes.to_vec().into(), value.unwrap_or_default()));
             }
         }
@@ -391,7 +391,7 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
     for at in (2..args.len()).step_by(2) {
         let name = args.at(at);
         let lower = name.to_ascii_lowercase();
-        match engine.config.look(name) {
+        match engine.config.lookup(name) {
             Some(Named::Own(index, parameter)) if !parameter.at_start => {
                 chosen.push((name, (index, parameter), args.at(at + 1)))
             }
@@ -469,7 +469,7 @@ pub(super) fn rewrite_all(engine: &Engine, defaults: bool) -> Result<(), Fault> 
     let mut settings = Vec::new();
     for (index, parameter) in all() {
         // The lines of host parameters stay unchanged in the file.
-        if matches!(engine.config.look(parameter.name.as_bytes()), Some(Named::Host(_))) {
+        if matches!(engine.config.lookup(parameter.name.as_bytes()), Some(Named::Host(_))) {
             continue;
         }
         let mut setting = setting(parameter, &engine.config.value(index));

@@ -1,6 +1,6 @@
 //! The parameters that have an effect, one row each. Those without one are in [`super::kept`] and [`super::later`].
 
-use super::kept::{are_shares, KEPT};
+use super::kept::{are_percentiles, KEPT};
 use super::kinds::{Kind, Value};
 use super::later::LATER;
 use crate::cluster::{is_address, is_hostname};
@@ -121,7 +121,7 @@ const COUNT: Kind = Kind::Int(0, i64::MAX);
 const COUNT31: Kind = Kind::Int(0, i32::MAX as i64);
 
 /// A century in milliseconds. Durations are capped at this value, so that adding them to a time cannot overflow.
-const LONGEST: i64 = 100 * 365 * 86_400_000;
+const MAX_DURATION_MS: i64 = 100 * 365 * 86_400_000;
 
 const PORT: Kind = Kind::Int(0, 65535);
 
@@ -129,10 +129,10 @@ const PORT: Kind = Kind::Int(0, 65535);
 fn looked_up(_: &mut Engine, _: &Value) {}
 
 /// The options of a shutdown that a signal triggers.
-const ENDINGS: Kind = Kind::Choices(&["default", "save", "nosave", "now", "force"]);
+const SHUTDOWN_OPTIONS: Kind = Kind::Choices(&["default", "save", "nosave", "now", "force"]);
 
 /// Rejects the combination of `save` and `nosave`.
-fn saves_or_not(_: &Engine, value: &Value) -> Result<(), &'static str> {
+fn check_shutdown_options(_: &Engine, value: &Value) -> Result<(), &'static str> {
     match value.int() & 3 {
         3 => Err("shutdown options SAVE and NOSAVE can't be used simultaneously"),
         _ => Ok(()),
@@ -149,7 +149,7 @@ fn needs_log_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
 }
 
 /// Rejects cluster mode in a build without it.
-fn can_be_node(wanted: bool) -> Result<(), &'static str> {
+fn needs_cluster_build(wanted: bool) -> Result<(), &'static str> {
     match wanted && !cfg!(feature = "cluster") {
         true => Err("cluster mode requires the full build of Cachelet"),
         false => Ok(()),
@@ -257,7 +257,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("cluster-enabled", Kind::Flag, "no", |engine, value| {
         engine.cluster.enable(&mut engine.keyspace, &mut engine.config, &engine.metrics, value.is_yes())
     })
-    .check(|_, value| can_be_node(value.is_yes()))
+    .check(|_, value| needs_cluster_build(value.is_yes()))
     .at_start(),
     parameter("cluster-link-sendbuf-limit", Kind::Memory(0, i64::MAX), "0", |engine, value| {
         engine.cluster.configure(|settings| settings.send_limit = value.size());
@@ -266,7 +266,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.cluster.configure(|settings| settings.barrier = value.int());
     }),
     parameter("cluster-node-timeout", Kind::Int(0, i64::MAX), "15000", |engine, value| {
-        engine.cluster.configure(|settings| settings.timeout = value.int().min(LONGEST));
+        engine.cluster.configure(|settings| settings.timeout = value.int().min(MAX_DURATION_MS));
     }),
     parameter("cluster-port", PORT, "0", looked_up).at_start(),
     parameter(
@@ -313,7 +313,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("hll-sparse-max-bytes", Kind::Memory(0, i64::MAX), "3000", |engine, value| {
         engine.keyspace.limits.sparse = value.size();
     }),
-    parameter("hz", Kind::Nearest(1, 500), "10", |engine, value| engine.expiry.set_frequency(value.int())),
+    parameter("hz", Kind::Clamped(1, 500), "10", |engine, value| engine.expiry.set_frequency(value.int())),
     parameter("latency-monitor-threshold", COUNT, "0", |engine, value| {
         engine.metrics.set_latency_threshold(value.size() as u64);
     }),
@@ -321,7 +321,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("latency-tracking", Kind::Flag, "yes", |engine, value| {
         engine.metrics.set_latency_tracking(value.is_yes());
     }),
-    parameter("latency-tracking-info-percentiles", Kind::Words, "50 99 99.9", looked_up).check(are_shares),
+    parameter("latency-tracking-info-percentiles", Kind::Words, "50 99 99.9", looked_up).check(are_percentiles),
     parameter("lazyfree-lazy-user-flush", Kind::Flag, "no", |engine, value| {
         engine.keyspace.limits.lazy_flush = value.is_yes();
     }),
@@ -353,7 +353,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.sessions.limits.clients = value.size();
     }),
     parameter("maxmemory", Kind::Memory(0, i64::MAX), "0", |engine, value| engine.set_memory_limit(value.size())),
-    parameter("maxmemory-clients", Kind::Share, "0", |engine, value| engine.sessions.set_memory_limit(value.int())),
+    parameter("maxmemory-clients", Kind::MemoryOrPercent, "0", |engine, value| {
+        engine.sessions.set_memory_limit(value.int())
+    }),
     parameter("maxmemory-eviction-tenacity", Kind::Int(0, 100), "10", |engine, value| {
         engine.memory.set_tenacity(value.size())
     }),
@@ -421,7 +423,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.replication.set_backlog_size(value.size());
     }),
     parameter("repl-backlog-ttl", COUNT, "3600", |engine, value| {
-        engine.replication.settings.backlog_ttl = value.int().min(LONGEST / 1000);
+        engine.replication.settings.backlog_ttl = value.int().min(MAX_DURATION_MS / 1000);
     }),
     parameter("repl-ping-replica-period", Kind::Int(1, i32::MAX as i64), "10", |engine, value| {
         engine.replication.settings.ping_period = value.int();
@@ -487,8 +489,10 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     }),
     parameter("set-max-listpack-value", COUNT, "64", |engine, value| engine.keyspace.limits.set.value = value.size()),
     parameter("set-proc-title", Kind::Flag, "yes", looked_up).at_start().server_only(),
-    parameter("shutdown-on-sigint", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
-    parameter("shutdown-on-sigterm", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
+    parameter("shutdown-on-sigint", SHUTDOWN_OPTIONS, "default", looked_up).check(check_shutdown_options).server_only(),
+    parameter("shutdown-on-sigterm", SHUTDOWN_OPTIONS, "default", looked_up)
+        .check(check_shutdown_options)
+        .server_only(),
     parameter("shutdown-timeout", COUNT31, "10", looked_up),
     parameter("slowlog-log-slower-than", Kind::Int(-1, i64::MAX), "10000", |engine, value| {
         engine.metrics.set_slowlog_threshold(value.int());

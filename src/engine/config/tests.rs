@@ -7,7 +7,7 @@ use super::*;
 use crate::engine::tests::{ask, engine};
 
 #[test]
-fn every_default_is_read_and_shown_as_it_stands_and_is_what_a_new_engine_does() {
+fn every_default_round_trips_and_matches_a_new_engine() {
     for table in [PARAMETERS, KEPT, LATER] {
         assert!(table.is_sorted_by_key(|parameter| parameter.name));
     }
@@ -109,7 +109,7 @@ fn set_changes_all_or_nothing_with_the_errors_of_redis() {
 }
 
 #[test]
-fn limits_on_output_change_class_by_class() {
+fn output_limits_change_only_for_the_given_classes() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET client-output-buffer-limit \"replica 100mb 2kb 3 pubsub 1k 1 1\"");
@@ -129,7 +129,7 @@ fn event_classes_are_shown_as_redis_shows_them() {
 }
 
 #[test]
-fn a_password_that_is_taken_back_lets_everybody_in() {
+fn clearing_requirepass_admits_existing_connections() {
     let mut engine = engine();
     engine.configure("requirepass", &[b"secret"]).unwrap();
     let id = engine.open(false);
@@ -160,7 +160,7 @@ fn a_host_starts_an_engine_from_a_file() {
 }
 
 #[test]
-fn memory_has_the_units_of_redis() {
+fn sizes_accept_the_units_of_redis() {
     for (text, bytes) in [("1", 1), ("1b", 1), ("1k", 1000), ("1KB", 1024), ("2Mb", 2 << 20), ("1g", 1_000_000_000)] {
         assert_eq!(kinds::parse_memory(text.as_bytes()), Some(bytes), "{text}");
     }

@@ -4,7 +4,7 @@ use crate::engine::tests::{ask, engine};
 use crate::memory::Usage;
 
 #[test]
-fn sizes_follow_what_is_held() {
+fn memory_usage_grows_with_the_value() {
     let mut engine = engine();
     let id = engine.open(false);
     let mut usage = |setup: &str| -> usize {
@@ -30,7 +30,7 @@ fn sizes_follow_what_is_held() {
 }
 
 #[test]
-fn figures_that_are_not_known_are_left_out() {
+fn memory_stats_omits_unknown_metrics() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "SET a 1");
@@ -65,7 +65,7 @@ fn figures_that_are_not_known_are_left_out() {
 }
 
 #[test]
-fn purge_frees_what_waits() {
+fn memory_purge_frees_unlinked_values() {
     let mut engine = engine();
     let id = engine.open(false);
     let members: String = (0..1000).map(|number| format!(" {number}a")).collect();

@@ -88,7 +88,7 @@ crate::commands! {
 }
 
 /// The maximum number of samples per event.
-const SAMPLES: usize = 160;
+const MAX_SAMPLES: usize = 160;
 
 /// The number of histogram buckets. As in Redis, the first ends at 1.024 µs, each bound doubles, and the last is about
 /// a second. Longer durations count in the last bucket.
@@ -98,7 +98,7 @@ const BUCKETS: usize = 21;
 struct Event {
     /// Unix time in seconds, and the highest latency of that second in milliseconds.
     samples: VecDeque<(i64, u64)>,
-    longest: u64,
+    max_ms: u64,
 }
 
 /// The latency monitor and the command histograms.
@@ -145,12 +145,12 @@ impl Latency {
             return;
         }
         let event = self.events.or_default(name);
-        event.longest = event.longest.max(millis);
+        event.max_ms = event.max_ms.max(millis);
         let second = now.div_euclid(1000);
         match event.samples.back_mut() {
             Some(last) if last.0 == second => last.1 = last.1.max(millis),
             _ => {
-                if event.samples.len() == SAMPLES {
+                if event.samples.len() == MAX_SAMPLES {
                     event.samples.pop_front();
                 }
                 event.samples.push_back((second, millis));
@@ -178,7 +178,7 @@ fn latest(engine: &mut Engine, mut call: Call) -> Handled {
         reply.bulk(name.as_bytes());
         reply.int(second);
         reply.int(millis as i64);
-        reply.int(event.longest as i64);
+        reply.int(event.max_ms as i64);
     }
     Ok(Outcome::Done)
 }
@@ -222,7 +222,7 @@ fn graph(engine: &mut Engine, mut call: Call) -> Handled {
         event.samples.iter().skip(event.samples.len().saturating_sub(COLUMNS)).copied().collect();
     let high = shown.iter().map(|sample| sample.1).max().unwrap_or(0);
     let low = shown.iter().map(|sample| sample.1).min().unwrap_or(0);
-    let mut text = format!("{name} - high {high} ms, low {low} ms (all time high {} ms)\n", event.longest);
+    let mut text = format!("{name} - high {high} ms, low {low} ms (all time high {} ms)\n", event.max_ms);
     text.push_str(&"-".repeat(COLUMNS));
     text.push('\n');
     let height = |millis: u64| 1 + (millis - low) * (ROWS - 1) / (high - low).max(1);
@@ -277,7 +277,7 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
             "{}. {name}: {count} latency spikes, average {} ms, maximum {} ms, one every {every:.1} seconds.",
             number + 1,
             sum / count,
-            event.longest
+            event.max_ms
         );
     }
     if latency.events.contains_key("command") {
@@ -295,12 +295,12 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
 
 /// The `latencystats` section of INFO, with the percentiles in `latency-tracking-info-percentiles`.
 pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
-    let shares = engine.config.parameter("latency-tracking-info-percentiles").unwrap_or_default();
-    let shares = String::from_utf8_lossy(&shares);
+    let percentiles = engine.config.parameter("latency-tracking-info-percentiles").unwrap_or_default();
+    let percentiles = String::from_utf8_lossy(&percentiles);
     for (&index, counts) in engine.metrics.latency.histograms.iter() {
         let calls: u64 = counts.iter().sum();
-        let within = |share: f64| {
-            let wanted = (calls as f64 * share / 100.0).ceil().max(1.0) as u64;
+        let within = |percentile: f64| {
+            let wanted = (calls as f64 * percentile / 100.0).ceil().max(1.0) as u64;
             let mut seen = 0;
             let reaches = |count: &u64| {
                 seen += count;
@@ -308,9 +308,9 @@ pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
             };
             bucket_end(counts.iter().position(reaches).unwrap_or(BUCKETS - 1)) as f64 / 1000.0
         };
-        let shown = shares
-            .split(' ')
-            .filter_map(|share| Some(format!("p{share}={}", Fixed(within(parse_decimal(share.as_bytes())?), 3))));
+        let shown = percentiles.split(' ').filter_map(|percentile| {
+            Some(format!("p{percentile}={}", Fixed(within(parse_decimal(percentile.as_bytes())?), 3)))
+        });
         let name = engine.table.commands()[index as usize].spec.name;
         text.line(&format!("latency_percentiles_usec_{name}"), shown.collect::<Vec<_>>().join(","));
     }

@@ -4,7 +4,7 @@ use crate::engine::metrics::slowlog::tests::take;
 use crate::engine::tests::{ask, engine};
 
 #[test]
-fn the_longest_of_a_second_is_kept() {
+fn the_highest_latency_of_each_second_is_recorded() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET latency-monitor-threshold 5");
@@ -43,7 +43,7 @@ fn histograms_have_the_bounds_of_redis() {
 }
 
 #[test]
-fn nothing_is_known_without_a_stopwatch() {
+fn nothing_is_recorded_without_a_stopwatch() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET latency-tracking yes latency-monitor-threshold 1 slowlog-log-slower-than 0");

@@ -73,13 +73,13 @@ pub type Stopwatch = fn() -> u64;
 const MAX_ARGS: usize = 32;
 
 /// Arguments are truncated to this many bytes, followed by the number of omitted bytes.
-const MAX_ARG: usize = 128;
+const MAX_ARG_BYTES: usize = 128;
 
 /// The default count of SLOWLOG GET.
 const DEFAULT_COUNT: i64 = 10;
 
 /// If the threshold is below this many microseconds, even an O(1) command can reach it.
-const ANY: i64 = 1000;
+const TIME_ALL_BELOW_US: i64 = 1000;
 
 struct Entry {
     id: i64,
@@ -95,10 +95,10 @@ struct Entry {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Timed {
     #[default]
-    Nobody,
+    Off,
     /// Only commands that may be slow.
     Slow,
-    Everybody,
+    All,
 }
 
 /// The log of slow commands.
@@ -114,14 +114,14 @@ pub(super) struct Slowlog {
     entries: VecDeque<Entry>,
     /// A pipeline is running, so the end time of a timed command, `ended`, is reused as the next start time. Reading
     /// the clock takes as long as a fast command.
-    carries: bool,
+    in_pipeline: bool,
     ended: Option<u64>,
-    shared: Shared,
+    batch: Batch,
 }
 
 /// The commands that ran since the last clock reading without being timed individually.
 #[derive(Default)]
-struct Shared {
+struct Batch {
     is_wanted: bool,
     since: u64,
     count: u64,
@@ -130,7 +130,7 @@ struct Shared {
     commands: Vec<u16>,
 }
 
-impl Shared {
+impl Batch {
     #[inline]
     fn add(&mut self, index: u16) {
         let at = index as usize;
@@ -147,8 +147,8 @@ impl Shared {
 
 impl Default for Slowlog {
     fn default() -> Self {
-        let (timed, entries) = (Timed::Nobody, VecDeque::new());
-        let shared = Shared::default();
+        let (timed, entries) = (Timed::Off, VecDeque::new());
+        let batch = Batch::default();
         Slowlog {
             stopwatch: None,
             timed,
@@ -156,9 +156,9 @@ impl Default for Slowlog {
             limit: 128,
             next: 0,
             entries,
-            carries: false,
+            in_pipeline: false,
             ended: None,
-            shared,
+            batch,
         }
     }
 }
@@ -197,30 +197,30 @@ impl Metrics {
     pub(super) fn choose_timed(&mut self) {
         let threshold = self.slowlog.threshold;
         self.slowlog.timed = if self.slowlog.stopwatch.is_none() {
-            Timed::Nobody
-        } else if self.latency.wants_every_command() || (0..ANY).contains(&threshold) {
-            Timed::Everybody
+            Timed::Off
+        } else if self.latency.wants_every_command() || (0..TIME_ALL_BELOW_US).contains(&threshold) {
+            Timed::All
         } else if threshold >= 0 {
             Timed::Slow
         } else {
-            Timed::Nobody
+            Timed::Off
         };
     }
 
     /// Whether fast commands are timed individually too.
     pub(crate) fn times_everybody(&self) -> bool {
-        self.slowlog.timed == Timed::Everybody
+        self.slowlog.timed == Timed::All
     }
 
     /// Marks the start (`true`) or end (`false`) of a pipeline, whose commands run back to back.
     #[inline]
-    pub(crate) fn carry(&mut self, carries: bool) {
-        if self.slowlog.shared.count > 0 {
+    pub(crate) fn carry(&mut self, in_pipeline: bool) {
+        if self.slowlog.batch.count > 0 {
             self.share_time();
         }
         let log = &mut self.slowlog;
-        (log.carries, log.ended) = (carries, None);
-        log.shared.is_wanted = carries && !self.latency.is_untracked && log.stopwatch.is_some();
+        (log.in_pipeline, log.ended) = (in_pipeline, None);
+        log.batch.is_wanted = in_pipeline && !self.latency.is_untracked && log.stopwatch.is_some();
     }
 
     /// Returns the start time if the command is timed individually. Otherwise adds it to the current batch, if batches
@@ -229,19 +229,19 @@ impl Metrics {
     pub(crate) fn start_timing(&mut self, command: Command) -> Option<(Stopwatch, u64)> {
         let log = &mut self.slowlog;
         let wanted = match log.timed {
-            Timed::Nobody => false,
+            Timed::Off => false,
             Timed::Slow => command.may_be_slow,
-            Timed::Everybody => true,
+            Timed::All => true,
         };
-        let stopwatch = log.stopwatch.filter(|_| wanted || log.shared.is_wanted)?;
+        let stopwatch = log.stopwatch.filter(|_| wanted || log.batch.is_wanted)?;
         if !wanted {
-            if log.shared.count == 0 {
-                log.shared.since = log.ended.take().unwrap_or_else(stopwatch);
+            if log.batch.count == 0 {
+                log.batch.since = log.ended.take().unwrap_or_else(stopwatch);
             }
-            log.shared.add(command.index);
+            log.batch.add(command.index);
             return None;
         }
-        if log.shared.count > 0 {
+        if log.batch.count > 0 {
             return Some((stopwatch, self.share_time()));
         }
         Some((stopwatch, log.ended.take().unwrap_or_else(stopwatch)))
@@ -250,11 +250,11 @@ impl Metrics {
     /// Divides the time since the last reading evenly among the commands of the batch. Returns the new reading.
     #[inline(never)]
     fn share_time(&mut self) -> u64 {
-        let (stopwatch, shared) = (self.slowlog.stopwatch, &mut self.slowlog.shared);
-        let now = stopwatch.map_or(shared.since, |stopwatch| stopwatch());
-        let each = now.saturating_sub(shared.since) / std::mem::take(&mut shared.count).max(1);
-        for index in shared.commands.drain(..) {
-            let count = std::mem::take(&mut shared.counts[index as usize]) as u64;
+        let (stopwatch, batch) = (self.slowlog.stopwatch, &mut self.slowlog.batch);
+        let now = stopwatch.map_or(batch.since, |stopwatch| stopwatch());
+        let each = now.saturating_sub(batch.since) / std::mem::take(&mut batch.count).max(1);
+        for index in batch.commands.drain(..) {
+            let count = std::mem::take(&mut batch.counts[index as usize]) as u64;
             self.command_stats[index as usize].nanos += each * count;
             self.latency.count(index, each, count);
         }
@@ -273,7 +273,7 @@ impl Metrics {
     ) {
         let (stopwatch, at) = begun;
         let ended = stopwatch();
-        if self.slowlog.carries {
+        if self.slowlog.in_pipeline {
             self.slowlog.ended = Some(ended);
         }
         let nanos = ended.saturating_sub(at);
@@ -298,8 +298,8 @@ impl Metrics {
                 format!("... ({} more arguments)", args.len() - shown + 1).into()
             } else if command.spec.hides(args, at) {
                 REDACTED.into()
-            } else if arg.len() > MAX_ARG {
-                [&arg[..MAX_ARG], format!("... ({} more bytes)", arg.len() - MAX_ARG).as_bytes()].concat()
+            } else if arg.len() > MAX_ARG_BYTES {
+                [&arg[..MAX_ARG_BYTES], format!("... ({} more bytes)", arg.len() - MAX_ARG_BYTES).as_bytes()].concat()
             } else {
                 arg.into()
             });
@@ -361,8 +361,8 @@ impl crate::memory::Relocate for Slowlog {
             mover.vector(&mut entry.name);
         }
         mover.deque(&mut self.entries);
-        mover.vector(&mut self.shared.counts);
-        mover.vector(&mut self.shared.commands);
+        mover.vector(&mut self.batch.counts);
+        mover.vector(&mut self.batch.commands);
     }
 }
 

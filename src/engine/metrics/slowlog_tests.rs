@@ -22,7 +22,7 @@ pub(crate) fn take(engine: &mut crate::engine::Engine, micros: u64) {
 }
 
 #[test]
-fn what_took_long_is_kept_the_latest_first() {
+fn slow_commands_are_logged_newest_first() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CLIENT SETNAME me");
@@ -45,7 +45,7 @@ fn what_took_long_is_kept_the_latest_first() {
 }
 
 #[test]
-fn the_others_of_a_pipeline_share_its_time_evenly() {
+fn fast_commands_in_a_pipeline_share_its_time_evenly() {
     let mut engine = engine();
     let id = engine.open(false);
     take(&mut engine, 300);
@@ -65,7 +65,7 @@ fn the_others_of_a_pipeline_share_its_time_evenly() {
 }
 
 #[test]
-fn only_what_can_be_slow_is_timed_unless_somebody_asks_for_all() {
+fn only_potentially_slow_commands_are_timed_without_latency_tracking() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET latency-tracking no");
@@ -80,7 +80,7 @@ fn only_what_can_be_slow_is_timed_unless_somebody_asks_for_all() {
 }
 
 #[test]
-fn long_commands_are_cut() {
+fn long_commands_are_truncated() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET slowlog-log-slower-than 0");
@@ -107,7 +107,7 @@ fn a_transaction_is_logged_by_its_commands() {
 }
 
 #[test]
-fn secrets_are_not_kept() {
+fn secrets_are_redacted() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET slowlog-log-slower-than 0");

@@ -129,7 +129,7 @@ fn run(seed: u64) {
 }
 
 #[test]
-fn whatever_breaks_all_hold_the_same_in_the_end() {
+fn replicas_converge_after_random_faults() {
     seeds(100).for_each(run);
 }
 

@@ -5,7 +5,7 @@ use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
 
 #[test]
-fn a_replica_gets_what_is_there_and_what_follows() {
+fn a_replica_receives_existing_data_and_later_writes() {
     let mut net = Net::new(2, 1);
     net.ask(0, "SET a 1");
     net.ask(0, "SELECT 3");
@@ -26,7 +26,7 @@ fn a_replica_gets_what_is_there_and_what_follows() {
 }
 
 #[test]
-fn a_link_that_was_cut_goes_on_where_it_was() {
+fn a_broken_link_resumes_with_a_partial_resync() {
     let mut net = Net::new(3, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -46,7 +46,7 @@ fn a_link_that_was_cut_goes_on_where_it_was() {
 }
 
 #[test]
-fn who_followed_the_old_master_goes_on_with_the_promoted_one() {
+fn the_old_master_and_its_replicas_resync_partially_with_a_promoted_replica() {
     let mut net = Net::new(3, 1);
     for replica in [1, 2] {
         net.ask(replica, "REPLICAOF host 0");
@@ -66,7 +66,7 @@ fn who_followed_the_old_master_goes_on_with_the_promoted_one() {
 }
 
 #[test]
-fn what_has_expired_is_hidden_by_a_replica_and_deleted_by_its_master() {
+fn expired_keys_are_hidden_by_a_replica_and_deleted_by_its_master() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -85,7 +85,7 @@ fn what_has_expired_is_hidden_by_a_replica_and_deleted_by_its_master() {
 }
 
 #[test]
-fn fields_that_have_expired_are_hidden_likewise() {
+fn expired_hash_fields_are_hidden_by_a_replica() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -102,7 +102,7 @@ fn fields_that_have_expired_are_hidden_likewise() {
 }
 
 #[test]
-fn a_master_hands_over_to_a_replica_that_has_all() {
+fn failover_promotes_a_replica_once_it_has_caught_up() {
     let mut net = Net::new(2, 1);
     assert_eq!(net.ask(0, "FAILOVER"), "-ERR FAILOVER requires connected replicas.\r\n");
     net.ask(1, "REPLCONF listening-port 1");
@@ -127,7 +127,7 @@ fn a_master_hands_over_to_a_replica_that_has_all() {
 }
 
 #[test]
-fn a_snapshot_is_of_one_instant_while_others_write() {
+fn a_snapshot_stays_consistent_during_writes() {
     let mut net = Net::new(3, 1);
     net.tell(0, "DEBUG POPULATE 20000");
     for replica in [1, 2] {
@@ -157,7 +157,7 @@ fn measured(master: &mut Engine, mut write: impl FnMut(&mut Engine, usize)) -> (
     let (mut sent, mut pieces) = (Vec::new(), 0);
     while !master.sessions.output(id).is_empty() {
         let piece = master.sessions.output(id).to_vec();
-        assert!(piece.len() < 100_000, "no piece holds others up");
+        assert!(piece.len() < 100_000, "pieces are small");
         master.sent(id, piece.len());
         sent.extend(piece);
         write(master, pieces);
@@ -167,7 +167,7 @@ fn measured(master: &mut Engine, mut write: impl FnMut(&mut Engine, usize)) -> (
 }
 
 #[test]
-fn who_has_to_know_its_length_gets_a_snapshot_in_pieces_while_others_write() {
+fn a_length_prefixed_snapshot_is_sent_in_pieces_during_writes() {
     for emptied in [false, true] {
         let mut net = Net::new(2, 1);
         net.tell(0, "DEBUG POPULATE 10000 key 60");
@@ -197,13 +197,13 @@ fn who_has_to_know_its_length_gets_a_snapshot_in_pieces_while_others_write() {
 }
 
 #[test]
-fn what_a_redis_server_did_by_its_own_rules_is_done_again() {
+fn a_replica_applies_unusual_commands_that_a_redis_master_accepted() {
     let mut net = Net::new(1, 1);
     net.servers[0].follow(b"host", 1);
     net.servers[0].tick();
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 0\r\n", "a".repeat(40));
     let file =
-        crate::rdb::file::FileWriter::for_replicas(0).next(&engine().keyspace, usize::MAX).expect("there is room");
+        crate::rdb::file::FileWriter::for_replicas(0).next(&engine().keyspace, usize::MAX).expect("enough memory");
     let lines = "RPUSH l a b\r\nLSET l 4294967296 c\r\nXADD x MAXLEN = 1 LIMIT 5 1-1 a b\r\n";
     let size = format!("${}\r\n", file.len());
     let whole = [head.as_bytes(), size.as_bytes(), &file, lines.as_bytes()].concat();
@@ -211,19 +211,19 @@ fn what_a_redis_server_did_by_its_own_rules_is_done_again() {
     while let Some(id) = net.servers[0].next_listed() {
         link = net.servers[0].sessions.take_address(id).map(|_| id).or(link);
     }
-    net.servers[0].receive(link.expect("the master is called"), &whole);
+    net.servers[0].receive(link.expect("a link to the master"), &whole);
     assert_eq!(net.tell(0, "LRANGE l 0 -1"), "*2\r\n$1\r\nc\r\n$1\r\nb\r\n");
     assert_eq!(net.tell(0, "XLEN x"), ":1\r\n");
 }
 
 #[test]
-fn a_replica_repeats_its_first_report_soon_after_a_snapshot() {
+fn a_replica_repeats_its_first_ack_soon_after_a_snapshot() {
     let mut replica = engine();
     replica.follow(b"host", 1);
     replica.tick();
-    let link = replica.replication.master.as_ref().and_then(|master| master.link).expect("the master is called");
+    let link = replica.replication.master.as_ref().and_then(|master| master.link).expect("a link to the master");
     let file =
-        crate::rdb::file::FileWriter::for_replicas(0).next(&engine().keyspace, usize::MAX).expect("there is room");
+        crate::rdb::file::FileWriter::for_replicas(0).next(&engine().keyspace, usize::MAX).expect("enough memory");
     let mark = "b".repeat(40);
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 0\r\n$EOF:{mark}\r\n", "a".repeat(40));
     replica.receive(link, &[head.as_bytes(), &file, mark.as_bytes()].concat());
@@ -240,7 +240,7 @@ fn a_replica_repeats_its_first_report_soon_after_a_snapshot() {
 }
 
 #[test]
-fn a_master_that_talks_nonsense_is_left_and_called_again() {
+fn a_replica_reconnects_after_corrupt_data_from_its_master() {
     let mut rng = crate::bytes::Rng::new(7);
     let mut snapshot = Net::new(1, 1);
     for line in ["SET a 1", "RPUSH l 1 2", "HSET h a 1", "ZADD z 1 a", "XADD x 1-1 a 1", "SADD s a"] {
@@ -248,7 +248,7 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
     }
     let file = crate::rdb::file::FileWriter::for_replicas(0)
         .next(&snapshot.servers[0].keyspace, usize::MAX)
-        .expect("there is room");
+        .expect("enough memory");
     let stream = b"*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\nb\r\n*1\r\n$4\r\nEXEC\r\n";
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 5\r\n$EOF:{}\r\n", "a".repeat(40), "b".repeat(40));
     let whole = [head.as_bytes(), &file, "b".repeat(40).as_bytes(), stream].concat();
@@ -265,7 +265,7 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
         while let Some(id) = server.next_listed() {
             link = server.sessions.take_address(id).map(|_| id).or(link);
         }
-        let link = link.unwrap_or_else(|| panic!("round {round}: the master is not called again"));
+        let link = link.unwrap_or_else(|| panic!("round {round}: the replica did not reconnect"));
         let mut bytes = whole.clone();
         if round % 10 > 0 {
             for _ in 0..=rng.below(3) {
@@ -292,7 +292,7 @@ fn begin_long(net: &mut Net, server: usize, script: &str) {
 }
 
 #[test]
-fn what_a_master_sends_waits_for_the_script_that_runs() {
+fn data_from_the_master_waits_for_a_running_script() {
     // The master sends either a snapshot or commands while the script runs.
     for is_connected in [false, true] {
         let mut net = Net::new(2, 1);
@@ -322,7 +322,7 @@ fn what_a_master_sends_waits_for_the_script_that_runs() {
 }
 
 #[test]
-fn a_snapshot_waits_for_the_script_that_runs() {
+fn a_snapshot_waits_for_a_running_script() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -339,14 +339,14 @@ fn a_snapshot_waits_for_the_script_that_runs() {
 }
 
 #[test]
-fn a_database_that_is_not_here_is_not_selected_by_the_link() {
+fn the_master_link_does_not_select_a_missing_database() {
     let mut net = Net::new(2, 1);
     let server = &mut net.servers[0];
     server.follow(b"host", 1);
     server.tick();
     let link = server.replication.master.as_ref().and_then(|master| master.link).unwrap();
     let file =
-        crate::rdb::file::FileWriter::for_replicas(20).next(&engine().keyspace, usize::MAX).expect("there is room");
+        crate::rdb::file::FileWriter::for_replicas(20).next(&engine().keyspace, usize::MAX).expect("enough memory");
     let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 0\r\n${}\r\n", "a".repeat(40), file.len());
     server.receive(link, &[head.as_bytes(), &file, b"SET a 1\r\n"].concat());
     assert_eq!(net.tell(0, "GET a"), "$1\r\n1\r\n");
@@ -362,7 +362,7 @@ fn a_database_that_is_not_here_is_not_selected_by_the_link() {
 }
 
 #[test]
-fn a_replica_that_takes_over_by_force_is_followed() {
+fn the_old_master_becomes_a_replica_after_a_forced_failover() {
     let mut net = Net::new(2, 1);
     for (name, value) in [("replica-announce-ip", "host"), ("replica-announce-port", "1")] {
         net.servers[1].configure(name, &[value.as_bytes()]).unwrap();
@@ -384,7 +384,7 @@ fn a_replica_that_takes_over_by_force_is_followed() {
 }
 
 #[test]
-fn offsets_count_what_a_pipeline_wrote_before() {
+fn offsets_include_earlier_writes_of_the_same_pipeline() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
@@ -397,7 +397,7 @@ fn offsets_count_what_a_pipeline_wrote_before() {
 }
 
 #[test]
-fn a_silent_master_is_looked_after_once_a_second() {
+fn a_silent_master_is_checked_once_a_second() {
     let mut server = engine();
     server.follow(b"host", 1);
     for _ in 0..5 {
@@ -409,7 +409,7 @@ fn a_silent_master_is_looked_after_once_a_second() {
 }
 
 #[test]
-fn a_replica_is_hung_up_on_while_there_is_no_memory_for_its_snapshot() {
+fn a_replica_is_disconnected_while_there_is_no_memory_for_its_snapshot() {
     let mut net = Net::new(2, 1);
     for number in 0..100 {
         net.ask(0, &format!("SET {{a}}{number} 1"));
@@ -426,7 +426,7 @@ fn a_replica_is_hung_up_on_while_there_is_no_memory_for_its_snapshot() {
 }
 
 #[test]
-fn a_script_says_whether_the_log_or_replicas_are_told() {
+fn set_repl_selects_whether_writes_reach_the_log_or_replicas() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);

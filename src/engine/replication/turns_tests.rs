@@ -5,7 +5,7 @@ use crate::engine::simulation::Net;
 use crate::engine::tests::{ask, text};
 
 #[test]
-fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
+fn a_polling_replica_catches_up_and_disconnects() {
     let mut net = Net::new(2, 1);
     net.ask(0, "SET a 1");
     net.servers[1].replication.follow_in_turns(5000);
@@ -15,7 +15,7 @@ fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
     assert_eq!((net.connection_count(), net.ask(1, "GET a")), (0, "$1\r\n1\r\n".into()));
     net.ask(0, "SET a 2");
     net.pass(4000);
-    assert_eq!(net.ask(1, "GET a"), "$1\r\n1\r\n", "it is not its turn");
+    assert_eq!(net.ask(1, "GET a"), "$1\r\n1\r\n", "the next poll is not due");
     net.pass(1001);
     net.collect();
     assert_eq!((net.connection_count(), net.ask(1, "GET a")), (0, "$1\r\n2\r\n".into()));
@@ -34,7 +34,7 @@ fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
 }
 
 #[test]
-fn a_master_that_does_not_say_how_far_it_is_is_left_when_it_is_silent() {
+fn a_polling_replica_disconnects_from_an_idle_master_whose_offset_is_unknown() {
     let mut net = Net::new(2, 1);
     net.ask(0, "SET a 1");
     net.ask(0, "ACL SETUSER default -info");
@@ -57,7 +57,7 @@ fn feed(net: &mut Net) -> u32 {
 }
 
 #[test]
-fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
+fn a_replica_accepts_a_feed_from_its_master_and_can_hibernate() {
     let mut net = Net::new(3, 1);
     net.ask(0, "SELECT 2");
     net.ask(0, "SET a 1");
@@ -65,11 +65,11 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     assert!(ask(&mut net.servers[1], client, "REPLCONF FEED 1").starts_with("-ERR This server does not accept a feed"));
     net.ask(1, "REPLICAOF feed 0");
     net.pass(1);
-    assert_eq!(net.connection_count(), 0, "nobody is called");
+    assert_eq!(net.connection_count(), 0, "the replica does not connect");
     let session = feed(&mut net);
     net.ask(0, "SET b 1");
     assert_eq!(net.digest(0), net.digest(1));
-    assert_eq!(net.servers[1].replication.next_tick(net.servers[1].keyspace.now()), None, "time wakes nobody");
+    assert_eq!(net.servers[1].replication.next_tick(net.servers[1].keyspace.now()), None, "no timer is pending");
     let kept = net.servers[1].sessions.remember(&net.servers[1].acl, &net.servers[1].replication, session).unwrap();
     // A session with a partial command cannot be serialized.
     net.servers[1].receive(session, b"*1\r\n$4\r\n");
@@ -91,7 +91,7 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
 }
 
 #[test]
-fn a_feed_that_breaks_is_followed_on_when_it_comes_back() {
+fn a_broken_feed_resumes_with_a_partial_resync() {
     let mut net = Net::new(2, 1);
     net.ask(1, "REPLICAOF feed 0");
     feed(&mut net);

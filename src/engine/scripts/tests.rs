@@ -22,7 +22,7 @@ fn finish(engine: &mut Engine) -> usize {
 }
 
 #[test]
-fn a_long_script_is_one_unit_at_one_instant_and_others_wait_for_it() {
+fn a_long_script_is_atomic_and_sees_a_frozen_clock() {
     let mut engine = engine();
     engine.record_effects(true);
     let (a, b) = (engine.open(false), engine.open(false));
@@ -39,7 +39,7 @@ fn a_long_script_is_one_unit_at_one_instant_and_others_wait_for_it() {
 }
 
 #[test]
-fn past_the_threshold_others_are_told_and_may_end_what_has_not_written() {
+fn past_the_busy_threshold_clients_get_busy_and_can_kill_a_script_without_writes() {
     let mut engine = engine();
     let (a, b, c) = (engine.open(false), engine.open(false), engine.open(false));
     assert_eq!(ask(&mut engine, a, "EVAL \"while true do pcall(redis.call, 'get', 'x') end\" 0"), "");
@@ -57,7 +57,7 @@ fn past_the_threshold_others_are_told_and_may_end_what_has_not_written() {
 }
 
 #[test]
-fn what_has_written_cannot_be_ended_and_goes_on_when_its_client_is_gone() {
+fn a_script_that_has_written_is_unkillable_and_outlives_its_client() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     begin_long(&mut engine, a, COUNTS);
@@ -84,7 +84,7 @@ fn an_endless_script_in_a_transaction_ends_with_an_error_that_it_cannot_catch() 
 }
 
 #[test]
-fn scripts_that_eval_brought_are_forgotten_after_500_others_and_loaded_ones_are_not() {
+fn eval_scripts_are_evicted_after_500_others_but_loaded_scripts_are_not() {
     let mut engine = engine();
     let a = engine.open(false);
     let mut shas = Vec::new();
@@ -102,7 +102,7 @@ fn scripts_that_eval_brought_are_forgotten_after_500_others_and_loaded_ones_are_
 }
 
 #[test]
-fn a_long_function_is_described_and_ended_by_its_own_command() {
+fn a_long_function_shows_in_function_stats_and_needs_function_kill() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
     let program = "redis.register_function('f', function() while true do end end)";
@@ -119,7 +119,7 @@ fn a_long_function_is_described_and_ended_by_its_own_command() {
 }
 
 #[test]
-fn a_reload_keeps_data_and_libraries_and_forgets_what_functions_kept() {
+fn a_reload_keeps_data_and_libraries_but_resets_lua_state() {
     let mut engine = engine();
     let a = engine.open(true);
     let program = "local n = 0 redis.register_function('f', function() n = n + 1 return n end)";
@@ -132,7 +132,7 @@ fn a_reload_keeps_data_and_libraries_and_forgets_what_functions_kept() {
 }
 
 #[test]
-fn what_upstash_has_in_a_first_line_is_for_its_protocol_alone() {
+fn upstash_shebang_options_are_accepted_only_over_rest() {
     let mut engine = engine();
     let (rest, other) = (engine.open(true), engine.open(false));
     engine.sessions.allow_key_locking(rest);
@@ -147,7 +147,7 @@ fn what_upstash_has_in_a_first_line_is_for_its_protocol_alone() {
 }
 
 #[test]
-fn what_a_script_changes_without_replication_is_in_memory_alone() {
+fn writes_under_repl_none_change_only_memory() {
     let mut engine = engine();
     engine.record_effects(true);
     let a = engine.open(false);
@@ -175,7 +175,7 @@ impl crate::engine::Host for Recorder {
 }
 
 #[test]
-fn scripts_and_libraries_write_to_the_log_what_is_important_enough() {
+fn logging_from_scripts_and_libraries_respects_loglevel() {
     let mut engine = engine();
     engine.config.set_host(Box::new(Recorder));
     let a = engine.open(false);

@@ -15,10 +15,10 @@ use crate::resp::{Reply, ReplyScanner};
 use crate::sentinel::{Request, Sentinel};
 
 /// Whether this build supports Sentinel mode. If not, checking this constant lets the compiler remove the code.
-const IS_HERE: bool = cfg!(feature = "sentinel");
+const IS_SUPPORTED: bool = cfg!(feature = "sentinel");
 
 /// A link is closed if an incomplete reply exceeds this many bytes.
-const LONGEST: usize = 1 << 20;
+const MAX_REPLY_BYTES: usize = 1 << 20;
 
 /// The ordinary commands that are also available in Sentinel mode.
 const SHARED: [&str; 11] = [
@@ -61,18 +61,18 @@ pub const fn has(name: &str) -> bool {
 impl SentinelMode {
     /// An engine is a Sentinel if its table has the SENTINEL command.
     pub(super) fn new(table: &Table, seed: u64, now_us: i64) -> Self {
-        let is_enabled = IS_HERE && table.find_name(b"sentinel").is_some();
+        let is_enabled = IS_SUPPORTED && table.find_name(b"sentinel").is_some();
         let watch = || Box::new(Watch { sentinel: Sentinel::new(seed, now_us.div_euclid(1000)), links: Vec::new() });
         SentinelMode { watch: is_enabled.then(watch) }
     }
 
     pub(super) fn is_enabled(&self) -> bool {
-        IS_HERE && self.watch.is_some()
+        IS_SUPPORTED && self.watch.is_some()
     }
 
     /// The state machine, with its clock set to `now`.
     fn at(&mut self, now: i64) -> Option<&mut Sentinel> {
-        let watch = self.watch.as_mut().filter(|_| IS_HERE)?;
+        let watch = self.watch.as_mut().filter(|_| IS_SUPPORTED)?;
         watch.sentinel.core.now = now;
         Some(&mut watch.sentinel)
     }
@@ -87,7 +87,7 @@ impl SentinelMode {
 
     /// When the state machine needs its next tick.
     pub(super) fn next_tick(&self) -> Option<i64> {
-        self.watch.as_ref().filter(|_| IS_HERE).map(|watch| watch.sentinel.next_tick())
+        self.watch.as_ref().filter(|_| IS_SUPPORTED).map(|watch| watch.sentinel.next_tick())
     }
 
     /// Asks the host to write the configuration file. Succeeds if the host has no such file.
@@ -215,16 +215,16 @@ impl Engine {
         let [own, other] = addresses.map(|address| address.rsplit_once(':').map_or(String::new(), |(ip, _)| ip.into()));
         loop {
             let Some(session) = self.sessions.get_mut(id) else { return };
-            let Some(Purpose::Sentinel(link, ending)) = session.link.as_mut().map(|link| &mut link.purpose) else {
+            let Some(Purpose::Sentinel(link, scanner)) = session.link.as_mut().map(|link| &mut link.purpose) else {
                 return;
             };
             let link = *link;
-            let reply: Vec<u8> = match ending.find(&session.pending) {
+            let reply: Vec<u8> = match scanner.find(&session.pending) {
                 Ok(Some(length)) => session.pending.drain(..length).collect(),
-                Ok(None) if session.pending.len() <= LONGEST => return,
+                Ok(None) if session.pending.len() <= MAX_REPLY_BYTES => return,
                 _ => return self.kill(id),
             };
-            *ending = ReplyScanner::default();
+            *scanner = ReplyScanner::default();
             if let Some(sentinel) = self.sentinel.at(self.keyspace.now()) {
                 sentinel.connected(link, &own, &other);
                 sentinel.reply(link, &reply);

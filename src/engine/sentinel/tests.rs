@@ -19,7 +19,7 @@ impl Host for Recorder {
 }
 
 /// A Sentinel that monitors one master, and a client.
-fn watching() -> (Engine, SessionId) {
+fn monitoring_sentinel() -> (Engine, SessionId) {
     let mut engine = Engine::new(crate::catalog::table_of(true), Setup { now_us: 1_000_000_000, ..Setup::default() });
     engine.config.set_host(Box::new(Recorder));
     for line in ["monitor m 10.0.0.1 6379 2", "down-after-milliseconds m 1000", "known-replica m 10.0.0.2 6379"] {
@@ -30,8 +30,8 @@ fn watching() -> (Engine, SessionId) {
 }
 
 #[test]
-fn a_sentinel_has_the_commands_of_one() {
-    let (mut engine, client) = watching();
+fn sentinel_mode_has_only_sentinel_commands() {
+    let (mut engine, client) = monitoring_sentinel();
     for (line, reply) in [
         ("GET a", "-ERR unknown command 'GET', with args beginning with: 'a' \r\n"),
         ("COMMAND COUNT", ":15\r\n"),
@@ -53,8 +53,8 @@ fn a_sentinel_has_the_commands_of_one() {
 }
 
 #[test]
-fn a_vote_is_on_the_disk_before_it_is_answered_and_is_given_once() {
-    let (mut engine, client) = watching();
+fn a_vote_is_saved_before_the_reply_and_cast_once_per_epoch() {
+    let (mut engine, client) = monitoring_sentinel();
     let (one, other) = ("a".repeat(40), "b".repeat(40));
     let vote = |id: &str, epoch| format!("SENTINEL IS-MASTER-DOWN-BY-ADDR 10.0.0.1 6379 {epoch} {id}");
     let reply = |id: &str, epoch| format!("*3\r\n:0\r\n$40\r\n{id}\r\n:{epoch}\r\n");
@@ -72,8 +72,8 @@ fn a_vote_is_on_the_disk_before_it_is_answered_and_is_given_once() {
 }
 
 #[test]
-fn what_it_writes_it_reads_again() {
-    let (mut engine, client) = watching();
+fn the_saved_configuration_round_trips() {
+    let (mut engine, client) = monitoring_sentinel();
     ask(&mut engine, client, "SENTINEL SET m auth-pass secret auth-user u parallel-syncs 3 rename-command CONFIG X");
     ask(&mut engine, client, "SENTINEL CONFIG SET announce-ip 10.0.1.1 resolve-hostnames yes sentinel-pass p");
     let id = "c".repeat(40);
@@ -89,8 +89,8 @@ fn what_it_writes_it_reads_again() {
 }
 
 #[test]
-fn nonsense_from_a_master_ends_its_link_and_nothing_else() {
-    let (mut engine, client) = watching();
+fn invalid_replies_on_links_do_not_affect_clients() {
+    let (mut engine, client) = monitoring_sentinel();
     engine.tick();
     let mut links = Vec::new();
     while let Some(id) = engine.next_listed() {
