@@ -113,9 +113,9 @@ pub(super) struct Latency {
     histograms: OrderedMap<u16, [u64; BUCKETS]>,
 }
 
-/// The upper bound of a bucket in microseconds, as Redis reports it.
+/// The upper bound of a bucket in nanoseconds, as in Redis.
 fn bucket_end(bucket: usize) -> i64 {
-    ((1i64 << (10 + bucket)) + (1 << (3 + bucket)) - 1) / 1000
+    (1i64 << (10 + bucket)) + (1 << (3 + bucket)) - 1
 }
 
 impl Latency {
@@ -345,7 +345,7 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
         let mut sum = 0;
         for (bucket, count) in counts.iter().enumerate().filter(|(_, &count)| count > 0) {
             sum += count;
-            reply.int(bucket_end(bucket));
+            reply.int(bucket_end(bucket) / 1000);
             reply.int(sum as i64);
         }
     }

@@ -40,6 +40,8 @@ fn histograms_have_the_bounds_of_redis() {
         assert!(name.is_empty() || got.starts_with(expected) || got.contains(":1056\r\n:6\r\n"), "{got}");
         assert!(got.contains(":1\r\n:2\r\n:2\r\n:3\r\n:16\r\n:4\r\n:33\r\n:5\r\n:1056\r\n:6\r\n"), "{got}");
     }
+    let info = ask(&mut engine, id, "INFO latencystats");
+    assert!(info.contains("latency_percentiles_usec_client|id:p50=16.511,"), "{info}");
 }
 
 #[test]
