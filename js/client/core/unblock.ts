@@ -39,7 +39,8 @@ export async function blockUntilAborted(
       while (endpoint.pendingCommit) await endpoint.pendingCommit;
       return cancel();
     }
-    await session.identified;
+    // Each new connection has another ID.
+    for (let awaited; awaited !== session.identified;) await (awaited = session.identified);
     if (isSettled) return;
     if (!mayHaveWritten()) return cancel();
     const id = session.clientId;
