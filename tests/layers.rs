@@ -122,7 +122,7 @@ fn assert_no_cycle(mut graph: BTreeMap<String, BTreeSet<&str>>, kind: &str) {
 
 /// The most methods that `Engine` may have. Lower it when you remove some. A new method belongs on the part that owns
 /// its state, unless it must run commands, close sessions or evict keys.
-const MAX_ENGINE_METHODS: usize = 274;
+const MAX_ENGINE_METHODS: usize = 240;
 
 /// The calls that may go to a higher file: the calling file, the method, and the reason.
 const UPWARD_CALLS: [(&str, &str, &str); 1] =

@@ -3,7 +3,7 @@
 //! [`Rule::applies`] states once when each rule is in force. Both paths of a command derive from it:
 //!
 //! - The fast path, [`Engine::is_exempt`], takes a data command to which no rule applies.
-//! - The general path evaluates the rules that apply, in [`Engine::admit`].
+//! - The general path evaluates the rules that apply, in [`Rule::evaluate`].
 
 use super::session::{ReplyMode, Session, SessionId};
 use super::table::Command;
@@ -17,7 +17,7 @@ macro_rules! rules {
     ($($(#[$doc:meta])* $rule:ident,)*) => {
         /// A reason not to run a command right away, in the order in which Redis checks them.
         #[derive(Clone, Copy)]
-        enum Rule {
+        pub(super) enum Rule {
             $($(#[$doc])* $rule,)*
         }
 
@@ -30,7 +30,15 @@ macro_rules! rules {
 
             /// Checks the rules that apply in order, and then asks them whether the command must wait.
             #[inline(always)]
-            fn evaluate(engine: &mut Engine, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
+            pub(super) fn evaluate(
+                engine: &mut Engine,
+                id: SessionId,
+                command: Command,
+                args: Args,
+            ) -> Result<Admission, Fault> {
+                if engine.loading.is_unchecked(id) {
+                    return Ok(Admission::Run);
+                }
                 let mut session = caller(engine, id);
                 $(if Rule::$rule.applies(engine, session) {
                     Rule::$rule.check(engine, id, command, args)?;
@@ -216,15 +224,6 @@ impl Engine {
                 #[inline(always)]
                 |rule| !rule.applies(self, session) || rule.clearly_accepts(self, session, command, args),
             )
-    }
-
-    /// Decides whether a command runs or waits, or returns the error of the first rule that rejects it.
-    #[inline]
-    pub(super) fn admit(&mut self, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
-        if self.loading.is_unchecked(id) {
-            return Ok(Admission::Run);
-        }
-        Rule::evaluate(self, id, command, args)
     }
 
     /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read

@@ -1,9 +1,8 @@
 //! Takes a client's command: looks it up, admits it, and queues or executes it.
 
-use super::admission::Admission;
+use super::admission::{Admission, Rule};
 use super::call::OnWait;
 use super::client::pause::PauseReason;
-use super::execute::find_as;
 use super::session::{ClientRef, KeptArgs};
 use super::table::{unknown, Command};
 use super::{Engine, Metrics, ReplyMode, SessionId, Sessions, Table};
@@ -28,9 +27,9 @@ fn find_renamed(
         return Err(unknown(args));
     }
     if internal {
-        find_as(metrics, table, args.at(0), args)
+        table.find_as(metrics, args.at(0), args)
     } else {
-        find_as(metrics, table, &name, args)
+        table.find_as(metrics, &name, args)
     }
 }
 
@@ -80,13 +79,13 @@ impl Engine {
         let found = if self.table.has_renames() {
             find_renamed(&self.sessions, &mut self.metrics, &self.table, id, args)
         } else {
-            self.find(args)
+            self.table.find_checked(&mut self.metrics, args)
         };
         if !found.as_ref().is_ok_and(|command| command.is_plain) {
             self.sessions.next_epoch();
         }
         let admitted = found.and_then(|command| {
-            let admitted = self.admit(id, command, args);
+            let admitted = Rule::evaluate(self, id, command, args);
             if admitted.is_err() {
                 self.metrics.count_rejected(command);
             }
@@ -176,7 +175,7 @@ impl Engine {
     pub(in crate::engine) fn expire_pauses(&mut self) {
         for reason in [PauseReason::Client, PauseReason::Failover, PauseReason::Shutdown, PauseReason::Snapshot] {
             if self.pauses.has_timed_out(reason, self.keyspace.now()) {
-                self.unpause(reason);
+                self.pauses.end(reason, &mut self.keyspace, &mut self.sessions, &mut self.waits, &mut self.replication);
                 self.serve_waits();
             }
         }

@@ -19,15 +19,23 @@ use crate::resp::{is_lost, Args, Fault, Reply};
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
 
-/// Like [`Engine::find`], for a command that goes by `name`.
-#[inline]
-pub(super) fn find_as(metrics: &mut Metrics, table: &Table, name: &[u8], args: Args) -> Result<Command, Fault> {
-    let command = table.resolve(name, args)?;
-    if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
-        metrics.count_rejected(command);
-        return Err(Fault::Arity(command.spec.name));
+impl Table {
+    /// Finds the command that `args` name, or its subcommand if it has any, and checks the arity.
+    #[inline]
+    pub(super) fn find_checked(&self, metrics: &mut Metrics, args: Args) -> Result<Command, Fault> {
+        self.find_as(metrics, args.at(0), args)
     }
-    Ok(command)
+
+    /// Like [`Table::find_checked`], for a command that goes by `name`.
+    #[inline]
+    pub(super) fn find_as(&self, metrics: &mut Metrics, name: &[u8], args: Args) -> Result<Command, Fault> {
+        let command = self.resolve(name, args)?;
+        if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
+            metrics.count_rejected(command);
+            return Err(Fault::Arity(command.spec.name));
+        }
+        Ok(command)
+    }
 }
 
 impl Engine {
@@ -168,15 +176,9 @@ impl Engine {
         }
     }
 
-    /// Finds the command that `args` name, its subcommand where it has some, and checks the arity.
-    #[inline]
-    pub(super) fn find(&mut self, args: Args) -> Result<Command, Fault> {
-        find_as(&mut self.metrics, &self.table, args.at(0), args)
-    }
-
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
-        let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
+        let fault = if self.eviction().is_paused() && fault.is_out_of_memory() { &paused } else { fault };
         self.metrics.count_error(fault.code());
         let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

@@ -84,9 +84,9 @@ impl Engine {
             let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
         };
-        let make_room = |engine: &mut Self| {
-            skips_steps && engine.make_pieces_for_request_and_value(held + more)
-                || engine.make_piece_for_input(held + more, size)
+        let make_room = |engine: &mut Self| match skips_steps {
+            true => engine.make_piece_for_request(held + more, size),
+            false => engine.make_piece_for_input(held + more, size),
         };
         if !(grow(self) || make_room(self) && grow(self) || grow_urgently(self)) {
             return self.pass_over(id, rest);
@@ -315,7 +315,7 @@ impl Engine {
     /// Fails a postponed command whose caller needs an immediate reply, with an error that names the cause.
     #[cold]
     fn refuse_postponed(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
-        let command = self.find(args).ok();
+        let command = self.table.find_checked(&mut self.metrics, args).ok();
         let Some(session) = self.sessions.get(id) else { return };
         let is_paused = |command| {
             self.pauses.applies_to(session, command, self.scripts.request_flags(&self.sessions, id, command, args))

@@ -66,9 +66,12 @@ impl Engine {
             return;
         }
         self.end_link(id, None);
-        self.lose_move(id);
+        if let Some((at, stage, message)) = self.cluster.lose_move(id, self.keyspace.now()) {
+            self.end_move(at, stage, message);
+        }
         if self.sessions.drop_snapshot(&mut self.keyspace, id) {
-            self.update_snapshot_pause();
+            let Engine { pauses, keyspace, sessions, waits, replication, persist, .. } = self;
+            pauses.update_for_snapshot(keyspace, sessions, waits, replication, persist);
         }
         if self.replication.remove_follower(id, self.keyspace.now()) {
             self.begin_snapshots();
@@ -88,7 +91,12 @@ impl Engine {
             Purpose::Master => return self.replication.lose_master(&self.config, id, self.keyspace.now()),
             Purpose::Bus => return self.cluster.lose_node(id),
             Purpose::Migration(asker) => return self.end_migration(id, asker),
-            Purpose::Slots(_) => return self.lose_move(id),
+            Purpose::Slots(_) => {
+                if let Some((at, stage, message)) = self.cluster.lose_move(id, self.keyspace.now()) {
+                    self.end_move(at, stage, message);
+                }
+                return;
+            }
             Purpose::Sentinel(number, _) => return self.sentinel.link_closed(number, self.keyspace.now()),
         };
         if self.sessions.waits_for_link(asker) {

@@ -2,7 +2,7 @@
 
 use super::blocking::StoreWait;
 use super::host::HostError;
-use super::{Call, Engine, PowerHandler, Session, SessionId};
+use super::{Call, Engine, Memory, PowerHandler, Replication, SessionId, Sessions};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::keyspace::Keyspace;
 use crate::persist::{Erase, Goal, Persistence, Reason};
@@ -81,7 +81,7 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
     }
     // This snapshot replaces a running rewrite and does its work too, unless the rewrite is about to be committed.
     let number = if engine.persist.try_cancel_snapshot(&mut engine.keyspace) {
-        engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
+        begin_snapshot(&mut engine.persist, &mut engine.keyspace, &mut engine.replication, Reason::Save);
         // An in-process client needs its reply from this call. For a connection, other clients are served meanwhile.
         let at_once = engine.sessions.caller(call.session).internal;
         engine.advance_snapshot(|persist, space| persist.expedite_snapshot(space, at_once));
@@ -124,7 +124,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
             ))
         }
         None if !queued => {
-            engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
+            begin_snapshot(&mut engine.persist, &mut engine.keyspace, &mut engine.replication, Reason::Save);
             return simple(&mut call, "Background saving started");
         }
         _ => {}
@@ -141,7 +141,7 @@ fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
             return Err(Fault::Text("ERR Background append only file rewriting already in progress"))
         }
         None if !queued => {
-            engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Rewrite));
+            begin_snapshot(&mut engine.persist, &mut engine.keyspace, &mut engine.replication, Reason::Rewrite);
             return simple(&mut call, "Background append only file rewriting started");
         }
         _ => {}
@@ -164,6 +164,38 @@ fn lastsave(engine: &mut Engine, mut call: Call) -> Handled {
 fn wait_for_store(engine: &mut Engine, call: &Call, snapshot: Option<u64>) -> Outcome {
     engine.waits.add_store_wait(StoreWait { session: call.session, snapshot });
     Outcome::Wait(Wait::new(SAVED, Vec::new(), None, TimeoutReply::Null))
+}
+
+/// Begins a snapshot that records the position in the replication stream.
+fn begin_snapshot(persist: &mut Persistence, space: &mut Keyspace, replication: &mut Replication, reason: Reason) {
+    replication.with_position(persist, |persist| persist.begin_snapshot(space, reason));
+}
+
+impl Sessions {
+    /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
+    pub fn owes(&self, id: SessionId, persist: &Persistence) -> bool {
+        let Some(session) = self.get(id) else { return false };
+        let (last, command) = session.logged;
+        command == session.commands && persist.is_owed(last)
+    }
+
+    /// The number of the last logged effect of a session's commands, or 0.
+    pub fn last_effect_of(&self, id: SessionId) -> u64 {
+        self.get(id).map_or(0, |session| session.logged.0)
+    }
+
+    /// The connections whose waiting replies would acknowledge effects that the store has not taken.
+    pub(super) fn awaiting_store(&self, persist: &Persistence) -> Vec<SessionId> {
+        self.select(&|session| !session.internal && session.unsent() > 0 && persist.is_owed(session.logged.0))
+    }
+}
+
+impl Memory {
+    /// Records that the store is empty, so no keys are left to load. Nothing is written until the next change.
+    pub fn make_store_dormant(&mut self, persist: &mut Persistence, keyspace: &mut Keyspace) {
+        persist.become_dormant(keyspace);
+        self.count_unloaded(persist);
+    }
 }
 
 impl Engine {
@@ -203,8 +235,9 @@ impl Engine {
         if self.persist.snapshots.is_encoding() {
             self.make_room_for_part();
         }
-        self.with_position(work);
-        self.update_snapshot_pause();
+        self.replication.with_position(&mut self.persist, |persist| work(persist, &mut self.keyspace));
+        let Engine { pauses, keyspace, sessions, waits, replication, persist, .. } = self;
+        pauses.update_for_snapshot(keyspace, sessions, waits, replication, persist);
     }
 
     /// Announces that a store will be attached, so that CONFIG accepts the persistence parameters.
@@ -216,12 +249,6 @@ impl Engine {
         }
     }
 
-    /// Records that the store is empty. Nothing is written until the next change.
-    pub fn make_store_dormant(&mut self) {
-        self.persist.become_dormant(&mut self.keyspace);
-        self.memory.count_unloaded(&self.persist);
-    }
-
     /// Records that the store is empty or about to be, and empties memory too: all databases, the slow log, and with
     /// `libraries` the functions. Returns false and does nothing while a script is between two slices.
     pub fn clear_store(&mut self, libraries: bool) -> bool {
@@ -229,42 +256,28 @@ impl Engine {
             return false;
         }
         // The first call frees what is waiting for the store, and the second keeps the flush itself from being stored.
-        self.make_store_dormant();
+        self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
         self.run_here(&[b"FLUSHALL", b"SYNC"]);
         if libraries && !self.keyspace.libraries.is_empty() {
             self.run_here(&[b"FUNCTION", b"FLUSH"]);
         }
         self.run_here(&[b"SLOWLOG", b"RESET"]);
-        self.resynchronize();
-        self.make_store_dormant();
+        if self.replication.is_replica() {
+            // The replica starts again with a full synchronization.
+            self.replication.drop_master_link(&mut self.sessions, &self.config, self.keyspace.now());
+            self.forget_history();
+        }
+        self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
         self.serve_store_waits(None);
         self.finish();
         true
     }
 
-    /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
-    pub fn owes(&self, id: SessionId) -> bool {
-        let Some(session) = self.sessions.get(id) else { return false };
-        let (last, command) = session.logged;
-        command == session.commands && self.persist.is_owed(last)
-    }
-
-    /// The number of the last logged effect of a session's commands, or 0.
-    pub fn last_effect_of(&self, id: SessionId) -> u64 {
-        self.sessions.get(id).map_or(0, |session| session.logged.0)
-    }
-
-    /// Closes the connections whose waiting replies would acknowledge effects that the store has not taken.
-    pub(super) fn disconnect_unstored(&mut self) {
-        let owed = |session: &Session| session.unsent() > 0 && self.persist.is_owed(session.logged.0);
-        let waiting = self.sessions.select(&|session| !session.internal && owed(session));
-        waiting.into_iter().for_each(|id| self.kill(id));
-    }
-
     /// Requests that every change so far becomes durable now, after SHUTDOWN SAVE in a snapshot. Returns the goal.
     pub fn request_durable(&mut self, erase: Erase) -> Goal {
         let in_snapshot = self.shutdown.saves() == Some(true);
-        self.with_position(|persist, space| persist.request_erased(space, erase, in_snapshot))
+        self.replication
+            .with_position(&mut self.persist, |persist| persist.request_erased(&mut self.keyspace, erase, in_snapshot))
     }
 }
 

@@ -25,7 +25,7 @@ fn persistent_engine(config: &[(&str, &str)]) -> (Engine, SessionId) {
         engine.configure(name, &[value.as_bytes()]).unwrap();
     }
     let mut recovery = engine.begin_recovery(STORE, Vec::new(), Mode::Refuse);
-    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
+    recovery.feed_all(&mut engine, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     settle(&mut engine);
     let session = engine.open(false);
@@ -251,7 +251,7 @@ fn appendonly_is_rejected_if_the_store_supports_no_log() {
     let mut engine = engine();
     engine.expect_store();
     let mut recovery = engine.begin_recovery(Store { logs: false, eventual: true, ..STORE }, Vec::new(), Mode::Refuse);
-    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
+    recovery.feed_all(&mut engine, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     let a = engine.open(false);
     let refused = ask(&mut engine, a, "CONFIG SET appendonly yes");
@@ -338,7 +338,7 @@ fn all_data_is_rewritten_after_the_store_was_emptied() {
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();
     let mut recovery = next.begin_recovery(STORE, objects.keys().cloned().collect(), Mode::Refuse);
-    next.recover_from(&mut recovery, &mut |_, name| objects.get(name).cloned()).unwrap();
+    recovery.feed_all(&mut next, &mut |_, name| objects.get(name).cloned()).unwrap();
     next.end_recovery(recovery, 1_000_000_000);
     let session = next.open(false);
     assert_eq!(ask(&mut next, session, "MGET a b c"), "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
@@ -377,7 +377,7 @@ fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, ma
         next.configure("replicaof", &[master]).unwrap();
     }
     let mut recovery = next.begin_recovery(STORE, store.keys().cloned().collect(), Mode::Refuse);
-    next.recover_from(&mut recovery, &mut |_, name| store.get(name).cloned()).unwrap();
+    recovery.feed_all(&mut next, &mut |_, name| store.get(name).cloned()).unwrap();
     next.end_recovery(recovery, 1_000_000_000);
     let session = next.open(false);
     (next, session)
@@ -442,7 +442,7 @@ fn commands_get_a_loading_error_during_recovery() {
     }
     assert!(ask(&mut engine, a, "INFO persistence").contains("loading:1"));
     engine.tick();
-    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
+    recovery.feed_all(&mut engine, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     assert_eq!(ask(&mut engine, a, "PING"), "+PONG\r\n");
 }

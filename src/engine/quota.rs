@@ -2,6 +2,7 @@
 //! `persist/writer/quota.rs` has the design.
 
 use super::Engine;
+use crate::keyspace::Keyspace;
 use crate::persist::{FailedAttempt, Remedy};
 
 /// One key in so many is evicted for each attempt.
@@ -10,40 +11,39 @@ const EVICTED_SHARE: usize = 4;
 /// A value below this size is never singled out as too large for the store.
 const MIN_OVERSIZED: u64 = 1 << 20;
 
+/// Returns the remedy that applies if nothing is evicted, and the number of keys to evict. Eviction comes before
+/// clearing the store, because a crash after that loses the remaining keys too.
+fn choose_remedy(attempt: &FailedAttempt, keyspace: &Keyspace, may_evict: bool) -> (Remedy, usize) {
+    if !attempt.is_exceeded {
+        return (Remedy::None, 0);
+    }
+    let evictable = if may_evict { keyspace.evictable().count() } else { 0 };
+    let may_clear = attempt.has_data && evictable == keyspace.key_count() && keyspace.libraries.is_empty();
+    if may_clear && (attempt.has_evicted || evictable == 0) {
+        (Remedy::Clear, 0)
+    } else {
+        (Remedy::None, evictable.div_ceil(EVICTED_SHARE))
+    }
+}
+
 impl Engine {
     /// Ends a failed attempt to make room in the store, and begins the next one if it is due.
     #[cold]
     pub(super) fn make_room_in_store(&mut self) {
         if let Some(attempt) = self.persist.failed_attempt() {
-            let remedy = self.find_remedy(&attempt);
+            let may_evict = self.eviction().is_enabled() && !self.pauses.is_active();
+            let (fallback, count) = choose_remedy(&attempt, &self.keyspace, may_evict);
+            let remedy = if count > 0 && self.evict_for_store(count) { Remedy::Evicted } else { fallback };
             self.persist.end_attempt(remedy, &self.keyspace);
             if remedy == Remedy::None {
                 self.serve_store_waits(None);
                 if !self.persist.holds() {
-                    self.disconnect_unstored();
+                    self.sessions.awaiting_store(&self.persist).into_iter().for_each(|id| self.kill(id));
                 }
             }
             self.finish();
         }
-        self.with_position(|persist, space| persist.begin_attempt(space));
-    }
-
-    /// Evicts before it clears the store, because a crash after that loses the remaining keys too.
-    fn find_remedy(&mut self, attempt: &FailedAttempt) -> Remedy {
-        if !attempt.is_exceeded {
-            return Remedy::None;
-        }
-        let may_evict = self.may_evict() && !self.pauses.is_active();
-        let evictable = if may_evict { self.keyspace.evictable().count() } else { 0 };
-        let may_clear =
-            attempt.has_data && evictable == self.keyspace.key_count() && self.keyspace.libraries.is_empty();
-        if may_clear && (attempt.has_evicted || evictable == 0) {
-            Remedy::Clear
-        } else if evictable > 0 && self.evict_for_store(evictable.div_ceil(EVICTED_SHARE)) {
-            Remedy::Evicted
-        } else {
-            Remedy::None
-        }
+        self.replication.with_position(&mut self.persist, |persist| persist.begin_attempt(&mut self.keyspace));
     }
 
     /// Returns whether any key was evicted.

@@ -34,7 +34,7 @@ impl Disk {
         engine.expect_store();
         engine.configure("appendonly", &[b"yes"]).unwrap();
         let mut recovery = engine.begin_recovery(self.store, self.objects.keys().cloned().collect(), mode);
-        engine.recover_from(&mut recovery, &mut |_, name| self.objects.get(name).cloned())?;
+        recovery.feed_all(&mut engine, &mut |_, name| self.objects.get(name).cloned())?;
         let report = engine.end_recovery(recovery, now);
         Ok((engine, report))
     }

@@ -8,7 +8,8 @@ impl Engine {
         self.unblock(id);
         self.stop_listening(id);
         if self.sessions.drop_snapshot(&mut self.keyspace, id) {
-            self.update_snapshot_pause();
+            let Engine { pauses, keyspace, sessions, waits, replication, persist, .. } = self;
+            pauses.update_for_snapshot(keyspace, sessions, waits, replication, persist);
         }
         self.sessions.disconnect(id);
     }

@@ -58,7 +58,7 @@ impl Engine {
     /// Runs a command of the engine's own, without admission checks.
     pub(super) fn run_here(&mut self, words: &[&[u8]]) {
         let kept = KeptArgs::of(words.iter().copied());
-        let Ok(command) = self.find(kept.args()) else { return };
+        let Ok(command) = self.table.find_checked(&mut self.metrics, kept.args()) else { return };
         let id = self.open(true);
         self.run_inside(id, command, kept.args(), &mut Vec::new(), OnWait::Refuse);
         self.close(id);

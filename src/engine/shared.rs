@@ -29,7 +29,7 @@ const INVALID: Fault = Fault::Text("ERR invalid log entry");
 /// A bound on the bytes that a copied word takes beyond its own.
 const WORD_OVERHEAD: usize = 32;
 
-/// The state for sharing a log. It is inactive until [`Engine::share`].
+/// The state for sharing a log. It is inactive until [`Shared::enable`].
 #[derive(Default)]
 pub struct Shared {
     is_enabled: bool,
@@ -92,6 +92,19 @@ impl SavedSession {
 }
 
 impl Shared {
+    /// Makes this engine one of several that share a log. They are created with the same seed, so that a SCAN cursor is
+    /// valid in all of them. `own_seed` is for what must differ: random choices, and the cursors of sorted sets.
+    /// Effects are recorded only in a draft, so the caller must then turn [`Engine::record_effects`] off.
+    pub fn enable(&mut self, keyspace: &mut Keyspace, own_seed: u64) {
+        (keyspace.rng, keyspace.limits.sorted_set.seed) = (Rng::new(own_seed), own_seed);
+        self.is_enabled = true;
+        self.set_drafting(keyspace, false);
+    }
+
+    fn set_drafting(&mut self, keyspace: &mut Keyspace, is_drafting: bool) {
+        (self.is_drafting, keyspace.hides_expired) = (is_drafting, !is_drafting);
+    }
+
     /// Constant without the `shared` feature, so that the linker drops the code behind it.
     #[inline(always)]
     pub(super) fn is_enabled(&self) -> bool {
@@ -179,19 +192,6 @@ impl Memory {
 }
 
 impl Engine {
-    /// Makes this engine one of several that share a log. They are created with the same seed, so that a SCAN cursor is
-    /// valid in all of them. `own_seed` is for what must differ: random choices, and the cursors of sorted sets.
-    pub fn share(&mut self, own_seed: u64) {
-        (self.keyspace.rng, self.keyspace.limits.sorted_set.seed) = (Rng::new(own_seed), own_seed);
-        self.shared.is_enabled = true;
-        self.set_drafting(false);
-    }
-
-    fn set_drafting(&mut self, is_drafting: bool) {
-        (self.shared.is_drafting, self.keyspace.hides_expired) = (is_drafting, !is_drafting);
-        self.record_effects(is_drafting);
-    }
-
     /// Starts a draft, and serves the blocked clients that the log has given data or whose time is up.
     pub fn begin_draft(&mut self) {
         let Engine { shared, keyspace, .. } = self;
@@ -199,15 +199,19 @@ impl Engine {
             shared.savepoint = Instant::new(keyspace);
         }
         shared.sessions.clear();
-        self.set_drafting(true);
+        shared.set_drafting(keyspace, true);
+        self.record_effects(true);
         self.serve_waits();
-        self.time_out_waits();
+        while let Some(id) = self.waits.next_timed_out(&mut self.sessions, self.keyspace.now()) {
+            self.time_out(id);
+        }
     }
 
     /// Ends a draft, and returns its effects.
     pub fn end_draft(&mut self) -> Vec<Unit> {
         let units = self.effects.take();
-        self.set_drafting(false);
+        self.shared.set_drafting(&mut self.keyspace, false);
+        self.record_effects(false);
         units
     }
 
@@ -271,7 +275,7 @@ impl Engine {
     }
 
     fn apply_effect(&mut self, id: SessionId, args: Args, is_replay: bool) -> Result<(), Fault> {
-        let command = self.find(args)?;
+        let command = self.table.find_checked(&mut self.metrics, args)?;
         if is_replay && command.spec.has(flags::PUBSUB) {
             return Ok(());
         }

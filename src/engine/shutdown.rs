@@ -192,7 +192,8 @@ impl Engine {
         if self.shutdown.deadline.take().is_some() {
             self.replication.retry_now(self.keyspace.now());
         }
-        self.unpause(PauseReason::Shutdown);
+        let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
+        pauses.end(PauseReason::Shutdown, keyspace, sessions, waits, replication);
         self.serve_waits();
         self.finish();
     }

@@ -1,5 +1,6 @@
 //! Hands the host its next request for the store, and takes the result.
 
+use super::memory::Eviction;
 use super::Engine;
 use crate::persist::{ReadResult, Replies, Write, WriteError};
 
@@ -16,12 +17,16 @@ impl Engine {
             self.advance_snapshot(|persist, space| persist.drive(space));
             self.serve_store_waits(None);
         }
-        self.keep_position();
+        if let Some(history) = self.replication.take_unlogged_history(&self.persist) {
+            self.log_position(history);
+        }
         // Notes cost nothing extra in a write that happens anyway.
         if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
             self.loading.write_notes(&mut self.keyspace, &mut self.persist);
         }
-        self.make_room_for_log_part();
+        if let Some(need) = self.memory.need_for_log_part(&self.persist) {
+            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
+        }
         self.persist.next_write(self.keyspace.now(), flushing)
     }
 
@@ -37,7 +42,7 @@ impl Engine {
         if self.persist.wrote(&mut self.keyspace, result) {
             self.serve_store_waits(None);
             if breaks_promise && self.persist.log.has_failed() {
-                self.disconnect_unstored();
+                self.sessions.awaiting_store(&self.persist).into_iter().for_each(|id| self.kill(id));
             }
             self.finish();
         }

@@ -23,12 +23,17 @@ impl Engine {
         self.sweep_sessions();
         self.waits.resume_yielded();
         self.serve_waits();
-        self.time_out_waits();
+        while let Some(id) = self.waits.next_timed_out(&mut self.sessions, self.keyspace.now()) {
+            self.time_out(id);
+        }
         self.limit_tracking();
         let now = self.keyspace.now();
         self.keyspace.tracker.readings.expire(now);
         let mut more = self.expire_for_tick();
-        more |= self.evict_some();
+        if self.memory.is_evicting() {
+            self.make_room(0);
+        }
+        more |= self.memory.is_evicting();
         self.settle_changes();
         self.serve_waits();
         more |= !self.pauses.is_stepping_down() && self.drop_some();

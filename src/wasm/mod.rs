@@ -252,7 +252,7 @@ impl Door {
     /// Returns whether it may fit after a write pause.
     pub fn refuse_request(&mut self, session: SessionId) -> bool {
         self.inner.engine.refuse_unread(session, &mut Vec::new());
-        self.inner.engine.is_eviction_paused()
+        self.inner.engine.eviction().is_paused()
     }
 
     /// Exempts a session from ACL checks, because the host has authenticated it.
@@ -381,7 +381,8 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
     if inner.reply.capacity() > SMALL_REQUEST {
         inner.reply = new_reply_buffer();
     }
-    allocate().or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
+    allocate()
+        .or_else(|| inner.engine.make_piece_for_request(bytes, bytes).then(|| crate::memory::after_probe(allocate))?)
 }
 
 /// Makes the request buffer hold at least `length` bytes. Returns its address, or 0 if there is no memory.

@@ -21,7 +21,9 @@ impl Door {
     /// Makes this engine one of several that share a log.
     pub fn share(&mut self, own_seed: u32) {
         self.receive_effects();
-        self.inner.engine.share(own_seed.into());
+        let engine = &mut self.inner.engine;
+        engine.shared.enable(&mut engine.keyspace, own_seed.into());
+        engine.record_effects(false);
     }
 
     /// Starts a draft. Returns whether a tick may find keys to expire or to evict.

@@ -4,6 +4,7 @@
 use super::Door;
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;
+use crate::keyspace::SEGMENTS;
 use crate::memory::room_for;
 use crate::resp::Fault;
 use js_sys::Uint8Array;
@@ -92,7 +93,8 @@ impl Door {
     /// How many keys are in some slots.
     pub fn keys_in_slots(&mut self, slots: &str) -> Result<f64, JsError> {
         let (engine, slots) = (&mut self.inner.engine, read(slots)?);
-        engine.load_slots(&slots).map_err(to_js_error)?;
+        let mut segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
+        segments.try_for_each(|segment| engine.load_segment(segment)).map_err(to_js_error)?;
         Ok(engine.keyspace.keys_in_slots(&slots) as f64)
     }
 

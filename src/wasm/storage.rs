@@ -240,7 +240,8 @@ impl Door {
 
     /// Records that the store is empty. Nothing is written until the next change.
     pub fn make_store_dormant(&mut self) {
-        self.inner.engine.make_store_dormant();
+        let engine = &mut self.inner.engine;
+        engine.memory.make_store_dormant(&mut engine.persist, &mut engine.keyspace);
     }
 
     /// Like `make_store_dormant`, and empties memory too. Returns false and does nothing while a script is running.
@@ -272,7 +273,7 @@ impl Door {
 
     /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
     pub fn owes(&self, session: SessionId) -> bool {
-        self.inner.engine.owes(session)
+        self.inner.engine.sessions.owes(session, &self.inner.engine.persist)
     }
 
     /// Whether the reply to every write waits for the log.
@@ -287,7 +288,7 @@ impl Door {
 
     /// The number of the last logged effect of a session's commands, or 0.
     pub fn last_effect_of(&self, session: SessionId) -> f64 {
-        self.inner.engine.last_effect_of(session) as f64
+        self.inner.engine.sessions.last_effect_of(session) as f64
     }
 
     /// The number of the last effect that the store contained when it was opened.

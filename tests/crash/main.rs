@@ -77,7 +77,7 @@ impl Life {
         let listed = if disk.store.eventual { Vec::new() } else { disk.names() };
         let mut recovery =
             engine.begin_recovery(disk.store, listed, if salvage { Mode::Salvage } else { Mode::Refuse });
-        engine.recover_from(&mut recovery, &mut |_, name| disk.get(name)).map_err(|damaged| damaged.to_string())?;
+        recovery.feed_all(&mut engine, &mut |_, name| disk.get(name)).map_err(|damaged| damaged.to_string())?;
         let report = engine.end_recovery(recovery, now * 1000);
         let session = engine.open(true);
         let states = vec![histories::state(&engine)];

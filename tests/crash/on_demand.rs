@@ -42,7 +42,7 @@ fn open(disk: &SharedDisk, config: &[(&str, &str)], now: i64, is_on_demand: bool
         engine.persist.load_on_demand(&engine.memory, Box::new(DiskReader(disk.clone())));
     }
     let mut recovery = engine.begin_recovery(STORE, disk.borrow().names(), Mode::Refuse);
-    engine.recover_from(&mut recovery, &mut |_, name| disk.borrow().get(name)).unwrap();
+    recovery.feed_all(&mut engine, &mut |_, name| disk.borrow().get(name)).unwrap();
     engine.end_recovery(recovery, now * 1000);
     engine
 }

@@ -71,7 +71,7 @@ impl Host {
         }
         if keeps {
             let mut recovery = engine.begin_recovery(STORE, Vec::new(), Mode::Refuse);
-            engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
+            recovery.feed_all(&mut engine, &mut |_, _| None).unwrap();
             engine.end_recovery(recovery, NOW);
         }
         // One in-process client, three socket clients, and one for the test's own checks.

@@ -2,8 +2,23 @@
 
 use crate::engine::call::OnWait;
 use crate::engine::session::Blocked;
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, SessionId, Sessions, Waits};
 use crate::resp::{join, Fault, Reply};
+
+impl Waits {
+    /// The next session whose wait has timed out. The caller must end that wait before it asks again.
+    pub(in crate::engine) fn next_timed_out(&mut self, sessions: &mut Sessions, now: i64) -> Option<SessionId> {
+        loop {
+            let &(deadline, id) = self.deadlines.first()?;
+            if deadline > now || self.awaits_turn(id) {
+                return None;
+            }
+            if !(cfg!(feature = "streams") && self.retry_soon(sessions, id, deadline)) {
+                return Some(id);
+            }
+        }
+    }
+}
 
 impl Engine {
     /// Unblocks a session with a reply, counts the call, and schedules its buffered input.
@@ -36,18 +51,6 @@ impl Engine {
             Some(counts) => counts.write(reply),
             None => on_timeout.write(reply),
         });
-    }
-
-    /// Ends the waits whose time is up.
-    pub(in crate::engine) fn time_out_waits(&mut self) {
-        while let Some(&(deadline, id)) = self.waits.deadlines.first() {
-            if deadline > self.keyspace.now() || self.waits.awaits_turn(id) {
-                break;
-            }
-            if !(cfg!(feature = "streams") && self.waits.retry_soon(&mut self.sessions, id, deadline)) {
-                self.time_out(id);
-            }
-        }
     }
 
     /// Ends the waits for what has been acknowledged; of those who ask by themselves only that of `asking`.

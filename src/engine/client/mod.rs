@@ -203,7 +203,8 @@ fn pause(engine: &mut Engine, call: Call) -> Handled {
 }
 
 fn unpause(engine: &mut Engine, call: Call) -> Handled {
-    engine.unpause(pause::PauseReason::Client);
+    let Engine { pauses, keyspace, sessions, waits, replication, .. } = engine;
+    pauses.end(pause::PauseReason::Client, keyspace, sessions, waits, replication);
     ok(call)
 }
 

@@ -11,8 +11,9 @@
 //! | Replica | Exempt, except for writes | Exempt, except for writes |
 
 use crate::engine::may_write::RequestFlags;
-use crate::engine::{Command, Engine, Session, Sessions};
+use crate::engine::{Command, Replication, Session, Sessions, Waits};
 use crate::keyspace::Keyspace;
+use crate::persist::Persistence;
 
 /// Why clients are paused. Each pause ends separately, so that CLIENT UNPAUSE cannot release writes into a failover.
 #[derive(Clone, Copy)]
@@ -79,19 +80,48 @@ impl Pauses {
         self.includes_reads = true;
     }
 
-    /// Records whether an exclusive snapshot is running, and returns the previous value.
-    pub(crate) fn set_for_snapshot(&mut self, is_running: bool) -> bool {
-        std::mem::replace(&mut self.for_snapshot, is_running)
+    /// Pauses writes while an exclusive snapshot is encoded. That is the last resort after copy-on-write repeatedly ran
+    /// out of memory. The pause ends after `repl-timeout` even if the store or the replica has stalled.
+    pub(crate) fn update_for_snapshot(
+        &mut self,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        waits: &mut Waits,
+        replication: &mut Replication,
+        persist: &Persistence,
+    ) {
+        let is_needed = persist.needs_pause() || replication.sends_exclusive_snapshot(sessions);
+        match (std::mem::replace(&mut self.for_snapshot, is_needed), is_needed) {
+            (false, true) => {
+                let deadline = keyspace.now() + replication.settings.timeout * 1000;
+                self.start(PauseReason::Snapshot, deadline, keyspace, sessions);
+            }
+            (true, false) => self.end(PauseReason::Snapshot, keyspace, sessions, waits, replication),
+            _ => {}
+        }
     }
 
-    /// Ends one pause. Returns false if it was not in effect.
-    fn end(&mut self, reason: PauseReason, keyspace: &mut Keyspace, sessions: &mut Sessions) -> bool {
+    /// Ends one pause, if it is in effect. Waiting commands are checked again later, when the caller has completed any
+    /// role change.
+    pub(crate) fn end(
+        &mut self,
+        reason: PauseReason,
+        keyspace: &mut Keyspace,
+        sessions: &mut Sessions,
+        waits: &mut Waits,
+        replication: &mut Replication,
+    ) {
         if self.deadlines[reason as usize].take().is_none() {
-            return false;
+            return;
         }
         self.includes_reads &= self.has(PauseReason::Client);
         self.changed(keyspace, sessions);
-        true
+        waits.resume_deferred();
+        sessions.resume_paused();
+        // After a failover, one more byte in the stream would force this server into a full synchronization.
+        if waits.has_ack_waits() && !matches!(reason, PauseReason::Failover) && !self.is_active {
+            replication.request_acks();
+        }
     }
 
     fn changed(&mut self, keyspace: &mut Keyspace, sessions: &mut Sessions) {
@@ -113,21 +143,6 @@ impl Pauses {
     /// Whether there is a pause for this reason whose deadline has passed.
     pub(in crate::engine) fn has_timed_out(&self, reason: PauseReason, now: i64) -> bool {
         self.deadlines[reason as usize].is_some_and(|deadline| deadline <= now)
-    }
-}
-
-impl Engine {
-    /// Ends one pause. Waiting commands are checked again later, when the caller has completed any role change.
-    pub(in crate::engine) fn unpause(&mut self, reason: PauseReason) {
-        if !self.pauses.end(reason, &mut self.keyspace, &mut self.sessions) {
-            return;
-        }
-        self.waits.resume_deferred();
-        self.sessions.resume_paused();
-        // After a failover, one more byte in the stream would force this server into a full synchronization.
-        if self.waits.has_ack_waits() && !matches!(reason, PauseReason::Failover) && !self.pauses.is_active {
-            self.replication.request_acks();
-        }
     }
 }
 

@@ -238,7 +238,10 @@ impl Engine {
                 Action::Clear => self.run_here(&[b"FLUSHALL"]),
                 Action::Publish(false, channel, message) => drop(self.publish(&channel, &message)),
                 Action::Publish(true, channel, message) => drop(self.publish_to_shard(&channel, &message)),
-                Action::Pause(0) => self.unpause(PauseReason::Failover),
+                Action::Pause(0) => {
+                    let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
+                    pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
+                }
                 Action::Pause(until) => {
                     self.pauses.start(PauseReason::Failover, until, &mut self.keyspace, &mut self.sessions)
                 }

@@ -76,7 +76,7 @@ impl Engine {
     }
 
     fn apply_command(&mut self, batch: &mut Batch, args: Args) -> Result<(), Fault> {
-        let command = self.find(args)?;
+        let command = self.table.find_checked(&mut self.metrics, args)?;
         let mut keys = Vec::new();
         command.spec.visit_keys(args, &mut |index, _| keys.extend(args.get(index)));
         let (Run::Data(_), true, &[key]) = (command.run, command.spec.has(flags::WRITE), &keys[..]) else {
@@ -91,7 +91,8 @@ impl Engine {
             // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
             Err(fault) if fault.bytes() == Fault::NO_MEMORY.bytes() => {
                 self.keyspace.give_up_cuts();
-                self.with_position(|persist, space| persist.restart_if_lost(space));
+                self.replication
+                    .with_position(&mut self.persist, |persist| persist.restart_if_lost(&mut self.keyspace));
                 self.run_import_command(batch, command, args, key)
             }
             result => result,

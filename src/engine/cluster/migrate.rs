@@ -305,7 +305,7 @@ impl Engine {
             let kept = KeptArgs::of(words.collect::<Vec<_>>().into_iter());
             let own = if waits { asker } else { self.sessions.open_internal(&mut self.metrics, self.keyspace.now()) };
             let db = self.sessions.get_mut(own).map(|session| std::mem::replace(&mut session.db, migration.db));
-            if let Ok(command) = self.find(kept.args()) {
+            if let Ok(command) = self.table.find_checked(&mut self.metrics, kept.args()) {
                 self.run_inside(own, command, kept.args(), &mut Vec::new(), OnWait::Refuse);
             }
             if let Some((session, db)) = self.sessions.get_mut(own).zip(db) {

@@ -50,7 +50,7 @@ const AGAIN: i64 = 500;
 const KEPT: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(in crate::engine) enum Stage {
     Connecting,
     Copying,
     Holding,

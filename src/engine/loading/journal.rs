@@ -206,10 +206,11 @@ impl Engine {
         if let Some(session) = self.sessions.get_mut(id) {
             session.db = db;
         }
-        let command = self.find(args).map_err(|_| match omitted_family(args.at(0)) {
-            Some(family) => Failure::Lacks(family),
-            None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
-        })?;
+        let command =
+            self.table.find_checked(&mut self.metrics, args).map_err(|_| match omitted_family(args.at(0)) {
+                Some(family) => Failure::Lacks(family),
+                None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
+            })?;
         self.load_for(db, command, args).map_err(|fault| match fault.code().as_str() {
             "OOM" => Failure::NoMemory(self.memory.unloaded),
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),

@@ -5,9 +5,10 @@
 
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context};
+use crate::engine::memory::Eviction;
 use crate::engine::table::{Command, Run, Table};
 use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
-use crate::keyspace::{position_of, Keyspace, Summary, SEGMENTS};
+use crate::keyspace::{position_of, Keyspace, Summary};
 use crate::memory::Usage;
 use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
 use crate::resp::{Args, Fault, Reply};
@@ -211,7 +212,9 @@ impl Engine {
         for share in RETRY_SHARES {
             let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
             // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.
-            if !(self.make_piece(needed) && share.is_none_or(|share| self.evict_share(share))) {
+            if !(self.make_piece(needed)
+                && share.is_none_or(|share| self.provide(&self.memory.need_for_share(share), Eviction::Any)))
+            {
                 break;
             }
             result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
@@ -220,7 +223,7 @@ impl Engine {
     }
 
     /// Loads the segment at a position, if it is not loaded.
-    pub(in crate::engine) fn load_segment(&mut self, position: usize) -> Result<(), Fault> {
+    pub fn load_segment(&mut self, position: usize) -> Result<(), Fault> {
         let state = self.persist.on_demand.as_ref().filter(|_| self.keyspace.tracker.is_unloaded(position));
         state.and_then(|state| state.chunk_at(position)).map_or(Ok(()), |index| self.load_chunk(index))
     }
@@ -299,10 +302,5 @@ impl Engine {
                 state.pin(position, &mut self.keyspace);
             }
         }
-    }
-
-    /// Loads the segments of database 0 that hold some of these slots.
-    pub fn load_slots(&mut self, slots: &crate::bytes::SlotSet) -> Result<(), Fault> {
-        (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)).try_for_each(|at| self.load_segment(at))
     }
 }

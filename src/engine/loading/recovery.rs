@@ -1,6 +1,7 @@
 //! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
 
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::memory::Eviction;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
@@ -19,6 +20,22 @@ impl Loading {
     }
 }
 
+impl Recovery {
+    /// Feeds a target all remaining objects, from a store whose objects can be read whole and at once.
+    pub fn feed_all<T: Target>(
+        &mut self,
+        target: &mut T,
+        get: &mut dyn FnMut(&mut T, &str) -> Option<Vec<u8>>,
+    ) -> Result<(), Damaged> {
+        while let Some((name, _)) = self.wanted() {
+            let object = get(target, name);
+            let (range, bytes) = (object.as_ref().map(|bytes| 0..bytes.len() as u64), object.unwrap_or_default());
+            self.feed(range, true, &mut |from, window| window.copy_from_slice(&bytes[from..][..window.len()]), target)?;
+        }
+        Ok(())
+    }
+}
+
 impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
@@ -28,25 +45,6 @@ impl Engine {
         self.persist.begin_on_demand(&mut self.keyspace, &self.replication, &self.cluster, store, mode);
         self.loading.begin_early_reads(&self.memory, &self.persist, &self.replication, mode);
         Recovery::new(store, listed, mode)
-    }
-
-    /// Completes a recovery from a store whose objects can be read whole and at once.
-    pub fn recover_from(
-        &mut self,
-        recovery: &mut Recovery,
-        get: &mut dyn FnMut(&mut Engine, &str) -> Option<Vec<u8>>,
-    ) -> Result<(), Damaged> {
-        while let Some((name, _)) = recovery.wanted() {
-            let object = get(self, name);
-            let (range, bytes) = (object.as_ref().map(|bytes| 0..bytes.len() as u64), object.unwrap_or_default());
-            recovery.feed(
-                range,
-                true,
-                &mut |from, window| window.copy_from_slice(&bytes[from..][..window.len()]),
-                self,
-            )?;
-        }
-        Ok(())
     }
 
     /// Ends a recovery: from here on what happens is kept in the store.
@@ -93,7 +91,7 @@ impl Engine {
         self.loading.loader = Some(self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now()));
         let mut get = |engine: &mut Engine, name: &str| engine.config.host().read_object(name);
         let on_demand = std::mem::take(&mut self.persist.on_demand);
-        let read = self.recover_from(&mut recovery, &mut get);
+        let read = recovery.feed_all(self, &mut get);
         self.persist.on_demand = on_demand;
         let beside = std::mem::replace(&mut self.keyspace, own);
         self.metrics.restore(counted);
@@ -154,7 +152,7 @@ impl Target for Engine {
     }
 
     fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool {
-        let Ok(command) = self.find(args) else { return true };
+        let Ok(command) = self.table.find_checked(&mut self.metrics, args) else { return true };
         command.spec.visit_keys(args, &mut |index, kind| {
             if let Some(key) = args.get(index) {
                 visit(key, !kind.starts_with("RO"), &mut self.keyspace);
@@ -179,7 +177,7 @@ impl Target for Engine {
     fn compact(&mut self, bytes: usize) -> bool {
         // The journal can be larger now than it was when the data was written, and the data matters more.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.make_piece_for_loading(bytes) || is_freed
+        self.provide_piece(bytes, Eviction::None) || is_freed
     }
 
     fn swap_decoder(&mut self, decoder: &mut Decoder) {

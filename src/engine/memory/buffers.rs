@@ -53,6 +53,29 @@ impl Memory {
             Eviction::None
         }
     }
+
+    /// A need that evicts `1 / share` of the heap, for an allocation whose size is unknown.
+    #[cold]
+    pub(in crate::engine) fn need_for_share(&self, share: usize) -> Need {
+        let mut need = Need::default();
+        need.spare = self.usage().map_or(0, |usage| usage.free().saturating_add(usage.heap / share));
+        need
+    }
+
+    /// The memory that is lacking for the copy of the log that the store receives. It normally comes from the
+    /// allocator's reserve if necessary, but a snapshot may hold that.
+    pub(in crate::engine) fn need_for_log_part(&self, persist: &Persistence) -> Option<Need> {
+        if !self.usage().is_some_and(|usage| usage.exhausted) {
+            return None;
+        }
+        let part = persist.next_log_part();
+        // A frame is copied when it is sealed, and again when it is sent.
+        (part > 0 && !can_allocate_block(2 * part + SHORT_REPLY)).then(|| {
+            let mut need = Need::default();
+            need.piece(2 * UNCHECKED + SHORT_REPLY);
+            need
+        })
+    }
 }
 
 impl Engine {
@@ -62,24 +85,12 @@ impl Engine {
         self.provide_piece(bytes, Eviction::Any)
     }
 
-    /// Like [`Engine::make_piece`], without eviction.
+    /// Like [`Engine::make_piece`], but the caller chooses which keys may be evicted.
     #[cold]
-    pub(in crate::engine) fn make_piece_for_loading(&mut self, bytes: usize) -> bool {
-        self.provide_piece(bytes, Eviction::None)
-    }
-
-    /// Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
-    fn provide_piece(&mut self, bytes: usize, eviction: Eviction) -> bool {
+    pub(in crate::engine) fn provide_piece(&mut self, bytes: usize, eviction: Eviction) -> bool {
+        // Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
             || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::None)
-    }
-
-    /// Evicts `1 / share` of the heap, for a need whose size is unknown. Returns false if the policy does not allow that much.
-    #[cold]
-    pub(in crate::engine) fn evict_share(&mut self, share: usize) -> bool {
-        let mut need = Need::default();
-        need.spare = self.memory.usage().map_or(0, |usage| usage.free().saturating_add(usage.heap / share));
-        self.provide(&need, Eviction::Any)
     }
 
     /// Makes room for the next part of a snapshot or an export, and for its copy. Parts can be shorter, so it evicts only
@@ -107,21 +118,6 @@ impl Engine {
             let is_slow =
                 !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
             self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
-        }
-    }
-
-    /// Makes room for the copy of the log that the store receives. It normally comes from the allocator's reserve if
-    /// necessary, but a snapshot may hold that.
-    pub(in crate::engine) fn make_room_for_log_part(&mut self) {
-        if !self.memory.usage().is_some_and(|usage| usage.exhausted) {
-            return;
-        }
-        let part = self.persist.next_log_part();
-        // A frame is copied when it is sealed, and again when it is sent.
-        if part > 0 && !can_allocate_block(2 * part + SHORT_REPLY) {
-            let mut need = Need::default();
-            need.piece(2 * UNCHECKED + SHORT_REPLY);
-            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
         }
     }
 
@@ -157,25 +153,19 @@ impl Engine {
             || reserve_urgently(out, more);
     }
 
-    /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
-    #[cold]
-    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
-        self.make_pieces_for_request_and_value(bytes) || self.make_piece_for_input(bytes, bytes)
-    }
-
-    /// Returns whether there is one place for the buffer of a huge request and for its value, after making room for both.
+    /// Makes room for a buffer of `bytes` that will hold a whole request of `size` bytes. Returns whether there is some.
     ///
     /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
     /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
     #[cold]
-    pub(in crate::engine) fn make_pieces_for_request_and_value(&mut self, bytes: usize) -> bool {
+    pub fn make_piece_for_request(&mut self, bytes: usize, size: usize) -> bool {
         let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
         if is_huge && self.is_worth_evicting(bytes) {
             // Both pieces are needed. Joining them is optional, and not worth more eviction.
             self.provide(Need::default().piece(bytes).piece(bytes), Eviction::Any);
         }
-        is_huge
-            && self.provide(Need::default().piece(bytes.saturating_mul(2).saturating_add(RESERVE / 2)), Eviction::None)
+        let joined = bytes.saturating_mul(2).saturating_add(RESERVE / 2);
+        is_huge && self.provide(Need::default().piece(joined), Eviction::None) || self.make_piece_for_input(bytes, size)
     }
 
     /// Whether eviction would let a write of `size` bytes be stored.
@@ -185,7 +175,7 @@ impl Engine {
         let mut write = Need::storing(size);
         (0..copies_of_request(&self.effects, &self.persist, &self.replication)).for_each(|_| _ = write.piece(size));
         self.keyspace.spare(Vec::new());
-        size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any)
+        size <= UNCHECKED || self.eviction().is_allowed_now() && self.could_provide(&write, Eviction::Any)
     }
 
     /// Makes room for a buffer of `bytes` that receives a request of `size` bytes. It evicts only if a write of that

@@ -4,10 +4,11 @@
 //! number of clients can empty the database.
 
 use super::buffers::SHORT_REPLY;
+use super::policy::EvictionRules;
 use super::supply::Eviction;
 use super::Memory;
 use crate::commands::spec::{flags, Spec};
-use crate::engine::{Engine, Session, SessionId, Sessions};
+use crate::engine::{Acl, Engine, Scripts, Session, SessionId, Sessions, Subscriptions, TrackingTable, Waits, Watches};
 use crate::memory::{list_growth, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::{Fault, Parser};
 
@@ -43,34 +44,29 @@ impl Memory {
     }
 }
 
-impl Engine {
+/// The parts of the engine that hold the state of clients.
+pub(super) struct Clients<'e> {
+    pub(super) sessions: &'e Sessions,
+    waits: &'e Waits,
+    watches: &'e Watches,
+    subscriptions: &'e Subscriptions,
+    tracking: &'e TrackingTable,
+    acl: &'e Acl,
+}
+
+impl Clients<'_> {
     /// The approximate memory of all sessions, their registrations and the users, without buffers. O(1).
-    pub(super) fn client_bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         let sessions = self.sessions.open_count() * (size_of::<Session>() + size_of::<Parser>());
         let names = self.waits.count() + self.waits.keys() + self.tracking.counts().2;
         sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
     }
 
     /// Whether clients and their cached scripts have used up their share, and more would displace keys.
-    pub(super) fn is_client_share_used(&self, usage: Usage) -> bool {
+    pub(super) fn is_share_used(&self, usage: Usage, eviction: &EvictionRules, scripts: &Scripts) -> bool {
         usage.free() < usage.limit / 8
-            && self.may_evict()
-            && self.client_bytes() + self.scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
-    }
-
-    /// Makes room for another session, and returns whether there is some.
-    pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
-        if self.sessions.open_count() < MIN_CLIENTS {
-            return true;
-        }
-        let Some(usage) = self.memory.usage().filter(Usage::is_close) else { return true };
-        let mut need = Need::default();
-        (0..3).for_each(|_| _ = need.piece(self.sessions.growth()));
-        // The host needs sessions of its own after network clients have taken all that they can.
-        need.spare = if internal { RESERVE / 2 } else { RESERVE.min(usage.limit / 32).max(RESERVE / 2) };
-        // Outside a command, an eviction would be missing from a shared log, or interrupt a script.
-        let may_evict = !self.is_client_share_used(usage) && !self.shared.is_enabled() && !self.scripts.is_running();
-        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::Any } else { Eviction::None })
+            && eviction.is_enabled()
+            && self.bytes() + scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
     }
 
     /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
@@ -88,6 +84,31 @@ impl Engine {
             "server" => self.acl.add_growth(need),
             _ => {}
         }
+    }
+}
+
+impl Engine {
+    /// Borrows the parts that hold the state of clients.
+    #[inline]
+    pub(super) fn clients(&self) -> Clients<'_> {
+        let Engine { sessions, waits, watches, subscriptions, tracking, acl, .. } = self;
+        Clients { sessions, waits, watches, subscriptions, tracking, acl }
+    }
+
+    /// Makes room for another session, and returns whether there is some.
+    pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
+        if self.sessions.open_count() < MIN_CLIENTS {
+            return true;
+        }
+        let Some(usage) = self.memory.usage().filter(Usage::is_close) else { return true };
+        let mut need = Need::default();
+        (0..3).for_each(|_| _ = need.piece(self.sessions.growth()));
+        // The host needs sessions of its own after network clients have taken all that they can.
+        need.spare = if internal { RESERVE / 2 } else { RESERVE.min(usage.limit / 32).max(RESERVE / 2) };
+        let is_share_used = self.clients().is_share_used(usage, &self.eviction(), &self.scripts);
+        // Outside a command, an eviction would be missing from a shared log, or interrupt a script.
+        let may_evict = !is_share_used && !self.shared.is_enabled() && !self.scripts.is_running();
+        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::Any } else { Eviction::None })
     }
 
     /// Makes room for a message of `bytes` in the outputs of `count` clients.

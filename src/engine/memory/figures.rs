@@ -94,9 +94,11 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
             ("mem_fragmentation_bytes", "fragmentation.bytes", Plain, total - used),
         ]);
     }
+    let Engine { memory, keyspace, persist, replication, effects, scripts, .. } = engine;
+    let not_counted = memory.not_counted(keyspace, persist, replication, effects, scripts, &engine.clients());
     rows.extend([
         ("maxmemory", "", Bytes, number(engine.memory.limit)),
-        ("mem_not_counted_for_evict", "", Plain, number(engine.not_counted())),
+        ("mem_not_counted_for_evict", "", Plain, number(not_counted)),
         ("mem_replication_backlog", "replication.backlog", Plain, number(backlog)),
         ("mem_total_replication_buffers", "", Plain, number(backlog + followers)),
         ("mem_clients_slaves", "clients.slaves", Plain, number(followers)),

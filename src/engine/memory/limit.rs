@@ -13,12 +13,14 @@
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::buffers::pending_effect_bytes;
+use super::clients::Clients;
 use super::piece::Moves;
-use super::room::{is_large, LARGE};
+use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
+use crate::commands::Room as _;
 use crate::engine::table::Command;
-use crate::engine::{Engine, Metrics, SessionId};
+use crate::engine::{EffectStream, Engine, Metrics, Replication, Scripts, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
@@ -126,7 +128,7 @@ pub struct Memory {
 
 /// How it stands with memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Room {
+pub(in crate::engine) enum Room {
     /// There is enough.
     Enough,
     /// There is not, but more is being made.
@@ -309,27 +311,34 @@ impl Memory {
         self.left_over = self.left_over.min((self.limit / LENT).saturating_sub(size));
         (size / BYTES_PER_EVICTION).saturating_sub(in_slices)
     }
-}
 
-impl Engine {
     /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
     /// and the output for replicas. The others are temporary: requests, replies and the values of scripts.
     /// The state of many clients has a bound of its own.
-    pub(super) fn not_counted(&self) -> usize {
-        let journal = self.persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
-        let records = journal + self.keyspace.eviction.log.heap_bytes() + self.keyspace.changes.eviction_bytes;
-        let copies = self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions);
-        let buffers = self.memory.buffers_in_use() + self.sessions.buffer_bytes();
-        let temporary =
-            [buffers, self.persist.buffer_bytes(), self.scripts.heap_bytes(), crate::rdb::compressor_bytes()];
+    pub(super) fn not_counted(
+        &self,
+        keyspace: &Keyspace,
+        persist: &Persistence,
+        replication: &Replication,
+        effects: &EffectStream,
+        scripts: &Scripts,
+        clients: &Clients,
+    ) -> usize {
+        let journal = persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
+        let records = journal + keyspace.eviction.log.heap_bytes() + keyspace.changes.eviction_bytes;
+        let copies = keyspace.tracker.held() + replication.follower_bytes(clients.sessions);
+        let buffers = self.buffers_in_use() + clients.sessions.buffer_bytes();
+        let temporary = [buffers, persist.buffer_bytes(), scripts.heap_bytes(), crate::rdb::compressor_bytes()];
         // After a write, buffers of an ordinary size count, so that `used_memory` stays within the limit.
         // Reads alone never cause eviction through their buffers. Nor does a large request, which may yet be refused.
-        let has_written = self.memory.settled_changes != Some(self.persist.changes);
-        let counts_ordinary = has_written && self.memory.input_in_use <= ORDINARY_BUFFERS / 2;
+        let has_written = self.settled_changes != Some(persist.changes);
+        let counts_ordinary = has_written && self.input_in_use <= ORDINARY_BUFFERS / 2;
         let temporary: usize = temporary.iter().filter(|&&bytes| !counts_ordinary || bytes > ORDINARY_BUFFERS).sum();
-        self.effects.bytes() + records + copies + temporary + self.client_bytes().saturating_sub(ORDINARY_BUFFERS)
+        effects.bytes() + records + copies + temporary + clients.bytes().saturating_sub(ORDINARY_BUFFERS)
     }
+}
 
+impl Engine {
     /// By how much memory is over its limit, and since when that is so.
     fn excess(&mut self) -> usize {
         let excess = self.excess_after(0);
@@ -346,11 +355,12 @@ impl Engine {
     }
 
     /// By how much memory would be over its limit with `incoming` more bytes of data.
-    fn excess_after(&mut self, incoming: usize) -> usize {
+    fn excess_after(&self, incoming: usize) -> usize {
         if self.memory.excess(0, incoming) == 0 || self.replication.leaves_eviction() || self.shared.is_passive() {
             return 0;
         }
-        self.memory.excess(self.not_counted(), incoming)
+        let Engine { memory, keyspace, persist, replication, effects, scripts, .. } = self;
+        memory.excess(memory.not_counted(keyspace, persist, replication, effects, scripts, &self.clients()), incoming)
     }
 
     /// Whether `incoming` bytes of data fit below `maxmemory`, now or after eviction.
@@ -364,7 +374,7 @@ impl Engine {
             return true;
         }
         self.keyspace.spare(Vec::new());
-        self.may_evict() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded))
+        self.eviction().is_enabled() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded))
     }
 
     /// `maxmemory`, in bytes.
@@ -396,7 +406,7 @@ impl Engine {
     fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
         let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
-        if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.may_evict() {
+        if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.eviction().is_enabled() {
             // The command is not stored, so nothing is evicted for it.
             return true;
         }
@@ -411,7 +421,7 @@ impl Engine {
             self.memory.settled_changes = None;
         }
         // Asking what eviction can free for each queued command would take quadratic time.
-        let checked = if is_queued && !self.may_evict() { queued + incoming } else { incoming };
+        let checked = if is_queued && !self.eviction().is_enabled() { queued + incoming } else { incoming };
         if self.expiry.may_defer() {
             self.make_room_from_expired(if grows { checked } else { 0 });
         }
@@ -430,11 +440,19 @@ impl Engine {
         let fits = match executes {
             // Memory that is only waiting to be freed is no reason to refuse a write.
             _ if room == Room::None && grows && !(self.keyspace.has_garbage() && self.can_hold(0)) => false,
-            Some(()) => !grows || self.is_room_to_execute(id),
-            None if is_queued => self.is_room_to_queue(id, command, args, queued),
+            Some(()) if !grows => true,
+            Some(()) => self.memory.need_to_execute(self.sessions.get(id)).is_none_or(|(mut need, usage, written)| {
+                self.supply().add_effects(&mut need, written);
+                self.secure(&need, usage, Eviction::Any)
+            }),
+            None if is_queued => {
+                let copies = copies_of_request(&self.effects, &self.persist, &self.replication);
+                let need = self.memory.need_to_queue(self.sessions.get(id), command, args, queued, copies);
+                need.is_none_or(|(need, usage, eviction)| self.secure(&need, usage, eviction))
+            }
             None => self.is_room_for(id, command, args),
         };
-        if fits && is_large_write && self.may_evict() && self.excess_after(incoming) > 0 {
+        if fits && is_large_write && self.eviction().is_enabled() && self.excess_after(incoming) > 0 {
             self.memory.last_large = self.metrics.stats.commands;
             self.memory.lend(incoming);
             self.memory.evicting = true;
@@ -459,7 +477,7 @@ impl Engine {
 
     /// Evicts until memory is within its limit, at most one slice and `bulk_keys` further keys while it is not far above it.
     #[cold]
-    fn make_room(&mut self, mut bulk_keys: usize) -> Room {
+    pub(in crate::engine) fn make_room(&mut self, mut bulk_keys: usize) -> Room {
         let mut steps = 0;
         let pending = pending_effect_bytes(&self.sessions, &self.persist, &self.replication);
         let mut excess;
@@ -469,7 +487,7 @@ impl Engine {
             if excess == 0 || self.pauses.is_active() {
                 break Room::Enough;
             }
-            let none_may_go = !self.may_evict();
+            let none_may_go = !self.eviction().is_enabled();
             // The part of the excess that cannot wait.
             let urgent = excess.saturating_sub(self.memory.tolerated());
             if steps >= self.memory.slice && (none_may_go || urgent == 0 && bulk_keys == 0) {
@@ -532,14 +550,6 @@ impl Engine {
         // Within a transaction, its queue and its replies would count as data.
         let session = self.sessions.current().and_then(|client| self.sessions.get(client.session));
         let is_executing = session.and_then(|session| session.transaction.as_ref()).is_some();
-        self.excess() == 0 || is_executing && self.may_evict() || self.make_room(0) != Room::None
-    }
-
-    /// A slice of eviction, for a tick; whether more is to be done.
-    pub(in crate::engine) fn evict_some(&mut self) -> bool {
-        if self.memory.evicting {
-            self.make_room(0);
-        }
-        self.memory.evicting
+        self.excess() == 0 || is_executing && self.eviction().is_enabled() || self.make_room(0) != Room::None
     }
 }

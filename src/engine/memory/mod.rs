@@ -18,8 +18,9 @@ pub(super) use buffers::has_room_for_reply;
 pub(super) use figures::info;
 pub use limit::Memory;
 pub(super) use paused_input::Spilled;
+pub use policy::EvictionRules;
 pub(super) use room::reply_bounds;
-pub(super) use supply::Supply;
+pub(super) use supply::{Eviction, Supply};
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;

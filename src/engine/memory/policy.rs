@@ -1,20 +1,39 @@
 //! Decides whether this engine may evict keys.
 
-use crate::engine::Engine;
+use crate::engine::{Engine, Loading, Pauses, Replication, Shared};
+use crate::keyspace::Keyspace;
 
-impl Engine {
-    /// Whether the policy has keys that may go, and it is not the master who chooses them.
-    pub(in crate::engine) fn may_evict(&self) -> bool {
+/// The parts of the engine that allow, forbid or suspend eviction.
+pub struct EvictionRules<'e> {
+    keyspace: &'e Keyspace,
+    replication: &'e Replication,
+    shared: &'e Shared,
+    pauses: &'e Pauses,
+    loading: &'e Loading,
+}
+
+impl EvictionRules<'_> {
+    /// Whether there is an eviction policy, and this engine chooses the keys rather than its master or a shared log.
+    pub(in crate::engine) fn is_enabled(&self) -> bool {
         self.keyspace.policy().order.is_some() && !self.replication.leaves_eviction() && !self.shared.is_passive()
     }
 
     /// Whether keys may be evicted now. Recovery has its own, optional eviction.
-    pub(super) fn evicts(&self) -> bool {
-        self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
+    pub(super) fn is_allowed_now(&self) -> bool {
+        self.is_enabled() && !self.pauses.is_active() && !self.loading.is_recovering()
     }
 
     /// Whether only a pause that also applies to in-process clients keeps keys from being evicted.
-    pub fn is_eviction_paused(&self) -> bool {
-        self.may_evict() && self.pauses.applies_to_all()
+    pub fn is_paused(&self) -> bool {
+        self.is_enabled() && self.pauses.applies_to_all()
+    }
+}
+
+impl Engine {
+    /// Borrows the parts that decide whether keys may be evicted.
+    #[inline]
+    pub fn eviction(&self) -> EvictionRules<'_> {
+        let Engine { keyspace, replication, shared, pauses, loading, .. } = self;
+        EvictionRules { keyspace, replication, shared, pauses, loading }
     }
 }

@@ -125,7 +125,7 @@ impl Engine {
             let total = need.total();
             futile_retries += usize::from(total - total / 32 <= provided);
             provided = provided.max(total);
-            let has_padded_room = futile_retries > 0 && self.evicts() && {
+            let has_padded_room = futile_retries > 0 && self.eviction().is_allowed_now() && {
                 let mut padded = need.clone();
                 padded.piece(futile_retries.min(MAX_PADDINGS) * (total / 8).max(RESERVE));
                 self.provide_for_retry(id, command, args, padded, start)

@@ -10,7 +10,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::{use_of_old_value, OldValue};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
-use crate::engine::{EffectStream, Engine, Memory, Replication, SessionId, Sessions};
+use crate::engine::{EffectStream, Engine, Memory, Replication, Session, SessionId, Sessions};
 use crate::keyspace::{Database, Effect, EncodingLimits, Entry, Keyspace, ValueRef};
 use crate::memory::{after_probe, is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
 use crate::persist::Persistence;
@@ -259,6 +259,66 @@ pub(super) fn copies_of_request(effects: &EffectStream, persist: &Persistence, r
     2 + readers + usize::from(effects.has_readers(persist, replication))
 }
 
+impl Memory {
+    /// The memory for adding a command to a transaction that has `queued` bytes, and the eviction that this justifies.
+    /// Executing a request takes `copies` copies of it. Returns `None` if memory is not metered.
+    pub(super) fn need_to_queue(
+        &self,
+        session: Option<&Session>,
+        command: Command,
+        args: Args,
+        queued: usize,
+        copies: usize,
+    ) -> Option<(Need, Usage, Eviction<'static>)> {
+        let usage = self.usage()?;
+        // A short transaction that only reads or deletes must work when memory is full.
+        let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
+        let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
+        // The list of commands doubles.
+        let queue = session.and_then(|session| session.transaction.as_ref());
+        let (list, held, count) =
+            queue.map_or((0, 0, 0), |queue| (queue.growth(), queue.heap_bytes(), queue.queue.len()));
+        need.piece(args.size()).piece(LISTED * args.len()).piece(list);
+        let may_run = (queued + args.size()).saturating_mul(copies) < usage.limit;
+        // The length of a transaction is unknown until it ends, so this bounds the eviction for one that is too long.
+        let may_run = may_run && (held < usage.limit / QUEUE_SHARE || count < FEW_COMMANDS);
+        Some((need, usage, if may_run { Eviction::Any } else { Eviction::None }))
+    }
+
+    /// The memory for the arguments of all commands of a transaction, so that it does not stop halfway, and the size of
+    /// its writes. Returns `None` if there is nothing to check.
+    pub(super) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, Size)> {
+        // A transaction that is about to be discarded needs nothing.
+        let session = session.filter(|session| !session.watch_broken);
+        let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.spoiled);
+        let (Some(usage), Some(queue)) = (self.usage(), queue) else { return None };
+        let (mut stored, mut written) = (Size::default(), Size::default());
+        let mut need = Need::default();
+        // Each command is checked again when it runs. Only one at a time needs working memory, so the largest counts.
+        let sizes = queue.queue.iter().map(|(command, args)| if command.needs.keeps { args.args().size() } else { 0 });
+        let largest = sizes.enumerate().max_by_key(|&(_, size)| size).filter(|&(_, size)| size > LARGE);
+        for (index, (command, args)) in queue.queue.iter().enumerate() {
+            let is_largest = largest.is_some_and(|(at, _)| at == index);
+            if is_largest {
+                self.add_arguments(&mut need, command.spec, args.args());
+                need.stored += args.args().size();
+                // The commands before it allocate too.
+                need.piece(4 * LARGE);
+            }
+            for length in args.args().iter_from(0).map(<[u8]>::len) {
+                if command.spec.has(flags::DENYOOM) && !is_largest {
+                    stored.add(length);
+                }
+                if command.spec.has(flags::WRITE) {
+                    written.add(length);
+                }
+            }
+        }
+        need.value(stored.bytes + ELEMENT * stored.count, stored.longest);
+        Some((need, usage, written))
+    }
+}
+
 impl Engine {
     /// Refuses a command for which there is no memory. `maxmemory` is not checked here.
     #[inline]
@@ -277,7 +337,10 @@ impl Engine {
         }
         let Some(usage) = self.memory.usage() else { return true };
         // A connection's own settings replace earlier ones, and clients send them as they connect.
-        if registers(command) && command.spec.group != "connection" && self.is_client_share_used(usage) {
+        if registers(command)
+            && command.spec.group != "connection"
+            && self.clients().is_share_used(usage, &self.eviction(), &self.scripts)
+        {
             return false;
         }
         let mut need = Need::default();
@@ -306,58 +369,6 @@ impl Engine {
                 fits
             }
         }
-    }
-
-    /// Whether there is memory to add a command to a transaction that has `queued` bytes.
-    pub(super) fn is_room_to_queue(&mut self, id: SessionId, command: Command, args: Args, queued: usize) -> bool {
-        let Some(usage) = self.memory.usage() else { return true };
-        // A short transaction that only reads or deletes must work when memory is full.
-        let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
-        let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
-        // The list of commands doubles.
-        let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
-        let (list, held, count) =
-            queue.map_or((0, 0, 0), |queue| (queue.growth(), queue.heap_bytes(), queue.queue.len()));
-        need.piece(args.size()).piece(LISTED * args.len()).piece(list);
-        let may_run =
-            (queued + args.size()).saturating_mul(copies_of_request(&self.effects, &self.persist, &self.replication))
-                < usage.limit;
-        // The length of a transaction is unknown until it ends, so this bounds the eviction for one that is too long.
-        let may_run = may_run && (held < usage.limit / QUEUE_SHARE || count < FEW_COMMANDS);
-        self.secure(&need, usage, if may_run { Eviction::Any } else { Eviction::None })
-    }
-
-    /// Whether there is memory for the arguments of all commands of a transaction, so that it does not stop halfway.
-    pub(super) fn is_room_to_execute(&mut self, id: SessionId) -> bool {
-        // A transaction that is about to be discarded needs nothing.
-        let session = self.sessions.get(id).filter(|session| !session.watch_broken);
-        let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.spoiled);
-        let (Some(usage), Some(queue)) = (self.memory.usage(), queue) else { return true };
-        let (mut stored, mut written) = (Size::default(), Size::default());
-        let mut need = Need::default();
-        // Each command is checked again when it runs. Only one at a time needs working memory, so the largest counts.
-        let sizes = queue.queue.iter().map(|(command, args)| if command.needs.keeps { args.args().size() } else { 0 });
-        let largest = sizes.enumerate().max_by_key(|&(_, size)| size).filter(|&(_, size)| size > LARGE);
-        for (index, (command, args)) in queue.queue.iter().enumerate() {
-            let is_largest = largest.is_some_and(|(at, _)| at == index);
-            if is_largest {
-                self.memory.add_arguments(&mut need, command.spec, args.args());
-                need.stored += args.args().size();
-                // The commands before it allocate too.
-                need.piece(4 * LARGE);
-            }
-            for length in args.args().iter_from(0).map(<[u8]>::len) {
-                if command.spec.has(flags::DENYOOM) && !is_largest {
-                    stored.add(length);
-                }
-                if command.spec.has(flags::WRITE) {
-                    written.add(length);
-                }
-            }
-        }
-        need.value(stored.bytes + ELEMENT * stored.count, stored.longest);
-        self.supply().add_effects(&mut need, written);
-        self.secure(&need, usage, Eviction::Any)
     }
 
     /// Checks that there is memory to replay a logged command. The error is the number of bytes needed.
@@ -393,7 +404,7 @@ impl Engine {
         fits.then_some(()).ok_or(need.total())
     }
 
-    fn secure(&mut self, need: &Need, usage: Usage, eviction: Eviction) -> bool {
+    pub(super) fn secure(&mut self, need: &Need, usage: Usage, eviction: Eviction) -> bool {
         self.memory.watch_largest_element(usage);
         // Once the allocator has given up its reserve, nothing may grow until it is back.
         if usage.exhausted && need.stored > 0 {
@@ -433,7 +444,7 @@ impl Engine {
             need.largest_element = (self.keyspace.library_bytes() + args.size()).saturating_mul(NAME_COPIES);
         }
         if registers(command) || spec.has(flags::BLOCKING) {
-            self.add_registrations(need, id, spec, args.len());
+            self.clients().add_registrations(need, id, spec, args.len());
         }
         if !keeps && args.size() > LARGE {
             (0..LISTS).for_each(|_| _ = need.piece(LISTED * args.len()));

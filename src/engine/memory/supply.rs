@@ -49,7 +49,7 @@ const WORD_SLOT: usize = size_of::<Box<[u8]>>();
 
 /// The keys that may be evicted for a need.
 #[derive(Clone, Copy)]
-pub(super) enum Eviction<'a> {
+pub(in crate::engine) enum Eviction<'a> {
     None,
     Any,
     /// All but the keys that this command only reads.
@@ -279,7 +279,7 @@ fn is_crowded(sessions: &Sessions, need: &Need, usage: Usage) -> bool {
 impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
-    pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
+    pub(in crate::engine) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         if need.effect_bytes > 0
             && self.persist.log.buffer.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0)
         {
@@ -290,7 +290,7 @@ impl Engine {
         if self.expiry.may_defer() && !matches!(eviction, Eviction::None) {
             self.remove_loaded_expired(&|_| true);
         }
-        let eviction = if self.evicts() { eviction } else { Eviction::None };
+        let eviction = if self.eviction().is_allowed_now() { eviction } else { Eviction::None };
         let may_evict = !matches!(eviction, Eviction::None);
         if need.effect_bytes > LARGE && may_evict && !self.effects.is_in_unit() && self.memory.surplus(need) == 0 {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
@@ -299,14 +299,14 @@ impl Engine {
         }
         let all = self.supply().with_buffers(need);
         self.memory.last_missed = all.total();
-        if self.may_evict() && self.memory.exceeds_maxmemory(need) {
+        if self.eviction().is_enabled() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
         // The idle buffer divides the heap. Finding a new place for it is slow, so it stays if a small eviction will do.
         let is_large = self.memory.usage().is_some_and(|usage| all.total() > usage.limit / UNWIELDY);
         // The largest element can also be replaced by other data of its size. A large eviction is worth a measurement.
         self.memory.may_have_shrunk |= is_large;
-        if is_large || !self.evicts() {
+        if is_large || !self.eviction().is_allowed_now() {
             self.memory.idle_request = Vec::new();
         }
         eviction.apply(&mut self.keyspace, self.scripts.keys_in_use());
@@ -408,20 +408,16 @@ impl Engine {
         if need.pieces().next().is_none_or(|piece| piece <= unwieldy) || !self.can_record_evictions(false) {
             return false;
         }
+        // If a script or a transaction has not written yet, the evictions need not be part of it.
         let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         // A snapshot would copy the key.
         self.keyspace.give_up_cuts();
         let has_evicted = self.keyspace.evict_large(unwieldy);
-        self.pass_on_evictions(precedes_unit);
-        has_evicted
-    }
-
-    /// `precedes_unit` says that a script or a transaction has not written yet, so the evictions need not be part of it.
-    fn pass_on_evictions(&mut self, precedes_unit: bool) {
         self.settle_changes();
         if precedes_unit {
             self.effects.cut_unit(&mut self.persist, &mut self.replication);
         }
+        has_evicted
     }
 
     /// Whether a need would fit after all evictable keys are gone.
@@ -496,6 +492,7 @@ impl Engine {
             pending_effect_bytes(&self.sessions, &self.persist, &self.replication),
             self.memory.lacking(&self.keyspace, need, extra),
         );
+        // If a script or a transaction has not written yet, the evictions need not be part of it.
         let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         let (was_written, mut was_output) =
             (effect_length(&self.persist, &self.replication), self.sessions.buffer_bytes());
@@ -524,7 +521,10 @@ impl Engine {
                 }
                 false => self.keyspace.evict_one() > 0,
             };
-            self.pass_on_evictions(precedes_unit);
+            self.settle_changes();
+            if precedes_unit {
+                self.effects.cut_unit(&mut self.persist, &mut self.replication);
+            }
             if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
                 self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
             }

@@ -14,7 +14,6 @@ use crate::bytes::number::parse_i64;
 use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
 use crate::engine::{Command, Config, Engine, Metrics, SessionId};
-use crate::keyspace::Keyspace;
 use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 use crate::resp::{Args, Parsed, Parser};
@@ -109,6 +108,28 @@ impl Replication {
             // Whom it follows is known when it has joined.
             self.alone_since = now;
         }
+    }
+
+    /// Runs an action that may start a snapshot, which then records the position in the stream for use after a restart.
+    pub(in crate::engine) fn with_position<T>(
+        &mut self,
+        persist: &mut Persistence,
+        act: impl FnOnce(&mut Persistence) -> T,
+    ) -> T {
+        persist.position = self.snapshot_position(persist);
+        let done = act(persist);
+        persist.position = None;
+        done
+    }
+
+    /// Returns the history once for each new snapshot of a replica. The snapshot replaces the earlier log, so the
+    /// position in the master's stream must be logged again.
+    pub(in crate::engine) fn take_unlogged_history(&mut self, persist: &Persistence) -> Option<HistoryId> {
+        let number = persist.snapshots.number;
+        (self.noted != number && self.is_replica() && self.backlog.is_some()).then(|| {
+            self.noted = number;
+            self.history()
+        })
     }
 }
 
@@ -212,30 +233,13 @@ impl Engine {
     }
 
     /// Writes into the log where in which stream the data stands; zeros for none.
-    pub(super) fn log_position(&mut self, history: HistoryId) {
+    pub(in crate::engine) fn log_position(&mut self, history: HistoryId) {
         if self.persist.log.is_on() {
             let (offset, database) = (self.replication.offset.to_string(), self.replication.database.to_string());
             let words = [b"REPLCONF", POSITION, &history, offset.as_bytes(), database.as_bytes()];
             self.keyspace.changes.effect(0, &words);
             self.record(0, None, false);
         }
-    }
-
-    /// Tells the log the place in the master's stream again where a snapshot has begun since: that takes the place of the log before it.
-    pub(in crate::engine) fn keep_position(&mut self) {
-        let (number, replication) = (self.persist.snapshots.number, &mut self.replication);
-        if replication.noted != number && replication.is_replica() && replication.backlog.is_some() {
-            replication.noted = number;
-            self.log_position(self.replication.history());
-        }
-    }
-
-    /// Runs an action that may start a snapshot, which then records the position in the stream for use after a restart.
-    pub(in crate::engine) fn with_position<T>(&mut self, act: impl FnOnce(&mut Persistence, &mut Keyspace) -> T) -> T {
-        self.persist.position = self.replication.snapshot_position(&self.persist);
-        let done = act(&mut self.persist, &mut self.keyspace);
-        self.persist.position = None;
-        done
     }
 
     /// Who follows nobody begins a history of its own.
@@ -312,7 +316,7 @@ impl Engine {
             }
             return Ok(());
         }
-        let command = match self.find(args) {
+        let command = match self.table.find_checked(&mut self.metrics, args) {
             Ok(command) => command,
             Err(fault) => {
                 // The rest of this error quotes the arguments, which do not belong in the log.

@@ -130,7 +130,8 @@ impl Engine {
         if self.replication.failover.take().is_some_and(|failover| failover.is_asked) {
             self.follow_nobody();
         }
-        self.unpause(PauseReason::Failover);
+        let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
+        pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
     }
 
     /// Goes on with a hand-over: asks a replica that has everything, or the one that is to be asked by force.

@@ -1,28 +1,25 @@
 //! Sends the replication stream to the followers.
 
-use super::{Backlog, IS_HERE};
+use super::{Backlog, Replication, IS_HERE};
 use crate::engine::session::FollowerStage as Stage;
 use crate::engine::Engine;
 use crate::memory::{leaving, Need, RESERVE};
 
-impl Engine {
-    /// Has what follows written for a follower.
-    pub(super) fn begin_writing(&mut self) {
-        if self.replication.backlog.is_none() {
-            let replication = &mut self.replication;
-            replication.backlog = Some(Backlog::new(replication.settings.backlog_size, replication.offset));
-            self.replication.id = Some(self.replication.history());
+impl Replication {
+    /// Creates the backlog and, on a master, the writer of the stream. Returns whether this server writes the stream.
+    pub(super) fn begin_writing(&mut self) -> bool {
+        if self.backlog.is_none() {
+            self.backlog = Some(Backlog::new(self.settings.backlog_size, self.offset));
+            self.id = Some(self.history());
         }
-        if self.replication.master.is_none() {
-            self.replication.writer.get_or_insert_default();
-            self.refresh_listeners();
+        if self.master.is_none() {
+            self.writer.get_or_insert_default();
         }
-        self.feed_followers();
-        if let Some(writer) = self.replication.writer() {
-            writer.forget_database();
-        }
+        self.master.is_none()
     }
+}
 
+impl Engine {
     /// Closes the connections of all followers: they come back and ask again.
     pub(in crate::engine) fn cut_followers(&mut self) {
         for id in self.replication.followers.clone() {

@@ -124,7 +124,8 @@ impl Engine {
         if words[0] == b"+FULLRESYNC" {
             // It took over by force, without all that was here.
             if self.replication.failover.take().is_some() {
-                self.unpause(PauseReason::Failover);
+                let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
+                pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
             }
             let offset = words.get(2).and_then(|word| parse_i64(word)).and_then(|offset| u64::try_from(offset).ok());
             let promised = history.zip(offset).ok_or_else(|| refusal("PSYNC", line))?;
@@ -149,7 +150,8 @@ impl Engine {
             self.config.notice("Successful partial resynchronization with master");
             self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, false);
             if self.replication.failover.take().is_some() {
-                self.unpause(PauseReason::Failover);
+                let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
+                pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
             }
             return Ok(());
         }

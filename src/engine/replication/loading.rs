@@ -6,6 +6,7 @@ use super::replica::Stage;
 use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
+use crate::engine::memory::Eviction;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
 use crate::memory::{Mover, Relocate};
@@ -102,7 +103,7 @@ impl Engine {
                 loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
             let can_retry = damage.kind == Kind::NoMemory
                 && !is_too_large
-                && (self.drop_old_data() || compactions.next().is_some() && self.make_piece_for_loading(needed));
+                && (self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, Eviction::None));
             if !can_retry {
                 return Err(self.replication.loading()?.explain(&damage));
             }
@@ -126,7 +127,7 @@ impl Engine {
     }
 
     /// Must follow when the data has been discarded. Only a full synchronization can continue from here.
-    pub(super) fn forget_history(&mut self) {
+    pub(in crate::engine) fn forget_history(&mut self) {
         self.cut_followers();
         let replication = &mut self.replication;
         (replication.backlog, replication.id, replication.before) = (None, None, None);

@@ -387,20 +387,16 @@ impl Replication {
         }
         self.end_turn(sessions, now);
     }
+
+    /// Closes the link to the master, if there is one. The replica connects again later.
+    pub(in crate::engine) fn drop_master_link(&mut self, sessions: &mut Sessions, config: &Config, now: i64) {
+        if let Some(id) = self.master.as_ref().and_then(|master| master.link) {
+            self.drop_link(sessions, config, id, now);
+        }
+    }
 }
 
 impl Engine {
-    /// Makes a replica whose data was erased start again with a full synchronization.
-    pub(in crate::engine) fn resynchronize(&mut self) {
-        if !self.replication.is_replica() {
-            return;
-        }
-        if let Some(id) = self.replication.master.as_ref().and_then(|master| master.link) {
-            self.replication.drop_link(&mut self.sessions, &self.config, id, self.keyspace.now());
-        }
-        self.forget_history();
-    }
-
     /// Takes input from the master. [`Replication::end_turn`] must follow.
     pub(in crate::engine) fn read_from_master(&mut self, id: SessionId, mut input: &[u8]) {
         if self.scripts.is_running() {

@@ -48,8 +48,9 @@ pub(super) fn parse_slot_command(args: Args) -> Option<Result<Option<SlotSet>, F
 
 impl Engine {
     pub(super) fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
-        self.load_slots(slots)?;
-        for segment in (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)) {
+        let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
+        segments.clone().try_for_each(|segment| self.load_segment(segment))?;
+        for segment in segments {
             loop {
                 let entries = self.keyspace.database(0).segment(segment);
                 let batch = entries.filter(|entry| slots.has(key_slot(entry.key()))).take(BATCH);

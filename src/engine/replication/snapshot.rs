@@ -119,11 +119,19 @@ impl Engine {
         };
         let waiting = self.replication.followers.iter().copied().filter(|&id| is_waiting(self, id));
         for id in waiting.collect::<Vec<_>>() {
-            self.begin_writing();
+            if self.replication.begin_writing() {
+                self.refresh_listeners();
+            }
+            // Earlier writes are part of the snapshot, and the stream after it must begin with a SELECT.
+            self.feed_followers();
+            if let Some(writer) = self.replication.writer() {
+                writer.forget_database();
+            }
             if !self.replication.begin_snapshot(&mut self.keyspace, &mut self.sessions, &self.config, id) {
                 break;
             }
-            self.update_snapshot_pause();
+            let Engine { pauses, keyspace, sessions, waits, replication, persist, .. } = self;
+            pauses.update_for_snapshot(keyspace, sessions, waits, replication, persist);
         }
     }
 
@@ -179,7 +187,8 @@ impl Engine {
             *snapshot = None;
             self.keyspace.end_cut(cut);
             self.replication.lost_snapshots = 0;
-            self.update_snapshot_pause();
+            let Engine { pauses, keyspace, sessions, waits, replication, persist, .. } = self;
+            pauses.update_for_snapshot(keyspace, sessions, waits, replication, persist);
             self.begin_snapshots();
         }
         self.sessions.list(id);
