@@ -186,7 +186,6 @@ impl Shared {
 impl Memory {
     /// Whether a tick within a draft may find keys to expire or to evict.
     pub fn has_removals_due(&self, keyspace: &Keyspace) -> bool {
-        let keyspace = keyspace;
         self.is_evicting() || (0..keyspace.databases()).any(|db| keyspace.database(db).soonest() <= keyspace.now())
     }
 }

@@ -168,7 +168,7 @@ impl Persistence {
         index: usize,
     ) -> Result<(), LoadError> {
         let Some(state) = self.on_demand.as_mut() else { return Ok(()) };
-        let table = table;
+
         let load = |space: &mut Keyspace| state.load(index, &mut ChunkTarget { space, table, out: Vec::new() });
         let result = keyspace.unobserved(load);
         state.update_totals(keyspace);

@@ -142,11 +142,11 @@ pub(super) fn serve_utility(
     config: &Config,
     acl: &Acl,
     table: &Table,
-    machine: &mut Machine,
+    scripts: &mut Interpreter,
     run: &mut Run,
-    words: &mut Words,
     number: u32,
 ) {
+    let Interpreter { machine, words, .. } = scripts;
     let name = FUNCTIONS.get(number as usize).copied().unwrap_or_default();
     let given = machine.arguments().len();
     let first = machine.arguments().first().copied().unwrap_or(Value::NIL);

@@ -541,16 +541,7 @@ impl Engine {
                 lua::Outcome::Call(number) => {
                     match number {
                         CALL | PCALL => self.serve_call(scripts, run, number == CALL),
-                        _ => serve_utility(
-                            &self.sessions,
-                            &self.config,
-                            &self.acl,
-                            &self.table,
-                            &mut scripts.machine,
-                            run,
-                            &mut scripts.words,
-                            number,
-                        ),
+                        _ => serve_utility(&self.sessions, &self.config, &self.acl, &self.table, scripts, run, number),
                     }
                     scripts.words.trim();
                     scripts.machine.charge(COMMAND);
