@@ -1,4 +1,4 @@
-//! The lines of CLIENT LIST, and the filters of CLIENT LIST and CLIENT KILL.
+//! CLIENT INFO, CLIENT LIST and CLIENT KILL, with their filters.
 
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
@@ -7,7 +7,7 @@ use crate::engine::{Call, Engine, Session, SessionId};
 use crate::resp::Fault;
 use crate::structures::order::sort_by_key;
 
-/// A kind of client that filters name.
+/// A client type, as given to the TYPE filter.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ClientType {
     Normal,
@@ -101,7 +101,7 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Filters of CLIENT KILL that must all fit.
+/// The filters of CLIENT KILL. A client must match all of them.
 #[derive(Default)]
 struct Filters<'a> {
     id: Option<i64>,
@@ -177,7 +177,7 @@ pub(super) fn kill(engine: &mut Engine, mut call: Call) -> Handled {
         .collect();
     for &id in &fitting {
         if id == call.session {
-            // It still gets its reply.
+            // The caller still gets its reply.
             engine.sessions.caller(call.session).closing = true;
         } else {
             engine.kill(id);

@@ -1,6 +1,8 @@
-//! CLIENT: what is known of every session, and what one may do to others. [`limits`] holds what every session is
-//! held to (output, idleness, number), [`pause`](mod@pause) write pauses,
-//! [`list`] the lines of CLIENT LIST and the filters over them.
+//! The CLIENT commands, which inspect and manage connections.
+//!
+//!
+//! [`limits`] enforces the limits on output, memory and idle time, [`pause`](mod@pause) implements write pauses, and
+//! [`list`] implements CLIENT LIST and CLIENT KILL.
 
 mod limits;
 mod list;

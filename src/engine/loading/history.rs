@@ -14,7 +14,7 @@ use crate::structures::dict::Dict;
 /// Milliseconds from the first unsaved read until it is written. A Durable Object uses a timer for less than a second.
 const DELAY_MS: i64 = 900;
 
-/// The least milliseconds between two such writes. A Durable Object hibernates after ten seconds.
+/// The minimum milliseconds between two such writes. A Durable Object hibernates after ten seconds.
 const INTERVAL_MS: i64 = 8_000;
 
 /// This many unsaved keys are written at once.
@@ -44,7 +44,7 @@ impl History {
         self.due
     }
 
-    /// Has the period estimated again, because the loaded keys have changed.
+    /// Discards the estimate of the period, because the loaded keys have changed.
     pub(super) fn resample(&mut self) {
         self.period = 0;
     }

@@ -1,7 +1,9 @@
-//! Importing: a file of a Redis server read into the keyspace. The session that imports has the keyspace to itself: others are
-//! answered LOADING, as by a server that loads. Nothing expires meanwhile: an append log, which its host hands in as this
-//! session's commands, has the deletion of what expired where it happened, and what came before was meant for the key as it
-//! was.
+//! Imports a Redis RDB or append-only file into the keyspace.
+//!
+//!
+//! The importing session has exclusive access, and other clients get LOADING errors. The host submits an append-only
+//! file as commands of that session. Keys do not expire during an import: the file has a DEL at the point where each
+//! key expired, and the commands before it must still find the key.
 
 use super::Import;
 use crate::engine::memory::Eviction;
@@ -17,8 +19,8 @@ const MAX_COMPACTIONS: usize = 8;
 type Parsed = Result<Option<Vec<u8>>, Damage>;
 
 impl Loading {
-    /// Begins an import, or its next file, in `session`. Keys that are there already are replaced when `replaces`, else a
-    /// file that has them is refused. The keyspace is handed back by [`Engine::end_import`].
+    /// Begins an import in `session`, or the next file of one. With `replaces`, existing keys are overwritten.
+    /// Otherwise a file that contains one is refused. [`Engine::end_import`] releases the keyspace.
     pub fn begin_import(&mut self, keyspace: &mut Keyspace, shared: &Shared, session: SessionId, replaces: bool) {
         keyspace.suspends_expiry = true;
 
@@ -38,7 +40,7 @@ impl Loading {
 }
 
 impl Engine {
-    /// Hands in the next bytes of an RDB file; see [`FileReader::feed`].
+    /// Imports the next bytes of an RDB file. See [`FileReader::feed`].
     pub fn import(&mut self, bytes: &[u8], last: bool) -> Result<Option<Vec<u8>>, Damage> {
         let Some(import) = &mut self.loading.import else { return Ok(None) };
         // A host that takes the effects has no snapshot to fall back on.
@@ -100,7 +102,7 @@ impl Engine {
         true
     }
 
-    /// Ends the import, and with it what is due by now. Nothing happens when none is under way.
+    /// Ends the import, and deletes the keys that have expired by now. It is harmless if no import is running.
     pub fn end_import(&mut self) {
         if let Some(import) = self.loading.import.take() {
             self.metrics.last_rdb_load = Some((import.reader.report.keys, import.reader.report.expired));
@@ -111,7 +113,7 @@ impl Engine {
         self.loading.loader = None;
 
         self.keyspace.suspends_expiry = false;
-        // Whoever repeats the effects sees commands on keys that were due, and now their deletion.
+        // The log and the replicas have received commands on expired keys, so they need the deletions too.
         while self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {}
         self.settle_changes();
         self.serve_waits();

@@ -13,7 +13,7 @@ use crate::persist::{Failure, Note, Persistence};
 use crate::resp::{Args, Fault, Span};
 use std::ops::Range;
 
-/// The most bytes of an effect that is copied in order to be filed.
+/// The maximum size of an effect that is copied in order to be filed.
 const MAX_COPY: usize = 128 << 10;
 
 /// A part of an effect that concerns one segment: the segment's position, and the arguments after the command name.
@@ -167,7 +167,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Takes an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be filed.
+    /// Handles an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be
+    /// filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
         self.persist.count_filed_effect(args.size(), time);
         if self.memory.would_near_limit(&self.persist, args) {
@@ -199,7 +200,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Repeats one effect.
+    /// Replays one effect.
     pub(super) fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
         let name = || String::from_utf8_lossy(args.at(0)).into_owned();
         let id = self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now());

@@ -238,7 +238,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Loads what a session's command can touch.
+    /// Loads the chunks that a session's command can access.
     #[inline]
     pub(in crate::engine) fn load_for_session(
         &mut self,
@@ -252,7 +252,7 @@ impl Engine {
         }
     }
 
-    /// Loads what a command can touch.
+    /// Loads the chunks that a command can access.
     pub(in crate::engine) fn load_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
         if !self.persist.on_demand.is_some() || unloaded == 0 {

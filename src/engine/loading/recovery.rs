@@ -37,7 +37,8 @@ impl Recovery {
 }
 
 impl Engine {
-    /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
+    /// Begins loading the keyspace from a store. The host fetches the objects that the recovery asks for, and passes
+    /// them to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
         crate::persist::track(&mut self.keyspace);
         self.memory.has_store = true;
@@ -47,7 +48,7 @@ impl Engine {
         Recovery::new(store, listed, mode)
     }
 
-    /// Ends a recovery: from here on what happens is kept in the store.
+    /// Ends a recovery. Later changes are persisted to the store.
     pub fn end_recovery(&mut self, recovery: Recovery, now_us: i64) -> Report {
         (self.loading.loader, self.loading.early) = (None, None);
         self.set_clock(now_us);
@@ -69,7 +70,8 @@ impl Engine {
         report
     }
 
-    /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
+    /// Replaces the data in memory with the contents of the store, as for DEBUG LOADAOF. If the store is corrupt, the
+    /// data in memory is unchanged.
     pub(in crate::engine) fn read_back(&mut self) -> Result<(), Fault> {
         let listed = self.config.host().list_objects();
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
@@ -82,7 +84,7 @@ impl Engine {
             return Err(Fault::NO_MEMORY);
         }
         let mut recovery = Recovery::new(store, listed, Mode::Refuse);
-        // Nobody is told of what happens again, nor is it counted.
+        // The replayed commands must not be logged, replicated or counted again.
         let beside = self.keyspace.beside();
         let own = std::mem::replace(&mut self.keyspace, beside);
         let (counted, changes) = (self.metrics.checkpoint(), self.persist.changes);

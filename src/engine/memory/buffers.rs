@@ -26,12 +26,12 @@ pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
 /// The buffer for the shortest part of a snapshot.
 const SHORTEST_PART: usize = 3 * UNIT / 2;
 
-/// The memory of effects that the store or a replica has not taken yet.
+/// The memory of effects that have not been sent to the store or to a replica yet.
 pub(super) fn pending_effect_bytes(sessions: &Sessions, persist: &Persistence, replication: &Replication) -> usize {
     persist.buffer_bytes() + replication.follower_bytes(sessions)
 }
 
-/// The length of the log that waits for the store, and of the stream that was not passed on.
+/// The bytes of the log and of the replication stream that have not been sent.
 pub(super) fn effect_length(persist: &Persistence, replication: &Replication) -> usize {
     persist.log.waiting_bytes() + replication.stream_length()
 }
@@ -79,7 +79,7 @@ impl Memory {
 }
 
 impl Engine {
-    /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
+    /// Makes `bytes` of contiguous memory available if possible, and returns whether it succeeded.
     #[cold]
     pub fn make_piece(&mut self, bytes: usize) -> bool {
         self.provide_piece(bytes, Eviction::Any)
@@ -153,10 +153,12 @@ impl Engine {
             || reserve_urgently(out, more);
     }
 
-    /// Makes room for a buffer of `bytes` that will hold a whole request of `size` bytes. Returns whether there is some.
+    /// Makes room for a buffer of `bytes` that will hold a whole request of `size` bytes. Returns whether it fits.
+    ///
     ///
     /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
-    /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
+    /// it, so space for both is cleared at once. Otherwise two small windows are much cheaper to clear than one large
+    /// one.
     #[cold]
     pub fn make_piece_for_request(&mut self, bytes: usize, size: usize) -> bool {
         let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);

@@ -95,7 +95,7 @@ impl Engine {
         Clients { sessions, waits, watches, subscriptions, tracking, acl }
     }
 
-    /// Makes room for another session, and returns whether there is some.
+    /// Makes room for another session, and returns whether it fits.
     pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
         if self.sessions.open_count() < MIN_CLIENTS {
             return true;

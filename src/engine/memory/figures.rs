@@ -1,8 +1,9 @@
-//! What memory is used for: the same figures for INFO, MEMORY STATS and MEMORY DOCTOR, under Redis' names.
+//! Memory metrics for INFO, MEMORY STATS and MEMORY DOCTOR, under Redis' names.
 //!
-//! `used_memory` is what the allocator holds, to the byte. The overhead is what there was at the start, what sessions hold and
-//! the tables of keys; the rest is the dataset. Buffers of sessions count towards `maxmemory`, as in Redis, which leaves out only
-//! those of replicas and of the append file: here that is what the host has not taken of the effects.
+//!
+//! `used_memory` is the allocator's exact count, plus an estimate for keys that have not been loaded. The overhead
+//! consists of the memory in use at startup, the sessions, the replication backlog, the log buffer and the hash tables
+//! of keys. The rest is the dataset. `Memory::not_counted` defines which memory is excluded from `maxmemory`.
 
 use super::{Call, Engine};
 use crate::bytes::decimal::Fixed;
@@ -12,30 +13,30 @@ use crate::engine::session::Purpose;
 use crate::memory::Usage;
 use std::fmt::Write;
 
-/// Figures of the whole engine, in bytes where they do not say otherwise.
+/// Totals for the whole engine, in bytes unless noted otherwise.
 struct Figures {
-    /// The allocator's, where they are known.
+    /// The allocator's usage, if the host reports it.
     usage: Option<Usage>,
-    /// How many keys there are.
+    /// The number of keys.
     keys: usize,
     clients: usize,
-    /// Bytes of the tables, by database, those without keys left out.
+    /// The index of each non-empty database, and the bytes of its hash table.
     tables: Vec<(usize, usize)>,
     overhead: usize,
 }
 
-/// How a figure is shown.
+/// How a metric is formatted.
 #[derive(Clone, Copy, PartialEq)]
 enum Form {
-    /// A number.
     Plain,
-    /// Bytes, in INFO once more as people read them.
+    /// A size, for which INFO adds a `_human` field.
     Bytes,
     Ratio,
     Percent,
 }
 
-/// A figure: its name in INFO and in MEMORY STATS, empty where that does not have it.
+/// A metric's name in INFO, its name in MEMORY STATS, its format and its value. A name is empty if that command omits
+/// the metric.
 type Row = (&'static str, &'static str, Form, f64);
 
 fn figures(engine: &Engine) -> Figures {
@@ -55,7 +56,7 @@ fn figures(engine: &Engine) -> Figures {
     Figures { usage, keys, clients, tables, overhead }
 }
 
-/// All figures in INFO's order. Those of the allocator are left out where they are not known.
+/// All metrics, in the order of INFO. The allocator's metrics are omitted if its usage is unknown.
 fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
     use Form::*;
     let number = |value: usize| value as f64;
@@ -120,7 +121,7 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
     rows
 }
 
-/// The lines of INFO's section.
+/// Writes the Memory section of INFO.
 pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
     for (name, _, form, value) in rows(engine, &figures(engine)) {
         match form {

@@ -1,14 +1,16 @@
-//! What memory there is and may be: the allocator's figures, which a host lends, `maxmemory`, and the gate that holds commands
-//! to it.
+//! Tracks memory usage, and enforces `maxmemory` with an admission check before each command.
 //!
-//! Before a command runs, what is over the limit is evicted: at most a slice of it, whose length `maxmemory-eviction-tenacity`
-//! says; ticks do the rest, and so do the commands that follow. So a command may find memory above the limit, and then runs
-//! all the same, as in Redis. That ends where memory is above it by [`SLACK`]: from there on a command first undoes what the one
-//! before it added, however long that takes.
 //!
-//! Only data counts towards the limit, not the buffers of requests, replies and logs. The keys that a large write displaces
-//! are therefore evicted after it has succeeded. It may exceed the limit by more ([`LENT`]). In a series of such writes,
-//! each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the work.
+//! Before a command runs, keys are evicted to remove the excess, but only for one time slice, whose length is set by
+//! `maxmemory-eviction-tenacity`. Ticks and later commands do the rest. As in Redis, a command may therefore run while
+//! memory is over the limit. Once the excess is larger than [`SLACK`] allows, each command first evicts as much as the
+//! previous one added, however long that takes.
+//!
+//!
+//! Only data counts towards the limit, not the buffers of requests, replies and logs. The keys that a large write
+//! displaces are therefore evicted after it has succeeded. It may exceed the limit by more ([`LENT`]). In a series of
+//! such writes, each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the work.
+//!
 //!
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
@@ -27,14 +29,14 @@ use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
 use std::ops::Range;
 
-/// The part of `maxmemory` by which it may be passed for the sake of short commands: a sixteenth.
+/// Usage may exceed `maxmemory` by a sixteenth, which keeps the latency of small commands low.
 const SLACK: usize = 16;
 
-/// The part of `maxmemory` by which large commands may pass it, where memory has room for that: a quarter. Among small keys what
-/// one displaces takes far longer to evict than the command: the slices that follow do it.
+/// Large writes may exceed `maxmemory` by a quarter, if the heap has room. Evicting the small keys that such a write
+/// displaces takes far longer than the write, so it is left to later slices.
 const LENT: usize = 4;
 
-/// How many times the size of a large command has to be free beside it.
+/// A large write may exceed `maxmemory` in that way only if this multiple of its size is free.
 const SPARE: usize = 2;
 
 /// While memory is over the limit, a large command evicts up to one key for this many bytes of its arguments,
@@ -47,26 +49,27 @@ const DEFAULT_SLICE: usize = 500;
 /// The least excess, in bytes, that is evicted in bulk once sampling has not been enough.
 const MIN_BULK: usize = 16 << 10;
 
-/// The most keys that are evicted before their effects and events are passed on, which bounds the memory for those.
+/// The maximum number of keys that are evicted before their effects and events are sent, which bounds the memory for
+/// those.
 pub(super) const MAX_BULK: usize = 1024;
 
-/// Bytes from which on keys are not chosen one after the other.
+/// Above this many bytes, keys are evicted in bulk rather than one at a time.
 pub(super) const MANY: usize = 256 << 10;
 
 /// The memory that buffers keep between commands.
 const ORDINARY_BUFFERS: usize = 320 << 10;
 
-/// Keys that are looked at in one step of eviction, beyond the few that are drawn.
+/// Examining this many keys, beyond the usual sample, counts as one more step of eviction.
 const LOOKED: usize = 32;
 
-/// Items of values that wait to be freed which are freed in one step of making room.
+/// The number of lazily freed items that are released at a time while making room.
 const GARBAGE: usize = 64;
 
-/// Where figures of memory come from, and what the engine is held to.
+/// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
 #[derive(Debug)]
 pub struct Memory {
     source: Option<fn() -> Usage>,
-    /// Bytes in use when the engine was new.
+    /// Bytes in use at startup.
     pub(super) startup: usize,
     /// `maxmemory` in bytes; 0 for none.
     pub(super) limit: usize,
@@ -74,9 +77,10 @@ pub struct Memory {
     pub(in crate::engine) unloaded: usize,
     /// Steps of one slice of eviction, from `maxmemory-eviction-tenacity`.
     slice: usize,
-    /// A slice was not enough: ticks go on.
+    /// The last slice was not enough, so ticks continue to evict.
     evicting: bool,
-    /// By how much memory was over the limit after any slice at the least, since the limit was set or kept.
+    /// The excess that is tolerated for now. Lowering the limit or a large write raises it, and each slice lowers it to
+    /// the remaining excess.
     left_over: usize,
     /// The capacity of the buffers that are taken out of a session while its commands run.
     pub(in crate::engine) input_in_use: usize,
@@ -88,28 +92,28 @@ pub struct Memory {
     admitting: usize,
     /// The number of commands that had run before the last large one.
     last_large: u64,
-    /// Since when memory is over the limit (microseconds since 1970), and for how long it was before.
+    /// When memory went over the limit (microseconds since 1970), and the total microseconds of earlier such periods.
     over_since: Option<i64>,
     over_before: i64,
     /// The data will have to be loaded from a store again.
     pub(in crate::engine) has_store: bool,
-    /// Compact forms may be long: some setting allowed it once.
+    /// The settings have allowed long compact encodings at some time, so such values may exist.
     pub(super) has_long_forms: bool,
-    /// The heap that the data is in, and what was moved in it.
+    /// The heap that holds the data, and the counters of its compaction.
     pub(in crate::engine) ground: Option<&'static dyn CompactableHeap>,
     pub(super) moves: Moves,
-    /// Takes the log of a long eviction.
+    /// Holds the log outside the engine's memory during a long eviction.
     pub(super) spill: Option<&'static dyn Spill>,
     /// The addresses of the host's request buffer.
     pub(super) pinned: Range<usize>,
     /// The host's buffer for large requests, while none is running.
     pub(super) idle_request: Vec<u8>,
-    /// Bytes that were free, and wanted in one piece, when that was last not to be had.
+    /// The free bytes and the requested bytes when compaction last failed.
     pub(super) in_vain: Option<(usize, usize)>,
-    /// The most memory in use since the largest element was measured, and whether that element may be gone.
+    /// The peak usage since the largest element was measured, and whether that element may be gone.
     pub(super) most_used: usize,
     pub(super) may_have_shrunk: bool,
-    /// Its size at that measurement.
+    /// The size of the largest element at that measurement.
     pub(super) measured_element: usize,
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
@@ -126,14 +130,14 @@ pub struct Memory {
     pub(in crate::engine) is_measuring: bool,
 }
 
-/// How it stands with memory.
+/// The result of an attempt to get below `maxmemory`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::engine) enum Room {
-    /// There is enough.
+    /// Memory is within the limit, or eviction is paused.
     Enough,
-    /// There is not, but more is being made.
+    /// Memory is over the limit, and eviction continues.
     Soon,
-    /// There is none, and nothing may go.
+    /// Memory is over the limit, and no key can be evicted.
     None,
 }
 
@@ -178,7 +182,7 @@ impl Default for Memory {
 }
 
 impl Memory {
-    /// Whether nothing stands in the way of this command, as far as can be told at a glance.
+    /// A fast check for whether a command can skip the full admission check.
     #[inline]
     pub(crate) fn suffices(&self, command: &Command, args: Args) -> bool {
         match self.source {
@@ -217,23 +221,23 @@ impl Memory {
         self.spill = Some(spill);
     }
 
-    /// Whether the allocator is at its end.
+    /// Whether the allocator has used up its reserve.
     fn is_exhausted(&self) -> bool {
         self.source.is_some_and(|source| source().exhausted)
     }
 
-    /// Blocks that were moved for the sake of large values, and attempts that were in vain.
+    /// The number of blocks that compaction has moved, and the number of its failed attempts.
     pub(in crate::engine) fn moves(&self) -> (u64, u64) {
         (self.moves.blocks, self.moves.misses)
     }
 
-    /// For how long memory was over the limit, now and in all, in milliseconds.
+    /// The current and the total time over the limit, in milliseconds.
     pub(in crate::engine) fn time_over(&self, now_us: i64) -> (i64, i64) {
         let now = self.over_since.map_or(0, |since| now_us - since);
         (now / 1000, (now + self.over_before) / 1000)
     }
 
-    /// The allocator's figures.
+    /// The allocator's usage, if the host reports it.
     #[inline]
     pub fn usage(&self) -> Option<Usage> {
         self.source.map(|source| source())
@@ -260,8 +264,8 @@ impl Memory {
         self.last_missed
     }
 
-    /// `maxmemory-eviction-tenacity`, 0 to 100. Redis makes a time of it, up to 10 in steps of 50 µs, then growing by 15 % with each;
-    /// here it is steps of about a microsecond, so that the same input evicts the same keys.
+    /// Sets `maxmemory-eviction-tenacity`, from 0 to 100. Redis converts it to a time: 50 µs per unit up to 10, and 15%
+    /// more for each further unit. This counts steps of about a microsecond instead, so that eviction is deterministic.
     pub(crate) fn set_tenacity(&mut self, tenacity: usize) {
         let mut steps = 50 * tenacity.min(10);
         for _ in 10..tenacity {
@@ -270,7 +274,7 @@ impl Memory {
         self.slice = if tenacity >= 100 { usize::MAX } else { steps };
     }
 
-    /// Whether a tick is wanted to go on with eviction.
+    /// Whether eviction must continue at the next tick.
     pub(crate) fn is_evicting(&self) -> bool {
         self.evicting
     }
@@ -280,7 +284,7 @@ impl Memory {
         self.left_over.max(self.limit / SLACK)
     }
 
-    /// Lets memory stay above its limit for now by the size of a large write, if as much again stays free several times over.
+    /// Tolerates a temporary excess of the size of a large write, if a multiple of that size is free.
     fn lend(&mut self, size: usize) {
         if self.free_bytes() > SPARE * size {
             let lent = (self.left_over + size).min(self.limit / LENT);
@@ -293,8 +297,9 @@ impl Memory {
         self.usage().map_or(0, |usage| usage.used).saturating_add(self.unloaded)
     }
 
-    /// Lends the engine the allocator's figures, or takes them away. Without them INFO and MEMORY leave fields out, and
-    /// nothing holds `maxmemory`. To be called while the engine is new: what is in use then counts as its own need.
+    /// Sets or removes the function that reports the allocator's usage. Without it, INFO and MEMORY omit some fields
+    /// and `maxmemory` is not enforced. Call it on a new engine, because the current usage is recorded as startup
+    /// memory.
     pub fn set_source(&mut self, keyspace: &mut Keyspace, persist: &mut Persistence, source: Option<fn() -> Usage>) {
         self.source = source;
         keyspace.garbage_limit.source = source;
@@ -339,7 +344,7 @@ impl Memory {
 }
 
 impl Engine {
-    /// By how much memory is over its limit, and since when that is so.
+    /// Returns the bytes by which memory is over the limit, and tracks how long it has been.
     fn excess(&mut self) -> usize {
         let excess = self.excess_after(0);
         let now = self.keyspace.now_us();
@@ -377,14 +382,14 @@ impl Engine {
         self.eviction().is_enabled() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded))
     }
 
-    /// `maxmemory`, in bytes.
+    /// Sets `maxmemory`, in bytes.
     pub(in crate::engine) fn set_memory_limit(&mut self, bytes: usize) {
         self.memory.limit = bytes;
         self.memory.left_over = self.excess();
         self.memory.evicting = self.memory.left_over > 0;
     }
 
-    /// The gate: makes room as far as it can, and refuses what would grow where there is none.
+    /// The admission check: makes room for a command, and refuses one that needs more memory than can be freed.
     #[inline]
     pub(crate) fn check_memory(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         if self.memory.source.is_none() {
@@ -475,7 +480,8 @@ impl Engine {
         }
     }
 
-    /// Evicts until memory is within its limit, at most one slice and `bulk_keys` further keys while it is not far above it.
+    /// Evicts until memory is within its limit. Unless the excess is urgent, it stops after one slice and `bulk_keys`
+    /// further keys.
     #[cold]
     pub(in crate::engine) fn make_room(&mut self, mut bulk_keys: usize) -> Room {
         let mut steps = 0;
@@ -483,7 +489,7 @@ impl Engine {
         let mut excess;
         let room = loop {
             excess = self.excess();
-            // Nothing but clients may change what there is while those are paused.
+            // The data must not change during a pause.
             if excess == 0 || self.pauses.is_active() {
                 break Room::Enough;
             }
@@ -493,14 +499,14 @@ impl Engine {
             if steps >= self.memory.slice && (none_may_go || urgent == 0 && bulk_keys == 0) {
                 break if none_may_go { Room::None } else { Room::Soon };
             }
-            // What is gone already comes first: it may be all that is needed.
+            // Freeing deleted values may be enough, so it comes first.
             if self.keyspace.has_garbage() {
                 self.keyspace.free_some(GARBAGE);
                 steps += GARBAGE / 8;
             } else if none_may_go {
                 break Room::None;
             } else if self.memory.is_exhausted() && self.keyspace.give_up_cuts() {
-                // What is evicted would be copied for them first.
+                // Snapshots in progress would copy each evicted key.
                 steps += 1;
             } else if pending_effect_bytes(&self.sessions, &self.persist, &self.replication) > pending + UNCHECKED
                 && !self.can_record_evictions(true)
@@ -545,7 +551,8 @@ impl Engine {
         room
     }
 
-    /// Makes room as far as it can, for what grows without being a command; false where there is none.
+    /// Evicts for data that grows outside a command's admission check. Returns false if memory is over `maxmemory` and
+    /// no key can be evicted.
     pub(crate) fn has_room(&mut self) -> bool {
         // Within a transaction, its queue and its replies would count as data.
         let session = self.sessions.current().and_then(|client| self.sessions.get(client.session));

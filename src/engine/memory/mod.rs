@@ -1,5 +1,7 @@
-//! MEMORY: what keys and the engine itself occupy; and what holds the engine to the memory that there is. What keys take their
-//! structures know, what is in use in all only the allocator does ([`Memory::set_source`]).
+//! The MEMORY commands, and the enforcement of `maxmemory` and `memoryLimit`.
+//!
+//!
+//! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
 mod buffers;
 mod clients;
@@ -90,7 +92,8 @@ crate::commands! {
     }
 }
 
-/// Elements that are looked at where the whole is not known: so many that chance makes no difference of a tenth. Redis looks at five.
+/// The default number of elements that MEMORY USAGE samples, which keeps the sampling error below 10%. Redis samples
+/// five.
 const SAMPLES: usize = 32;
 
 fn usage(engine: &mut Engine, mut call: Call) -> Handled {

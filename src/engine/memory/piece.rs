@@ -12,7 +12,7 @@ use std::ops::Range;
 /// The part of the heap that is cleared at once, if that is possible.
 const SHARE: usize = 16;
 
-/// Stretches that are cleared in the hope for a piece, and how many are looked at for each.
+/// The number of random address ranges (stretches) that are cleared for one piece, and the candidates sampled for each.
 const STRETCHES: usize = 6;
 const LOOKS: usize = 4;
 
@@ -23,10 +23,10 @@ const STRETCH_SHARE: usize = 64;
 /// A stretch with a larger block is skipped: that is the buffer of a value, whose owner only a walk over all keys finds.
 const MAX_STRETCH_BLOCK: usize = 16 << 10;
 
-/// Bytes of a stretch that has tables in it, as a rule.
+/// A stretch of more than this size usually contains hash tables.
 const LONG: usize = 256 << 10;
 
-/// Windows that are tried where something in one cannot be moved.
+/// The number of windows that are tried, since a window can contain a block that cannot move.
 const TRIES: usize = 10;
 
 /// A walk over a heap of up to this size is so quick that any window is worth trying before more is evicted.
@@ -51,7 +51,7 @@ const MAX_VISITS: usize = 200_000;
 /// A bound on the bytes between two adjacent blocks.
 const JOINT: usize = 32;
 
-/// What the allocator adds to a request when it grows the heap for it.
+/// Bytes that the allocator adds to a request when it grows the heap for it.
 const GROWTH_OVERHEAD: usize = 4096;
 
 /// The parts of the engine whose allocations can move.
@@ -107,7 +107,7 @@ pub(super) fn needs_compaction(need: &Need) -> bool {
 }
 
 impl Memory {
-    /// Lends the engine the heap that its data is in, so that it can move what lies in the way of a large value.
+    /// Gives the engine access to the heap that holds its data, which enables compaction.
     pub fn set_ground(&mut self, ground: &'static dyn CompactableHeap) {
         self.ground = Some(ground);
     }
@@ -122,13 +122,13 @@ impl Memory {
         std::mem::replace(&mut self.idle_request, buffer)
     }
 
-    /// Bytes that are free in all, wherever they lie; the reserve is not among them.
+    /// The total free bytes, however fragmented, without the allocator's reserve.
     pub(super) fn free_bytes(&self) -> usize {
         self.usage().map_or(0, |usage| usage.free())
     }
 
-    /// Moves what lies in some stretch, where all of it can be told by itself whose it is, as small strings can: that takes no walk over
-    /// the heap and all keys. Whether `bytes` can be had in one piece then.
+    /// Clears random stretches of the heap. This moves only blocks whose owner can be found directly, such as small
+    /// strings, so it needs no walk over the heap and all keys. Returns whether `bytes` are then free in one piece.
     fn clear_some_stretch(
         &mut self,
         keyspace: &mut Keyspace,
@@ -142,7 +142,8 @@ impl Memory {
             if self.free_bytes() < stretch.window.len() + stretch.used / 4 {
                 break;
             }
-            // A short stretch may well have no table in it, and to look through all tables takes longer than to try another.
+            // A short stretch often contains no table, and searching all tables takes longer than trying another
+            // stretch.
             let with_tables = turn > STRETCHES / 2 || stretch.window.len() > LONG;
             let mut mover = Mover::new(ground, stretch.window.clone());
             keyspace.clear_stretch(&stretch, &mut mover, with_tables);

@@ -1,4 +1,4 @@
-//! Runs a command again after making room for what it lacked.
+//! Retries a command that ran out of memory, after making room for it.
 
 use super::supply::Eviction;
 use crate::commands::spec::flags;
@@ -12,7 +12,7 @@ use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 /// A command may learn its need in steps, such as first its working memory and then its reply.
 const MAX_RETRIES: usize = 8;
 
-/// How often a need is raised by an eighth after it was provided in vain.
+/// The maximum number of eighths that are added to a need after retries that failed although it was provided.
 const MAX_PADDINGS: usize = 2;
 
 /// Flags of the engine's own commands that may have an effect beyond their reply.
@@ -72,8 +72,8 @@ impl Engine {
         true
     }
 
-    /// Returns the final result of a command that has failed or lost its reply, which begins at `start` in `out`.
-    /// `run` calls its handler.
+    /// Returns the final result of a command that has failed or lost its reply, which begins at `start` in `out`. `run`
+    /// calls its handler.
     #[cold]
     #[inline(never)]
     pub(in crate::engine) fn recover_from_shortage(

@@ -165,7 +165,7 @@ impl super::Memory {
         }
     }
 
-    /// Adds what a value may allocate at once when it grows by an element. O(1).
+    /// Adds the largest allocation that a value may make when it grows by an element. O(1).
     fn add_growth(&self, need: &mut Need, entry: &Entry, node_limit: usize) {
         let value = entry.value();
         let bytes = match value {
@@ -482,8 +482,8 @@ impl Engine {
         }
     }
 
-    /// Makes room for what a command has turned out to need, together with what its admission had secured, which
-    /// eviction may have used up. `replies` is the size of the earlier replies in its output. Returns whether the
+    /// Makes room for the need that a failed command has reported, together with the memory reserved at its admission,
+    /// which eviction may have used up. `replies` is the size of the earlier replies in its output. Returns whether the
     /// command should run again.
     pub(super) fn provide_for_retry(
         &mut self,

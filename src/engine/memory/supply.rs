@@ -30,7 +30,7 @@ const MAX_MARGIN: usize = 16 << 20;
 /// The smallest memory limit, most of which the engine itself takes.
 const MIN_LIMIT: usize = 1 << 20;
 
-/// The most bytes of the log, or of paused clients' input, that wait outside the engine's memory.
+/// The maximum bytes of the log, or of paused clients' input, that wait outside the engine's memory.
 pub(super) const MAX_SPILL: usize = 8 << 20;
 
 /// Bytes of a DEL in the replication stream and of an `evicted` event, beyond the key's name.
@@ -166,7 +166,7 @@ impl Memory {
     }
 }
 
-/// Tells whether memory is available now. It borrows only the parts of the engine that a command handler does not.
+/// Checks whether memory is available now. It borrows only the parts of the engine that a command handler does not.
 pub(in crate::engine) struct Supply<'e> {
     pub(in crate::engine) memory: &'e Memory,
     pub(in crate::engine) persist: &'e mut Persistence,

@@ -1,5 +1,8 @@
-//! The scripts that the machine has, by the SHA-1 of their text. Those that SCRIPT LOAD brought stay; of those that EVAL
-//! brought the last 500 do, or fewer if they are large.
+//! The script cache: compiled scripts by the SHA-1 hash of their source.
+//!
+//!
+//! Scripts from SCRIPT LOAD stay until a flush. Scripts from EVAL are evicted in LRU order beyond 500, or earlier if
+//! they are large.
 
 use super::recent::RecentBodies;
 use crate::bytes::sha1_hex;
@@ -8,19 +11,19 @@ use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
-/// Scripts of EVAL that are kept.
+/// The maximum number of cached scripts from EVAL.
 const EVALS: usize = 500;
 
 /// Compiled size of those scripts beyond which the oldest are evicted, so that they cannot fill the Lua heap.
 const EVAL_BYTES: usize = 4 << 20;
 
-/// A script as it is run: one of EVAL, or a function of a library.
+/// A compiled script, or a function of a library.
 #[derive(Clone)]
 pub(in crate::engine) struct Script {
-    /// The SHA-1 of its text, or the function's name.
+    /// The SHA-1 hash of the source, or the function's name.
     pub name: Rc<[u8]>,
     pub function: Pin,
-    /// What its first line says, or its library.
+    /// The flags from the shebang, or from the function's registration.
     pub flags: u8,
 }
 
@@ -30,7 +33,7 @@ impl Script {
     pub const ALLOW_STALE: u8 = 4;
     pub const NO_CLUSTER: u8 = 8;
     pub const ALLOW_CROSS_SLOT: u8 = 16;
-    /// It says what it does: what it does not say it does not do.
+    /// The script has a shebang or is a function, so its flags are binding even if it lists none.
     pub const DECLARED: u8 = 32;
     /// It is a function of a library.
     pub const FUNCTION: u8 = 64;
@@ -47,11 +50,11 @@ pub(in crate::engine) const FLAGS: [(&str, u8); 5] = [
 
 struct Kept {
     script: Script,
-    /// Bytes of its text.
+    /// Bytes of its source.
     size: usize,
     /// Approximate bytes of its compiled form.
     compiled: usize,
-    /// When it was last run, if only EVAL brought it.
+    /// The value of `Cache::uses` when it last ran. `None` after SCRIPT LOAD, which exempts it from eviction.
     used: Option<u64>,
 }
 
@@ -70,7 +73,7 @@ impl Key {
     }
 }
 
-/// See the head of this file.
+/// The cached scripts of one Lua machine.
 #[derive(Default)]
 pub(super) struct Cache {
     scripts: OrderedMap<Key, Kept>,
@@ -79,11 +82,12 @@ pub(super) struct Cache {
     evals: usize,
     /// The sum of `compiled` over the evictable scripts.
     eval_bytes: usize,
-    /// How many made way for others, until that is counted.
+    /// Evictions that have not been added to the engine's metrics yet.
     pub evicted: u64,
 }
 
-/// Flags of a first line `#!lua flags=…`, and its length. That of a request over HTTP may say what only Upstash's servers know.
+/// Parses a shebang, `#!lua flags=…`, and returns its flags and its length. With `is_request`, the script comes from a
+/// REST request and may use Upstash's options.
 pub(super) fn shebang(source: &[u8], is_request: bool) -> Result<(u8, usize), Fault> {
     if !source.starts_with(b"#!") {
         return Ok((0, 0));
@@ -118,7 +122,7 @@ pub(super) fn compile_error(machine: &Machine, prefix: &str, error: Value) -> Fa
 }
 
 impl Cache {
-    /// The script of that SHA-1, in any case.
+    /// Finds a script by its hash, ignoring case, and marks it as used.
     pub fn find(&mut self, sha: &[u8]) -> Result<Script, Fault> {
         let none = Fault::Text("NOSCRIPT No matching script. Please use EVAL.");
         let Ok(key) = sha.try_into().map(Key::new) else { return Err(none) };
@@ -138,12 +142,12 @@ impl Cache {
         self.scripts.get(&key).map(|kept| kept.script.flags)
     }
 
-    /// How many there are, and the bytes of their texts.
+    /// The number of scripts, and the total bytes of their sources.
     pub fn size(&self) -> (usize, usize) {
         (self.scripts.len(), self.scripts.values().map(|kept| kept.size).sum())
     }
 
-    /// The script of that text, compiled unless it is known. `is_request`: see [`shebang`].
+    /// Returns the script with this source, and compiles it unless it is cached. For `is_request`, see [`shebang`].
     pub fn load(
         &mut self,
         machine: &mut Machine,
@@ -194,7 +198,7 @@ impl Cache {
         Ok(script)
     }
 
-    /// Forgets all.
+    /// Removes all scripts and frees their memory.
     pub fn clear(&mut self, machine: &mut Machine) {
         self.scripts.values().for_each(|kept| machine.release(kept.script.function));
         *self = Cache::default();

@@ -1,4 +1,5 @@
-//! Between replies and Lua's values, both ways. What is nested stands in lists here, so that no script can make it too deep.
+//! Converts between RESP replies and Lua values. Both directions use an explicit stack instead of recursion, so that
+//! deep nesting cannot overflow the call stack.
 
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
@@ -13,16 +14,16 @@ struct Filled {
 }
 
 enum Fill {
-    /// The next place of an array.
+    /// The next index of the array.
     Array(usize),
-    /// The key, once it was read.
+    /// The key that is waiting for its value, if any.
     Map(Option<Value>),
     Set,
-    /// What is told of a reply is dropped.
+    /// RESP3 attributes are discarded.
     Nothing,
 }
 
-/// A table with one field, as scripts know the replies that Lua has no type for.
+/// Creates a table with one field, which is how scripts see the reply types that Lua lacks.
 fn named(machine: &mut Machine, name: &[u8], value: Value) -> Value {
     let table = machine.table(0, 1);
     machine.set_field(table, name, value);
@@ -48,7 +49,7 @@ fn string_list(machine: &mut Machine, args: Args, range: Range<usize>) -> Value 
     table
 }
 
-/// The value of a whole reply that a command wrote.
+/// Converts a command's complete reply to a Lua value.
 pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> Value {
     let mut open: Vec<Filled> = Vec::new();
     while let Ok(Some((piece, length))) = own_piece(reply) {
@@ -104,7 +105,7 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
         if machine.is_full() {
             break;
         }
-        // What is whole now stands in what holds it.
+        // Add each completed value to its parent.
         loop {
             match open.last_mut() {
                 None => return value,
@@ -140,7 +141,7 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
     Value::NIL
 }
 
-/// An error as scripts get it. One that a command answered was counted already.
+/// Creates an error table. `is_counted` marks an error from a command, which is already in the error statistics.
 pub(super) fn error(machine: &mut Machine, text: &[u8], is_counted: bool) -> Value {
     let text = machine.string(text);
     let table = named(machine, b"err", text);
@@ -150,7 +151,7 @@ pub(super) fn error(machine: &mut Machine, text: &[u8], is_counted: bool) -> Val
     table
 }
 
-/// A table that is being written.
+/// A table that is being written to the reply.
 enum Written {
     Array {
         table: Value,
@@ -161,7 +162,7 @@ enum Written {
         table: Value,
         at: usize,
     },
-    /// The value that goes with a key.
+    /// The value of the map key that is being written.
     Pair(Value),
     Set {
         table: Value,
@@ -184,8 +185,8 @@ const TOO_DEEP: Fault =
     Fault::Text("ERR reached lua stack limit: the script's reply is cyclic or nested more than 1000 levels deep");
 const TOO_LARGE: Fault = Fault::Text("ERR the script's reply exceeds the size limit of 64 MiB");
 
-/// Writes what a script returned. `resp3` says which protocol the script chose for itself, which decides on booleans.
-/// On an error, the caller must discard the partial reply.
+/// Writes a script's return value. `resp3` is the protocol that the script selected, which determines how booleans are
+/// converted. On an error, the caller must discard the partial reply.
 pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp3: bool) -> Result<(), Fault> {
     let (steps, mut size, mut depth) = (machine.steps_left(), 0, 0);
     let mut open: Vec<Written> = Vec::new();
@@ -258,7 +259,7 @@ pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp
     }
 }
 
-/// A number without its fraction; what is beyond 64 bits is their lowest, as in C on x86.
+/// Truncates a number to an integer. Numbers out of range become `i64::MIN`, as in C on x86.
 fn integer(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
     if (-END..END).contains(&number) {
@@ -268,7 +269,7 @@ fn integer(number: f64) -> i64 {
     }
 }
 
-/// Writes a line of a script's own bytes; what would end it early becomes a blank.
+/// Writes a one-line reply from a script's bytes. CR and LF become spaces.
 pub(super) fn line(reply: &mut Reply, kind: u8, parts: &[&[u8]]) {
     reply.raw(&[kind]);
     for part in parts {
@@ -282,7 +283,8 @@ pub(super) fn line(reply: &mut Reply, kind: u8, parts: &[&[u8]]) {
     reply.raw(b"\r\n");
 }
 
-/// Writes a table that stands for a reply, or begins with one that holds others and adds its elements to `size`.
+/// Writes a table that represents a scalar reply. For an aggregate, writes its header, adds its elements to `size` and
+/// returns the state for writing them.
 fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut usize) -> Option<Written> {
     let text = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_string());
     let inner = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_table());

@@ -113,7 +113,7 @@ crate::commands! {
 }
 
 impl Engine {
-    /// Does something with the libraries, and takes note of them as data when it `changes` them.
+    /// Runs `act` with the interpreter. If it `changes` the libraries and succeeds, copies their code to the keyspace.
     fn with_functions<T>(
         &mut self,
         changes: bool,
@@ -137,7 +137,7 @@ impl Engine {
         done
     }
 
-    /// Loads a library that stands in a file.
+    /// Loads a library from an imported file.
     pub(in crate::engine) fn load_library(&mut self, code: &[u8], replaces: bool) -> Result<(), Fault> {
         self.with_functions(true, |_, scripts| scripts.load_function(code, replaces).map(drop))?;
         self.keyspace.changes.effect(0, &[b"FUNCTION", b"LOAD", b"REPLACE", code]);

@@ -1,5 +1,5 @@
-//! Libraries of functions: what the programs of FUNCTION LOAD registered. The texts of the programs are data, which the keyspace
-//! keeps ([`Keyspace::libraries`]); what was made of them is here.
+//! Function libraries: runs the code given to FUNCTION LOAD, and holds the functions that it registers. The source code
+//! is data, and is stored in [`Keyspace::libraries`].
 //!
 //! [`Keyspace::libraries`]: crate::keyspace::Keyspace::libraries
 
@@ -14,7 +14,7 @@ use crate::resp::{split_inline, Fault};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
-/// Steps that a library's program may take: it only registers functions.
+/// The step limit for loading a library, which should only register functions.
 const STEPS: u64 = 10_000_000;
 
 /// Growth of the Lua heap since the last library was loaded beyond which a function is assumed to have filled it.
@@ -29,7 +29,7 @@ pub(super) struct Function {
     pub description: Option<Box<[u8]>>,
 }
 
-/// A library as it is run.
+/// A loaded library.
 pub(super) struct Library {
     pub code: Rc<[u8]>,
     /// In the order in which they were registered. Empty if [`Functions::reload`] failed.
@@ -42,13 +42,14 @@ pub(super) struct Functions {
     pub libraries: OrderedMap<Rc<[u8]>, Library>,
     /// Functions by their names in lower case, each with its index in its library and that library's name.
     names: OrderedMap<Vec<u8>, (usize, Rc<[u8]>)>,
-    /// What libraries had for the log while they were loaded.
+    /// The messages that libraries passed to `redis.log` while they were loading.
     pub lines: Vec<Line>,
     /// The size of the Lua heap after the last library was loaded.
     pub baseline: usize,
 }
 
-/// The globals of functions. While a library is loaded they are others, which hold little more than what registers a function.
+/// The globals of functions. While a library loads, it sees a restricted set with little more than
+/// `redis.register_function`.
 #[derive(Clone, Copy)]
 pub(super) struct Environment {
     table: Pin,
@@ -57,10 +58,10 @@ pub(super) struct Environment {
     running: Pin,
 }
 
-/// What functions do not find in `redis`.
+/// The members of `redis` that are not available to functions.
 const ONLY_SCRIPTS: [&[u8]; 3] = [b"breakpoint", b"debug", b"replicate_commands"];
 
-/// A table with the same fields, but for some.
+/// Makes a shallow copy of a table, omitting the fields in `without`.
 fn copy(machine: &mut Machine, table: Value, without: &[&[u8]]) -> Value {
     let (copy, mut at) = (machine.table(0, 40), 0);
     while let Some((key, value, next)) = machine.next(table, at) {
@@ -105,7 +106,7 @@ fn is_name(name: &[u8]) -> bool {
     !name.is_empty() && name.iter().all(|&byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// The library's name, and where its program begins behind the first line, `#!lua name=…`.
+/// Parses the shebang, `#!lua name=…`. Returns the library's name and the offset at which its code begins.
 fn metadata(code: &[u8]) -> Result<(Rc<[u8]>, usize), Fault> {
     const INVALID: Fault = Fault::Text("ERR Invalid library metadata");
     if !code.starts_with(b"#!") {
@@ -138,7 +139,7 @@ fn metadata(code: &[u8]) -> Result<(Rc<[u8]>, usize), Fault> {
     Ok((name.into(), end))
 }
 
-/// Runs a library's program: the functions that it registers.
+/// Runs a library's code, and returns the functions that it registers.
 fn register_all(
     machine: &mut Machine,
     globals: Environment,
@@ -211,7 +212,7 @@ fn release(machine: &mut Machine, functions: &[Function]) {
     functions.iter().for_each(|function| machine.release(function.script.function));
 }
 
-/// The text of a value that stands for one.
+/// Converts a Lua string or number to bytes.
 fn text_of(machine: &Machine, value: Value) -> Option<Box<[u8]>> {
     (value.is_string() || value.is_number()).then(|| machine.text(value).into())
 }
@@ -297,7 +298,7 @@ fn read_flags(machine: &Machine, list: Value) -> Result<u8, &'static str> {
 }
 
 impl Functions {
-    /// The function of that name, in any case.
+    /// Finds a function by name, ignoring case.
     pub fn find(&self, name: &[u8]) -> Option<Script> {
         self.find_lower(&name.to_ascii_lowercase()).cloned()
     }
@@ -311,7 +312,7 @@ impl Functions {
         self.names.len()
     }
 
-    /// Loads a library; its name.
+    /// Loads a library and returns its name.
     pub fn load(
         &mut self,
         machine: &mut Machine,
@@ -372,7 +373,8 @@ impl Functions {
         }
     }
 
-    /// Takes in all of `others`, in the place of libraries of the same names if it `replaces`; or nothing.
+    /// Adds all libraries of `others`, or none if a name conflicts. With `replaces`, they replace libraries of the same
+    /// name.
     pub fn join(&mut self, machine: &mut Machine, mut others: Functions, replaces: bool) -> Result<(), Fault> {
         let taken = others.libraries.keys().find(|name| self.libraries.contains_key(*name) && !replaces);
         let stays = |lower| self.names.get(lower).is_some_and(|(_, library)| !others.libraries.contains_key(library));
@@ -393,13 +395,13 @@ impl Functions {
 
     fn link(&mut self, name: Rc<[u8]>, library: Library) {
         for (index, Function { script, .. }) in library.functions.iter().enumerate() {
-            // Two whose names differ in case alone are one to callers: the first.
+            // If two names differ only in case, calls go to the first.
             self.names.get_or_insert_with(script.name.to_ascii_lowercase(), || (index, name.clone()));
         }
         self.libraries.insert(name, library);
     }
 
-    /// Removes a library; whether it was there.
+    /// Removes a library, and returns whether it existed.
     pub fn remove(&mut self, machine: &mut Machine, name: &[u8]) -> bool {
         let Some(library) = self.libraries.remove(name) else { return false };
         release(machine, &library.functions);
@@ -407,7 +409,7 @@ impl Functions {
         true
     }
 
-    /// Removes all.
+    /// Removes all libraries.
     pub fn clear(&mut self, machine: &mut Machine) {
         self.libraries.values().for_each(|library| release(machine, &library.functions));
         *self = Functions::default();

@@ -1,4 +1,5 @@
-//! What scripts find under `redis`. Each call leaves the machine, which goes on with an answer or an error.
+//! The `redis` table of scripts. Each call suspends the Lua machine, which the engine resumes with a result or an
+//! error.
 
 use super::convert::{error, measure_reply, value_of};
 use super::{Interpreter, Run, Script};
@@ -13,7 +14,7 @@ use crate::engine::{Acl, Config, Engine, Metrics, Sessions};
 use crate::lua::{excerpt, Machine, Value};
 use crate::resp::{Args, Fault, Span};
 
-/// The functions, by their number as the machine's host functions.
+/// The API functions. A function's index is its number as a host function of the machine.
 pub(super) const FUNCTIONS: &[&str] = &[
     "call",
     "pcall",
@@ -34,7 +35,7 @@ pub(super) const FUNCTIONS: &[&str] = &[
 pub(super) const CALL: u32 = 0;
 pub(super) const PCALL: u32 = 1;
 
-/// How many of them scripts find: the last one is for libraries.
+/// The number of functions that scripts see. The last one is only for libraries.
 const COMMON: usize = FUNCTIONS.len() - 1;
 
 pub(super) const LOG_LEVELS: [(&str, u32); 4] =
@@ -43,10 +44,10 @@ pub(super) const LOG_LEVELS: [(&str, u32); 4] =
 const REPLICATION: [(&str, u32); 5] =
     [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
 
-/// Redis' version as a number: a byte for each of its parts.
+/// The Redis version as a number, with one byte each for major, minor and patch.
 const VERSION: u32 = 0x0007_0400;
 
-/// A command's arguments, as they are gathered from a script's values.
+/// Reusable buffers for the arguments and the reply of a command that a script calls.
 #[derive(Default)]
 pub(super) struct Words {
     bytes: Vec<u8>,
@@ -54,7 +55,7 @@ pub(super) struct Words {
     reply: Vec<u8>,
 }
 
-/// Puts constants, and the version, into a table.
+/// Adds these constants and the Redis version to a table.
 pub(super) fn register_constants(machine: &mut Machine, table: Value, constants: &[(&str, u32)]) {
     for &(name, number) in constants.iter().chain(&[("REDIS_VERSION_NUM", VERSION)]) {
         machine.set_field(table, name.as_bytes(), Value::number(number as f64));
@@ -69,7 +70,7 @@ pub(super) fn set_api(machine: &mut Machine, globals: Value, api: Value) {
     machine.set_field(globals, b"server", api);
 }
 
-/// Fills the globals of scripts, and locks them.
+/// Sets up the globals of scripts, and makes them read-only.
 pub(super) fn open(machine: &mut Machine) {
     let redis = machine.table(0, 32);
     for (number, name) in FUNCTIONS.iter().take(COMMON).enumerate() {
@@ -84,13 +85,13 @@ pub(super) fn open(machine: &mut Machine) {
     machine.protect(machine.string_metatable());
 }
 
-/// An error that a function raises.
+/// The result of an API function, or the error that it raises.
 type Raised = Result<Value, &'static str>;
 
-/// A line of the log, and how important it is.
+/// A log level and a message.
 pub(super) type Line = (u8, Vec<u8>);
 
-/// What `redis.log` was given.
+/// Parses the arguments of `redis.log`.
 pub(super) fn log_line(machine: &Machine) -> Result<Line, &'static str> {
     let [level, words @ ..] = machine.arguments() else { return Err(FEW_FOR_LOG) };
     if words.is_empty() {
@@ -117,7 +118,7 @@ pub(super) fn log_line(machine: &Machine) -> Result<Line, &'static str> {
     Ok((level as u8, line))
 }
 
-/// Raised after [`Machine::require`] fails. Interpreter never see it, because the machine stops first.
+/// Raised after [`Machine::require`] fails. Scripts never see it, because the machine stops first.
 pub(super) const NO_MEMORY: &str = "ERR not enough memory";
 
 /// Bytes that each buffer of [`Words`] may retain between calls.
@@ -135,7 +136,7 @@ pub(super) fn argument_size(machine: &Machine) -> usize {
 
 const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
 
-/// The functions that run no command.
+/// Handles a call of any API function other than `redis.call` and `redis.pcall`.
 #[inline(never)]
 pub(super) fn serve_utility(
     sessions: &Sessions,
@@ -261,7 +262,7 @@ impl Engine {
         machine.charge(words.reply.len() / 16);
     }
 
-    /// Runs a command for a script: gates, reply, and all that it sets off for others.
+    /// Runs a command for a script, with its admission checks and side effects. The reply goes to `words`.
     fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
         let args = Args::new(&words.bytes, &words.spans);
@@ -286,7 +287,7 @@ impl Engine {
         if run.has(Script::NO_WRITES) && request.may_write() {
             return Err(Fault::Text("ERR Write commands are not allowed from read-only scripts."));
         }
-        // What was begun goes on to its end.
+        // A script that has written must run to its end, to stay atomic.
         if !run.has_written {
             if self.persist.refuses() && request.writes() {
                 self.persist.refusal().map_or(Ok(()), Err)?;
@@ -333,7 +334,7 @@ impl Words {
     }
 }
 
-/// Takes the arguments of the call that waits as those of a command.
+/// Copies the arguments of the pending Lua call into `words`.
 fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> {
     words.bytes.clear();
     words.spans.clear();
@@ -354,7 +355,7 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
         if value.is_string() {
             append(&mut words.bytes, machine.bytes(value));
         } else if let Some(number) = value.as_number() {
-            // Whole numbers never come in the notation of doubles.
+            // Integers are formatted without an exponent.
             match number as i64 {
                 whole if whole as f64 == number && whole.unsigned_abs() < 1 << 62 => push_i64(&mut words.bytes, whole),
                 _ => push_f64(&mut words.bytes, number),
@@ -367,7 +368,7 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
     Ok(())
 }
 
-/// The command that a script names. Its arity is checked by who runs it.
+/// Finds the command that a script names. The caller checks its arity.
 fn find_command(table: &Table, args: Args) -> Result<Command, Fault> {
     const UNKNOWN: Fault = Fault::Text("ERR Unknown Redis command called from script");
     let Some(command) = table.look_up(&table.real_name(excerpt(args.at(0)))) else { return Err(UNKNOWN) };

@@ -1,5 +1,8 @@
-//! Scripts: EVAL and its kin, on the machine of [`crate::lua`]. A script runs in its caller's session: with its rights, in its
-//! database, as one unit of effects. The machine leaves at every call of `redis`, and what was called is done from here.
+//! Lua scripting: EVAL, EVALSHA and SCRIPT, on the interpreter in [`crate::lua`].
+//!
+//!
+//! A script runs in its caller's session, with that session's permissions and database, and its effects form one atomic
+//! unit. The machine returns to the engine for each call of the `redis` API.
 
 mod cache;
 mod command_flags;
@@ -122,16 +125,16 @@ crate::commands! {
     }
 }
 
-/// Most bytes that all values of scripts may take together.
+/// The maximum size of the Lua heap, in bytes.
 const MEMORY: usize = 32 << 20;
 
-/// Steps of the machine that a script may take where nobody could end it, unless the host says otherwise.
+/// The default step limit for scripts that cannot be killed.
 const STEPS: u64 = 500_000_000;
 
-/// Steps that a command counts for.
+/// The number of steps that a call of the `redis` API costs.
 const COMMAND: usize = 100;
 
-/// Steps of a slice, after which others are heard.
+/// The number of steps in a time slice, after which control can return to the host.
 const SLICE: u64 = 2_000_000;
 
 /// The error of a script that reached the Lua limit or the memory limit of the instance.
@@ -195,7 +198,7 @@ impl Scripts {
         }
     }
 
-    /// Bytes of the machine, how many scripts there are, and the bytes of their texts.
+    /// The bytes of the Lua heap, the number of cached scripts, and the bytes of their sources.
     pub(super) fn script_figures(&self) -> (usize, usize, usize) {
         self.interpreter.as_ref().map_or((0, 0, 0), |scripts| {
             let (count, bytes) = scripts.cache.size();
@@ -203,7 +206,7 @@ impl Scripts {
         })
     }
 
-    /// How many libraries of functions there are, how many functions, and the bytes of their texts.
+    /// The number of libraries, the number of functions, and the bytes of the libraries' sources.
     pub(super) fn function_figures(&self, keyspace: &Keyspace) -> (usize, usize, usize) {
         let libraries = &keyspace.libraries;
         let functions = self.interpreter.as_ref().map_or(0, |scripts| scripts.functions.count());
@@ -283,26 +286,27 @@ pub(crate) struct Interpreter {
     paused: Option<Paused>,
 }
 
-/// A script that runs.
+/// The state of a running script.
 struct Run {
     script: Script,
     spec: &'static Spec,
     session: SessionId,
-    /// Of [`Script`].
+    /// The [`Script`] flags, with `NO_WRITES` added for a read-only command.
     flags: u8,
-    /// The script chose RESP3 for what it gets.
+    /// The script has called `redis.setresp(3)`.
     resp3: bool,
     /// CLIENT CACHING preceded the script, and applies to all of its commands.
     caching: bool,
-    /// It has changed data, or may have.
+    /// The script has run a write command.
     has_written: bool,
-    /// Who is not told of what it changes, by its choice: see [`crate::engine::effects::EffectStream::mute`].
+    /// The readers of effects that the script has turned off with `redis.set_repl`. See
+    /// [`crate::engine::effects::EffectStream::mute`].
     deaf: u8,
-    /// Memory was over its limit when it began.
+    /// Memory was over its limit when the script began.
     lacks_memory: bool,
-    /// In a cluster: the slot of the keys so far.
+    /// In a cluster, the hash slot of the keys that the script has used.
     slot: Option<u16>,
-    /// The database that it has selected, and that of its caller.
+    /// The database that the script has selected, and that of its caller.
     db: usize,
     callers_db: usize,
     headroom: Headroom,
@@ -324,7 +328,7 @@ impl Interpreter {
         Interpreter { machine, cache, functions, environment, words: Words::default(), paused: None }
     }
 
-    /// Loads libraries that were loaded before.
+    /// Compiles libraries that were accepted earlier.
     fn load_all(&mut self, libraries: &[Rc<[u8]>]) {
         for code in libraries {
             // A failure is reported by FCALL, which tries again.
@@ -392,7 +396,7 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
     }
     match &mut engine.scripts.interpreter {
         Some(scripts) if scripts.functions.count() > 0 => scripts.cache.clear(&mut scripts.machine),
-        // The machine is made anew when it is wanted.
+        // The next script creates a new interpreter.
         _ => engine.scripts.interpreter = None,
     }
     call.reply().ok();
@@ -414,7 +418,7 @@ fn kill(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// How many of the arguments are keys.
+/// Parses and validates the `numkeys` argument.
 fn count_keys(args: Args) -> Result<usize, Fault> {
     let count = parse_i64(args.at(2)).ok_or(Fault::NotInteger)?;
     if count > args.len() as i64 - 3 {
@@ -435,7 +439,7 @@ impl Engine {
         if flags & Script::ALLOW_STALE == 0 {
             self.replication.check_stale()?;
         }
-        // Without a first line that says so nothing is known of a script before it runs.
+        // Without a shebang, it is not known in advance whether a script writes.
         if script.flags & Script::DECLARED != 0 && script.flags & Script::NO_WRITES == 0 {
             if lacks_memory && script.flags & Script::ALLOW_OOM == 0 {
                 return Err(Fault::NO_MEMORY);
@@ -523,7 +527,7 @@ impl Engine {
         scripts.answer(&self.table, &mut self.metrics, run, lua::Outcome::Done, &mut Reply::new(out, resp3))
     }
 
-    /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
+    /// Runs the machine for one slice. Meanwhile the caller's session uses the script's selected database.
     fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
         if let Some(session) = self.sessions.get_mut(run.session) {
             session.db = run.db;

@@ -1,6 +1,9 @@
-//! Scripts that run for long. After a slice the host is heard, and ticks go on with the script. Nothing else runs between two
-//! slices: who asks waits, and past `busy-reply-threshold` is told that the server is busy. The clock stands still for the
-//! script, and its effects are one unit all the same.
+//! Runs long scripts in time slices.
+//!
+//!
+//! After each slice, control returns to the host, and the next tick continues the script. Other clients' commands wait
+//! in between, and get a BUSY error after `busy-reply-threshold`. The script sees a frozen clock, and its effects still
+//! form one atomic unit.
 
 use super::convert::error;
 use super::{Interpreter, Run, Script, Scripts};
@@ -11,29 +14,29 @@ use crate::lua;
 use crate::resp::{join, lost, Fault};
 use std::rc::Rc;
 
-/// The `kind` of the wait for a script's end.
+/// The `kind` of the wait of a client whose script is suspended.
 const SCRIPT: &str = "script";
 
-/// The refusals of all others, while a script runs and while a function does.
+/// The errors that other clients get while a script, or a function, is running.
 const BUSY: [Fault; 2] = [
     Fault::Text("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."),
     Fault::Text("BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."),
 ];
 
-/// Most times that an ended script is told so: it may catch an error, but not for ever.
+/// How often the kill error is raised in a script that catches it, before the script is stopped by force.
 const TOLD: usize = 1000;
 
-/// A function that runs: its name, its command's words, and for how many milliseconds.
+/// A running function's name, the arguments of its command, and its duration in milliseconds.
 pub(super) type Running = (Rc<[u8]>, Vec<Box<[u8]>>, i64);
 
 /// A script between two slices.
 pub(super) struct Paused {
     run: Run,
-    /// The instant at which it began, which it sees until its end: microseconds since 1970.
+    /// When the script began, in microseconds since 1970. It sees this time until it ends.
     now_us: i64,
     begun: Option<(Stopwatch, u64)>,
     is_killed: bool,
-    /// Its client is gone: the session is its own.
+    /// The client has disconnected, so the script has a session of its own.
     is_alone: bool,
 }
 
@@ -76,7 +79,7 @@ impl Scripts {
         }
     }
 
-    /// The function that runs: its name, the command that called it, and for how many milliseconds. An error while it is a script.
+    /// Describes the running function, if any. Returns a BUSY error if a script from EVAL is running instead.
     pub(super) fn running_function(&self, sessions: &Sessions, now_us: i64) -> Result<Option<Running>, Fault> {
         let Some(paused) = self.paused() else { return Ok(None) };
         if !paused.run.has(Script::FUNCTION) {
@@ -88,7 +91,7 @@ impl Scripts {
         Ok(Some((paused.run.script.name.clone(), command.unwrap_or_default(), took)))
     }
 
-    /// SCRIPT KILL, and FUNCTION KILL where it is to be a function.
+    /// SCRIPT KILL, or FUNCTION KILL with `is_function`.
     pub(super) fn kill(&mut self, is_function: bool) -> Result<(), Fault> {
         let busy = self.busy_error();
         let paused = self.paused_mut().ok_or(Fault::Text("NOTBUSY No scripts in execution right now."))?;
@@ -105,7 +108,7 @@ impl Scripts {
         Ok(())
     }
 
-    /// Gives a script a session of its own when its client goes: what it has begun it ends.
+    /// Moves a script to a session of its own when its client disconnects, so that it can finish.
     pub(in crate::engine) fn leave(
         &mut self,
         sessions: &mut Sessions,
@@ -130,7 +133,7 @@ impl Scripts {
 }
 
 impl Engine {
-    /// Goes on with a script for a slice. Its client is answered when it has ended.
+    /// Runs the next slice of the suspended script, and replies to its client if it ends.
     #[inline(never)]
     pub(in crate::engine) fn go_on_with_script(&mut self) {
         let Some(mut scripts) = self.scripts.interpreter.take().filter(|_| cfg!(feature = "scripts")) else { return };
@@ -200,7 +203,7 @@ impl Engine {
     }
 }
 
-/// Ends a program that may catch errors.
+/// Terminates a script, even one that catches errors.
 fn kill(machine: &mut lua::Machine) -> lua::Outcome {
     for _ in 0..TOLD {
         let text = error(machine, b"ERR Script killed by user with SCRIPT KILL...", false);

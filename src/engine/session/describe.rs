@@ -12,7 +12,7 @@ const LINE_BYTES: usize = 640;
 /// The size of Redis' fixed reply buffer. Pending output is reported as `obl` if it fits, and otherwise as `omem`.
 const FIXED_BUFFER_BYTES: usize = 16 << 10;
 
-/// Where a session's client is; Redis' form for an address that is not known when it is in this program.
+/// Formats an address. An empty one, as for an in-process client, becomes Redis' placeholder for an unknown address.
 pub(in crate::engine) fn address(address: &str) -> &str {
     if address.is_empty() {
         "?:0"
@@ -22,7 +22,7 @@ pub(in crate::engine) fn address(address: &str) -> &str {
 }
 
 impl Session {
-    /// About the length of [`Session::describe`], at most.
+    /// An approximate upper bound for the length of [`Session::describe`].
     pub(crate) fn description_bytes(&self, user: &[u8]) -> usize {
         LINE_BYTES + self.name.len() + self.library.0.len() + self.library.1.len() + user.len()
     }
@@ -64,7 +64,7 @@ impl Session {
         let queued = self.transaction.as_ref();
         let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
         let argv = running.map_or(waiting, |args| args.iter_from(0).map(<[u8]>::len).sum());
-        // What runs stood in the buffer, each argument behind its length.
+        // Redis counts the running command as part of the query buffer, including its RESP framing.
         let digits = |number: usize| number.checked_ilog10().unwrap_or(0) as usize + 1;
         let framed = |args: Args| {
             args.iter_from(0).map(|arg| digits(arg.len()) + arg.len() + 5).sum::<usize>() + digits(args.len()) + 3

@@ -3,60 +3,60 @@
 use crate::keyspace::Cut;
 use crate::rdb::file::FileWriter;
 
-/// What a follower gets next.
+/// The stage of a replica's synchronization.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum FollowerStage {
-    /// Nothing yet: it introduces itself.
+    /// The replica is in its handshake, and receives nothing yet.
     #[default]
     Greeting,
-    /// A snapshot, when its turn comes.
+    /// It waits for its snapshot to begin.
     Waiting,
-    /// A snapshot.
+    /// It is receiving the snapshot.
     Snapshot,
-    /// Nothing, until it says that it has read the snapshot: only then it knows where that ended.
+    /// It must acknowledge the snapshot before the stream follows, or it could miss the snapshot's end.
     Confirming,
-    /// The stream.
+    /// It receives the replication stream.
     Online,
 }
 
-/// A session whose client is a replica.
+/// The master's record of one replica.
 #[derive(Default)]
 pub(crate) struct Follower {
     pub(crate) stage: FollowerStage,
-    /// Where it serves clients itself.
+    /// The port and the host on which the replica serves clients.
     pub(crate) port: i64,
     pub(crate) host: Option<String>,
-    /// It asked by SYNC, and says nothing from then on.
+    /// The replica connected with SYNC, so it sends no acknowledgements.
     pub(crate) is_silent: bool,
-    /// It reads `+CONTINUE` with an id.
+    /// It accepts `+CONTINUE` with a replication ID (`capa psync2`).
     pub(crate) takes_ids: bool,
-    /// It reads snapshots whose length is not known beforehand.
+    /// It accepts snapshots that end with a marker instead of starting with a length (`capa eof`).
     pub(crate) takes_marks: bool,
     /// It has announced Valkey 9 or later with `REPLCONF version`.
     pub(crate) reads_valkey: bool,
     pub(crate) snapshot: Option<Sending>,
-    /// The stream behind the snapshot.
+    /// The replication stream that is buffered until the snapshot has been sent.
     pub(crate) waiting: Vec<u8>,
-    /// Offsets of what it has applied, and of what is durable in its log if it has reported one.
+    /// The offset that the replica has applied, and the offset that is durable in its log if it has reported one.
     pub(crate) applied: u64,
     pub(crate) durable: Option<u64>,
-    /// When it last said so, in milliseconds since 1970.
+    /// When it last acknowledged an offset, in milliseconds since 1970.
     pub(crate) heard: i64,
 }
 
 impl Follower {
-    /// Whether it gets what happens here; before that it only said that it may.
+    /// Whether the replica has completed its handshake and requested synchronization.
     pub(crate) fn is_served(&self) -> bool {
         self.stage != FollowerStage::Greeting
     }
 
-    /// Bytes that wait for it beside its session's output.
+    /// Bytes of the stream that are buffered for the replica, in addition to its session's output.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.len()
     }
 }
 
-/// A snapshot on its way.
+/// A snapshot that is being sent.
 pub(crate) struct Sending {
     pub(crate) cut: Cut,
     pub(crate) writer: Box<FileWriter>,
@@ -65,12 +65,12 @@ pub(crate) struct Sending {
     pub(crate) is_exclusive: bool,
 }
 
-/// How a follower knows where its snapshot ends.
+/// How a replica finds the end of its snapshot.
 pub(crate) enum End {
-    /// By this mark.
+    /// By this end-of-file marker.
     Mark([u8; 40]),
-    /// By the length, which it will be told.
+    /// By the length, which has yet to be measured and sent.
     Unmeasured,
-    /// By the length.
+    /// By the length, which has been sent.
     Length,
 }

@@ -13,7 +13,7 @@ pub struct OutputLimit {
     pub seconds: u64,
 }
 
-/// What sessions are held to, as CONFIG sets it.
+/// The limits on sessions, as set by CONFIG.
 #[derive(Clone, Debug)]
 pub struct SessionLimits {
     /// `maxclients`.
@@ -22,11 +22,11 @@ pub struct SessionLimits {
     pub idle: i64,
     /// `client-query-buffer-limit`, in bytes.
     pub input: usize,
-    /// What all sessions together may have sent without its having been run, in bytes. Redis leaves that to the machine;
-    /// here it shares four gigabytes with the data, and whoever fills them takes everybody down.
+    /// The maximum unprocessed input of all sessions together, in bytes. Redis has no such limit, but here the input
+    /// shares a 4 GB address space with the data, and exhausting it would crash the engine.
     pub all_input: usize,
-    /// `maxmemory-clients`: what all sessions together may hold, in bytes; a share of `maxmemory` in percent when negative; 0 for no
-    /// limit.
+    /// `maxmemory-clients`: the maximum memory of all sessions together, in bytes. A negative value is a percentage of
+    /// `maxmemory`, and 0 means no limit.
     pub all_memory: i64,
     /// `client-output-buffer-limit` of the classes normal, replica and pubsub.
     pub output: [OutputLimit; 3],

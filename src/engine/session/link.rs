@@ -20,7 +20,7 @@ impl Link {
     }
 }
 
-/// What a link is for. An [`ReplyScanner`] finds the end of the reply that is arriving.
+/// The purpose of a link. A [`ReplyScanner`] finds the end of the reply that is arriving.
 pub(crate) enum Purpose {
     /// One command, sent on behalf of this client.
     Question(ClientRef, ReplyScanner),

@@ -25,33 +25,33 @@ use crate::resp::Parser;
 use crate::structures::ordered::OrderedSet;
 use memory::HostBuffer;
 
-/// Names a session inside one engine. Reused after the session is closed.
+/// Identifies a session within one engine. It is reused after the session is closed.
 pub type SessionId = u32;
 
-/// A user's place. Taken again when the user is gone and nobody is it any more.
+/// The index of an ACL user. It is reused once the user has been deleted and no session refers to it.
 pub(crate) type UserId = u32;
 
-/// The user that everybody is before they authenticate.
+/// The `default` user, which a session has until it authenticates.
 pub(crate) const DEFAULT: UserId = 0;
 
-/// What sessions in this program are: no user at all, bound by nothing.
+/// The user ID of in-process and trusted sessions, to which no ACL rules apply.
 pub(crate) const NOBODY: UserId = UserId::MAX;
 
-/// Whether replies are written.
+/// The mode that CLIENT REPLY sets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReplyMode {
-    /// They are.
+    /// Replies are sent.
     #[default]
     On,
-    /// They are not, until CLIENT REPLY ON.
+    /// No replies are sent until CLIENT REPLY ON.
     Off,
-    /// The one after the running command is not.
+    /// The reply to the next command is skipped.
     SkipNext,
-    /// The running command's is not.
+    /// The reply to the running command is skipped.
     Skip,
 }
 
-/// State of one session. The transport owns the id and moves the bytes; all else is here.
+/// The state of one session. The transport only holds its ID and moves its bytes.
 pub struct Session {
     /// CLIENT ID: never reused.
     pub client_id: i64,
@@ -59,17 +59,17 @@ pub struct Session {
     pub name: Vec<u8>,
     /// CLIENT SETINFO lib-name and lib-ver.
     pub library: (Vec<u8>, Vec<u8>),
-    /// Where the client is, `ip:port`; empty for one in the same program.
+    /// The client's address as `ip:port`. Empty for an in-process client.
     pub address: String,
-    /// Where it connected to.
+    /// The server address that the client connected to.
     pub local_address: String,
     /// Selected database.
     pub db: usize,
-    /// Speaks RESP3.
+    /// Whether the client uses RESP3.
     pub resp3: bool,
-    /// Has authenticated, or need not have when it came.
+    /// The client has authenticated, or no authentication was required when it connected.
     pub authenticated: bool,
-    /// Whose it is.
+    /// The ACL user.
     pub(crate) user: UserId,
     /// No permission needs to be checked. Set it with [`Session::set_user`].
     pub(crate) unrestricted: bool,
@@ -77,13 +77,13 @@ pub struct Session {
     pub(crate) is_read_only: bool,
     /// It belongs to the host itself, so INFO and CLIENT LIST leave it out.
     pub(crate) is_hidden: bool,
-    /// Whether replies are written.
+    /// CLIENT REPLY.
     pub reply_mode: ReplyMode,
     /// When it was opened, in milliseconds since 1970.
     pub created: i64,
     /// When it last sent a command.
     pub active: i64,
-    /// Index of its last command in the table's names, for CLIENT LIST.
+    /// The name of its last command, for CLIENT LIST.
     pub last_command: &'static str,
     /// How many commands it has run.
     pub commands: u64,
@@ -114,20 +114,20 @@ pub struct Session {
     pub(crate) channels: OrderedSet<Box<[u8]>>,
     pub(crate) patterns: OrderedSet<Box<[u8]>>,
     pub(crate) shard_channels: OrderedSet<Box<[u8]>>,
-    /// The command that waits, if one does.
+    /// The blocking command that is waiting, if any.
     pub(crate) blocked: Option<Blocked>,
-    /// It is a link: the engine called its other side.
+    /// Set if the session is a link to another server.
     pub(crate) link: Option<Box<Link>>,
-    /// Its client is a replica, or says that it will be.
+    /// Set if the client is a replica, or has begun the replication handshake.
     pub(crate) follower: Option<Box<Follower>>,
     /// Input that is not processed yet.
     pub(crate) pending: Vec<u8>,
     /// Bytes at the start of `pending` that are processed, and not yet removed.
     pub(crate) processed: usize,
-    /// Away while requests are cut out of input.
+    /// `None` while the parser is in use.
     pub(crate) parser: Option<Box<Parser>>,
-    /// Output that the host has not taken yet. While a command of this session runs its replies go elsewhere and
-    /// what lands here are pushes, which follow the reply.
+    /// Output that the host has not taken yet. While a command of this session runs, its reply is written to another
+    /// buffer. This one then receives only pushes, which follow the reply.
     pub(crate) out: Vec<u8>,
     /// Bytes of `out` that the host has already taken.
     pub(crate) out_sent: usize,
@@ -137,31 +137,32 @@ pub struct Session {
     pub(crate) over_soft_limit_since: Option<i64>,
     /// Close once the output is sent.
     pub(crate) closing: bool,
-    /// Close at once and forget the output.
+    /// Close at once and discard the output.
     pub(crate) killed: bool,
-    /// It is on the engine's list of sessions with something for the host.
+    /// The session is in the queue of those that the host must write to, connect or close.
     pub(crate) listed: bool,
     /// ASKING and READONLY.
     pub(super) said: Said,
-    /// It stands still until the host has taken output.
+    /// Its commands wait until the host has taken its output.
     pub(crate) stalled: bool,
-    /// It stands still until others have had their turn.
+    /// Its commands wait until other sessions have had their turn.
     pub(crate) yields: bool,
     /// A pause holds its next command back.
     pub(crate) paused: bool,
     /// Input that arrived during a pause, when memory was short.
     pub(crate) overflow: overflow::Overflow,
-    /// It was turned away when it came: there were too many.
+    /// The connection was rejected, because of `maxclients` or for lack of memory.
     pub(crate) refused: bool,
-    /// It speaks Upstash's REST protocol, whose scripts may have a flag more.
+    /// It serves a request of Upstash's REST protocol, whose scripts may use `allow-key-locking`.
     pub(crate) is_request: bool,
-    /// A client in this program: no transport, exempt from authentication and from CLIENT PAUSE.
+    /// An in-process client. It has no transport, and is exempt from authentication and from CLIENT PAUSE.
     pub(crate) internal: bool,
-    /// The last effect that one of its commands had, by its number in the log; and which of its commands that was.
+    /// The sequence number in the log of its last effect, and the value of `commands` at that effect.
     pub(crate) logged: (u64, u64),
-    /// Where the stream for replicas stood behind its last effect.
+    /// The replication offset after its last effect, for WAIT.
     pub(crate) written: u64,
-    /// Its host may be gone without a word: what it waits for is given to it only when it asks, see [`Engine::ask_again`].
+    /// Its host can disappear without notice, so its blocking commands are served only when the host polls with
+    /// [`Engine::ask_again`].
     ///
     /// [`Engine::ask_again`]: super::Engine::ask_again
     pub(crate) asks: bool,
@@ -239,12 +240,12 @@ impl Session {
         !self.killed && !self.is_hidden && matches!(self.purpose(), None | Some(Purpose::Master))
     }
 
-    /// Whether its client follows this server.
+    /// Whether the client is a replica of this server.
     pub(crate) fn is_replica(&self) -> bool {
         self.follower.as_ref().is_some_and(|follower| follower.is_served())
     }
 
-    /// How many channels, patterns and shard channels it listens to.
+    /// The number of channels, patterns and shard channels that it subscribes to.
     pub fn subscriptions(&self) -> usize {
         self.channels.len() + self.patterns.len() + self.shard_channels.len()
     }
@@ -254,7 +255,7 @@ impl Session {
         !self.resp3 && self.subscriptions() > 0
     }
 
-    /// Whether it may run `command` while an import is under way.
+    /// Whether it may run `command` while data is being loaded.
     pub(crate) fn loads(&self, command: Command) -> bool {
         let queued = self.transaction.iter().filter(|_| command.spec.name == "exec").flat_map(|open| &open.queue);
         command.spec.has(LOADING) && queued.into_iter().all(|(command, _)| command.spec.has(LOADING))
@@ -270,7 +271,7 @@ impl Session {
         self.out.len() - self.out_sent
     }
 
-    /// Takes the unsent output out, for commands to append to; pushes land in its place meanwhile.
+    /// Takes the unsent output, so that commands can append to it. Meanwhile `out` collects pushes.
     pub(crate) fn take_output(&mut self) -> Vec<u8> {
         if self.out_sent > 0 {
             self.out.drain(..self.out_sent);
@@ -285,12 +286,12 @@ impl Session {
         self.blocked.is_some() || self.closing || self.killed || self.paused || self.yields
     }
 
-    /// Whether it is the session of a client that waits for this kind of event.
+    /// Whether the client is blocked on this kind of event.
     pub(super) fn is_blocked_on(&self, kind: &str) -> bool {
         self.blocked.as_ref().is_some_and(|blocked| blocked.wait.kind == kind)
     }
 
-    /// What it is for, if it is a link to another server.
+    /// The purpose of the session, if it is a link to another server.
     pub(super) fn purpose(&self) -> Option<&Purpose> {
         self.link.as_ref().map(|link| &link.purpose)
     }

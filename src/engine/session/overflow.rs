@@ -5,7 +5,7 @@ use crate::persist::Spill;
 use std::cell::Cell;
 use std::collections::VecDeque;
 
-/// What a block costs the host beyond its bytes.
+/// The host's overhead for each block, in bytes.
 const BLOCK_OVERHEAD: usize = 128;
 
 thread_local! {

@@ -15,7 +15,7 @@ pub(crate) struct ClientRef {
     pub(crate) client: i64,
 }
 
-/// A command with its arguments, kept beyond the input it came from.
+/// An owned copy of a command's name and arguments, which outlives the input buffer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeptArgs {
     bytes: Vec<u8>,
@@ -53,7 +53,7 @@ impl crate::memory::Relocate for KeptArgs {
     }
 }
 
-/// A session's waiting command.
+/// A session's blocking command, while it waits.
 #[derive(Clone)]
 pub(crate) struct Blocked {
     pub(crate) command: Command,
@@ -68,9 +68,9 @@ pub(crate) struct Transaction {
     pub(crate) queue: Vec<(Command, KeptArgs)>,
     bytes: usize,
     arguments: usize,
-    /// A command could not be queued: EXEC will refuse.
+    /// A command could not be queued, so EXEC will fail with EXECABORT.
     pub(crate) spoiled: bool,
-    /// How many commands EXEC is running: they see the transaction as still open.
+    /// The number of commands that EXEC is running. They see the transaction as still open.
     pub(crate) running: usize,
 }
 
@@ -85,7 +85,6 @@ impl Transaction {
         Transaction { spoiled: true, ..Transaction::default() }
     }
 
-    /// Puts a command at the end of the queue.
     pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
         self.bytes += args.size();
         self.arguments += args.spans.len();
@@ -108,35 +107,35 @@ impl Transaction {
     }
 }
 
-/// What a session has said about its next commands.
+/// The cluster flags that a client sets with ASKING and READONLY.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::engine) struct Said {
-    /// ASKING, just before.
+    /// The previous command was ASKING.
     pub asking: bool,
-    /// ASKING, before the command that runs: it holds for the commands of a script, too.
+    /// ASKING preceded the running command. It also applies to the commands of a script.
     pub asked: bool,
     /// READONLY.
     pub read_only: bool,
 }
 
-/// How a session tracks.
+/// A session's CLIENT TRACKING options.
 #[derive(Default)]
 pub(crate) struct Tracks {
-    /// Who gets the messages instead.
+    /// The client that receives the invalidation messages instead of this one.
     pub(crate) redirect: Option<ClientRef>,
-    /// It is known that `redirect` is gone.
+    /// The `redirect` client is known to have disconnected.
     pub(crate) broken: bool,
     pub(crate) bcast: bool,
     pub(crate) optin: bool,
     pub(crate) optout: bool,
     pub(crate) noloop: bool,
-    /// CLIENT CACHING was given for the command to come.
+    /// CLIENT CACHING was sent for the next command.
     pub(crate) caching: bool,
     pub(crate) prefixes: OrderedSet<Box<[u8]>>,
 }
 
 impl Tracks {
-    /// The client that gets the messages; 0 for the session's own.
+    /// The ID of the client that invalidation messages are redirected to, or 0 for none.
     pub(crate) fn redirect(&self) -> i64 {
         self.redirect.map_or(0, |target| target.client)
     }
