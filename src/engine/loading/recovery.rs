@@ -9,7 +9,7 @@ use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recover
 use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
 
-const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
+const LOAD_FAILED: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
 
 impl Loading {
     pub(super) fn replayer(&mut self, sessions: &mut Sessions, metrics: &mut Metrics, now: i64) -> SessionId {
@@ -75,10 +75,10 @@ impl Engine {
     pub(in crate::engine) fn read_back(&mut self) -> Result<(), Fault> {
         let listed = self.config.host().list_objects();
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
-            return Err(UNREAD);
+            return Err(LOAD_FAILED);
         };
         if !self.persist.is_durable() {
-            return Err(UNREAD);
+            return Err(LOAD_FAILED);
         }
         if !crate::memory::is_room_for(self.memory.usage().map_or(0, |usage| usage.used)) {
             return Err(Fault::NO_MEMORY);
@@ -88,7 +88,7 @@ impl Engine {
         let beside = self.keyspace.beside();
         let own = std::mem::replace(&mut self.keyspace, beside);
         let (counted, changes) = (self.metrics.checkpoint(), self.persist.changes);
-        let deaf = self.effects.mute(LOG | REPLICAS);
+        let muted = self.effects.mute(LOG | REPLICAS);
         let (scripts, loader) = (self.scripts.detach(), self.loading.loader);
         self.loading.loader = Some(self.loading.replayer(&mut self.sessions, &mut self.metrics, self.keyspace.now()));
         let mut get = |engine: &mut Engine, name: &str| engine.config.host().read_object(name);
@@ -97,12 +97,12 @@ impl Engine {
         self.persist.on_demand = on_demand;
         let beside = std::mem::replace(&mut self.keyspace, own);
         self.metrics.restore(counted);
-        self.effects.mute(deaf);
+        self.effects.mute(muted);
         self.scripts.attach(scripts);
         (self.persist.changes, self.loading.loader) = (changes, loader);
         if let Err(damaged) = read {
             self.config.log(3, damaged.to_string().as_bytes());
-            return Err(UNREAD);
+            return Err(LOAD_FAILED);
         }
         self.keyspace.set_libraries(beside.libraries.clone());
         self.keyspace.adopt(beside);

@@ -8,8 +8,9 @@
 //!
 //!
 //! Only data counts towards the limit, not the buffers of requests, replies and logs. The keys that a large write
-//! displaces are therefore evicted after it has succeeded. It may exceed the limit by more ([`LENT`]). In a series of
-//! such writes, each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the work.
+//! displaces are therefore evicted after it has succeeded. It may exceed the limit by more ([`LARGE_WRITE_SLACK`]). In
+//! a series of such writes, each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the
+//! work.
 //!
 //!
 //! `supply.rs` enforces the other limit, `memoryLimit`.
@@ -34,10 +35,10 @@ const SLACK: usize = 16;
 
 /// Large writes may exceed `maxmemory` by a quarter, if the heap has room. Evicting the small keys that such a write
 /// displaces takes far longer than the write, so it is left to later slices.
-const LENT: usize = 4;
+const LARGE_WRITE_SLACK: usize = 4;
 
 /// A large write may exceed `maxmemory` in that way only if this multiple of its size is free.
-const SPARE: usize = 2;
+const FREE_FACTOR: usize = 2;
 
 /// While memory is over the limit, a large command evicts up to one key for this many bytes of its arguments,
 /// beyond its slice.
@@ -54,16 +55,16 @@ const MIN_BULK: usize = 16 << 10;
 pub(super) const MAX_BULK: usize = 1024;
 
 /// Above this many bytes, keys are evicted in bulk rather than one at a time.
-pub(super) const MANY: usize = 256 << 10;
+pub(super) const BULK_BYTES: usize = 256 << 10;
 
 /// The memory that buffers keep between commands.
 const ORDINARY_BUFFERS: usize = 320 << 10;
 
 /// Examining this many keys, beyond the usual sample, counts as one more step of eviction.
-const LOOKED: usize = 32;
+const KEYS_PER_STEP: usize = 32;
 
 /// The number of lazily freed items that are released at a time while making room.
-const GARBAGE: usize = 64;
+const GARBAGE_BATCH: usize = 64;
 
 /// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
 #[derive(Debug)]
@@ -81,7 +82,7 @@ pub struct Memory {
     evicting: bool,
     /// The excess that is tolerated for now. Lowering the limit or a large write raises it, and each slice lowers it to
     /// the remaining excess.
-    left_over: usize,
+    tolerated_excess: usize,
     /// The capacity of the buffers that are taken out of a session while its commands run.
     pub(in crate::engine) input_in_use: usize,
     pub(in crate::engine) output_in_use: usize,
@@ -109,7 +110,7 @@ pub struct Memory {
     /// The host's buffer for large requests, while none is running.
     pub(super) idle_request: Vec<u8>,
     /// The free bytes and the requested bytes when compaction last failed.
-    pub(super) in_vain: Option<(usize, usize)>,
+    pub(super) failed_compaction: Option<(usize, usize)>,
     /// The peak usage since the largest element was measured, and whether that element may be gone.
     pub(super) most_used: usize,
     pub(super) may_have_shrunk: bool,
@@ -150,7 +151,7 @@ impl Default for Memory {
             unloaded: 0,
             slice: DEFAULT_SLICE,
             evicting: false,
-            left_over: 0,
+            tolerated_excess: 0,
             input_in_use: 0,
             output_in_use: 0,
             host_buffers: 0,
@@ -166,7 +167,7 @@ impl Default for Memory {
             moves: Moves::default(),
             pinned: 0..0,
             idle_request: Vec::new(),
-            in_vain: None,
+            failed_compaction: None,
             most_used: 0,
             may_have_shrunk: true,
             measured_element: 0,
@@ -281,14 +282,14 @@ impl Memory {
 
     /// The excess that may be left to later commands and ticks.
     fn tolerated(&self) -> usize {
-        self.left_over.max(self.limit / SLACK)
+        self.tolerated_excess.max(self.limit / SLACK)
     }
 
     /// Tolerates a temporary excess of the size of a large write, if a multiple of that size is free.
     fn lend(&mut self, size: usize) {
-        if self.free_bytes() > SPARE * size {
-            let lent = (self.left_over + size).min(self.limit / LENT);
-            self.left_over = lent.max(self.left_over);
+        if self.free_bytes() > FREE_FACTOR * size {
+            let lent = (self.tolerated_excess + size).min(self.limit / LARGE_WRITE_SLACK);
+            self.tolerated_excess = lent.max(self.tolerated_excess);
         }
     }
 
@@ -313,7 +314,7 @@ impl Memory {
         // Where large commands are rare, the slices of the commands between them keep up.
         let gap = metrics.stats.commands.saturating_sub(self.last_large);
         let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.slice / 2);
-        self.left_over = self.left_over.min((self.limit / LENT).saturating_sub(size));
+        self.tolerated_excess = self.tolerated_excess.min((self.limit / LARGE_WRITE_SLACK).saturating_sub(size));
         (size / BYTES_PER_EVICTION).saturating_sub(in_slices)
     }
 
@@ -372,7 +373,7 @@ impl Engine {
     #[cold]
     fn can_hold(&mut self, incoming: usize) -> bool {
         while self.excess_after(incoming) > 0 && self.keyspace.has_garbage() {
-            self.keyspace.free_some(64 * GARBAGE);
+            self.keyspace.free_some(64 * GARBAGE_BATCH);
         }
         let excess = self.excess_after(incoming);
         if excess == 0 || self.pauses.is_active() || self.loading.is_recovering() {
@@ -385,8 +386,8 @@ impl Engine {
     /// Sets `maxmemory`, in bytes.
     pub(in crate::engine) fn set_memory_limit(&mut self, bytes: usize) {
         self.memory.limit = bytes;
-        self.memory.left_over = self.excess();
-        self.memory.evicting = self.memory.left_over > 0;
+        self.memory.tolerated_excess = self.excess();
+        self.memory.evicting = self.memory.tolerated_excess > 0;
     }
 
     /// The admission check: makes room for a command, and refuses one that needs more memory than can be freed.
@@ -401,14 +402,14 @@ impl Engine {
         let needs = command.needs.any || command.spec.has(flags::PUBSUB);
         if self.memory.limit > 0 || needs || queues || is_large(args) {
             self.memory.admitting = if args.size() > LARGE { args.size() } else { 0 };
-            let is_admitted = self.hold_to_limit(id, command, args, grows);
+            let is_admitted = self.admit_command(id, command, args, grows);
             self.memory.admitting = 0;
             return is_admitted.then_some(()).ok_or(Fault::NO_MEMORY);
         }
         Ok(())
     }
 
-    fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
+    fn admit_command(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
         let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
         if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.eviction().is_enabled() {
@@ -433,7 +434,7 @@ impl Engine {
         if grows && checked > LARGE && !self.can_hold(checked) {
             return false;
         }
-        let is_large_write = grows && incoming > MANY && !is_queued;
+        let is_large_write = grows && incoming > BULK_BYTES && !is_queued;
         let room = match self.excess() > 0 && !self.loading.is_recovering() {
             true if is_large_write => {
                 let bulk_keys = self.memory.prepare_large_write(&self.metrics, incoming);
@@ -471,7 +472,7 @@ impl Engine {
     fn make_room_from_expired(&mut self, incoming: usize) {
         let lacks_room = |engine: &mut Engine| {
             while engine.excess_after(incoming) > 0 && engine.keyspace.has_garbage() {
-                engine.keyspace.free_some(64 * GARBAGE);
+                engine.keyspace.free_some(64 * GARBAGE_BATCH);
             }
             engine.excess_after(incoming) > 0
         };
@@ -493,17 +494,17 @@ impl Engine {
             if excess == 0 || self.pauses.is_active() {
                 break Room::Enough;
             }
-            let none_may_go = !self.eviction().is_enabled();
+            let cannot_evict = !self.eviction().is_enabled();
             // The part of the excess that cannot wait.
             let urgent = excess.saturating_sub(self.memory.tolerated());
-            if steps >= self.memory.slice && (none_may_go || urgent == 0 && bulk_keys == 0) {
-                break if none_may_go { Room::None } else { Room::Soon };
+            if steps >= self.memory.slice && (cannot_evict || urgent == 0 && bulk_keys == 0) {
+                break if cannot_evict { Room::None } else { Room::Soon };
             }
             // Freeing deleted values may be enough, so it comes first.
             if self.keyspace.has_garbage() {
-                self.keyspace.free_some(GARBAGE);
-                steps += GARBAGE / 8;
-            } else if none_may_go {
+                self.keyspace.free_some(GARBAGE_BATCH);
+                steps += GARBAGE_BATCH / 8;
+            } else if cannot_evict {
                 break Room::None;
             } else if self.memory.is_exhausted() && self.keyspace.give_up_cuts() {
                 // Snapshots in progress would copy each evicted key.
@@ -533,7 +534,7 @@ impl Engine {
                 match self.keyspace.evict_one() {
                     0 if self.keyspace.spares_keys() => self.keyspace.spare(Vec::new()),
                     0 => break Room::None,
-                    looked => steps += 1 + looked / LOOKED,
+                    looked => steps += 1 + looked / KEYS_PER_STEP,
                 }
                 if self.keyspace.changes.is_batch_full() {
                     self.settle_changes();
@@ -544,7 +545,7 @@ impl Engine {
         if !self.memory.evicting {
             self.keyspace.spare(Vec::new());
         }
-        self.memory.left_over = excess.min(self.memory.left_over);
+        self.memory.tolerated_excess = excess.min(self.memory.tolerated_excess);
         if steps > 0 {
             self.settle_changes();
         }

@@ -13,8 +13,8 @@ use std::ops::Range;
 const SHARE: usize = 16;
 
 /// The number of random address ranges (stretches) that are cleared for one piece, and the candidates sampled for each.
-const STRETCHES: usize = 6;
-const LOOKS: usize = 4;
+const MAX_STRETCHES: usize = 6;
+const STRETCH_SAMPLES: usize = 4;
 
 /// Random stretches are tried only for less than this part of the heap. For more, a map of the whole heap costs about as
 /// much as the search, and finds a better window.
@@ -24,10 +24,10 @@ const STRETCH_SHARE: usize = 64;
 const MAX_STRETCH_BLOCK: usize = 16 << 10;
 
 /// A stretch of more than this size usually contains hash tables.
-const LONG: usize = 256 << 10;
+const LONG_STRETCH: usize = 256 << 10;
 
 /// The number of windows that are tried, since a window can contain a block that cannot move.
-const TRIES: usize = 10;
+const MAX_WINDOWS: usize = 10;
 
 /// A walk over a heap of up to this size is so quick that any window is worth trying before more is evicted.
 const SMALL_HEAP: usize = 16 << 20;
@@ -49,7 +49,7 @@ const MORE_PASSES: usize = 4;
 const MAX_VISITS: usize = 200_000;
 
 /// A bound on the bytes between two adjacent blocks.
-const JOINT: usize = 32;
+const BLOCK_GAP: usize = 32;
 
 /// Bytes that the allocator adds to a request when it grows the heap for it.
 const GROWTH_OVERHEAD: usize = 4096;
@@ -135,8 +135,8 @@ impl Memory {
         ground: &'static dyn CompactableHeap,
         bytes: usize,
     ) -> bool {
-        for turn in 0..STRETCHES {
-            let some = (0..LOOKS).filter_map(|_| keyspace.some_stretch(ground, bytes + bytes / 8));
+        for turn in 0..MAX_STRETCHES {
+            let some = (0..STRETCH_SAMPLES).filter_map(|_| keyspace.some_stretch(ground, bytes + bytes / 8));
             let some = some.filter(|stretch| stretch.largest <= MAX_STRETCH_BLOCK);
             let Some(stretch) = some.min_by_key(|stretch| stretch.used) else { break };
             if self.free_bytes() < stretch.window.len() + stretch.used / 4 {
@@ -144,7 +144,7 @@ impl Memory {
             }
             // A short stretch often contains no table, and searching all tables takes longer than trying another
             // stretch.
-            let with_tables = turn > STRETCHES / 2 || stretch.window.len() > LONG;
+            let with_tables = turn > MAX_STRETCHES / 2 || stretch.window.len() > LONG_STRETCH;
             let mut mover = Mover::new(ground, stretch.window.clone());
             keyspace.clear_stretch(&stretch, &mut mover, with_tables);
             self.moves.blocks += mover.moved;
@@ -202,7 +202,7 @@ impl Memory {
         map.pin(self.pinned.clone());
         map.pin(addresses(&self.idle_request));
         let is_hasty = effort == Effort::ClearWindows && usage.heap > SMALL_HEAP && bytes < usage.heap / SHARE / 2;
-        for attempt in 0..TRIES {
+        for attempt in 0..MAX_WINDOWS {
             if attempt == 1 {
                 // Finding out what cannot move takes a walk of its own, which is not needed if the first window works.
                 map.exclude_immovable(ground, owners);
@@ -264,7 +264,7 @@ impl Memory {
         let mut joined = need.large_pieces().next().unwrap_or(0);
         need.total() > UNCHECKED && need.fits()
             || need.large_pieces().skip(1).any(|piece| {
-                joined = joined.saturating_add(piece + JOINT);
+                joined = joined.saturating_add(piece + BLOCK_GAP);
                 make_room(joined) && need.probe(0, &mut make_room) && need.fits()
             })
     }
@@ -286,7 +286,7 @@ impl Memory {
     /// Makes a place for an urgent allocation of `bytes` with every effort, including the space of the allocator's
     /// reserve. After a failure, it does nothing until the free memory has changed.
     pub(super) fn compact_with_reserve(&mut self, bytes: usize, owners: &mut Owners) {
-        let (free, in_vain) = (self.free_bytes(), self.in_vain);
+        let (free, failed_compaction) = (self.free_bytes(), self.failed_compaction);
         let has_changed = self.free_at_last_failure.is_none_or(|then| free.abs_diff(then) > RESERVE);
         let Some(ground) = self.ground.filter(|_| has_changed) else { return };
         ground.lend_reserve(&mut || {
@@ -294,7 +294,7 @@ impl Memory {
             self.free_at_last_failure = (!fits).then_some(free);
         });
         // Without the reserve, the earlier attempt would still fail.
-        self.in_vain = in_vain;
+        self.failed_compaction = failed_compaction;
     }
 
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
@@ -304,7 +304,8 @@ impl Memory {
             return true;
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
-        let ground = self.ground.filter(|_| effort != Effort::LastResort || !self.in_vain.is_some_and(has_failed));
+        let ground =
+            self.ground.filter(|_| effort != Effort::LastResort || !self.failed_compaction.is_some_and(has_failed));
         let merges = match effort {
             Effort::ClearWindows => 0,
             Effort::MergeHoles | Effort::LastResort => MERGES,
@@ -323,7 +324,7 @@ impl Memory {
         if ground.is_some() {
             self.moves.misses += u64::from(!fits);
             self.proven_piece = if fits { self.proven_piece.max(need.pieces().next().unwrap_or(0)) } else { 0 };
-            self.in_vain = (!fits && merges > 0).then_some((free, total));
+            self.failed_compaction = (!fits && merges > 0).then_some((free, total));
         }
         fits
     }

@@ -16,7 +16,7 @@ const MAX_RETRIES: usize = 8;
 const MAX_PADDINGS: usize = 2;
 
 /// Flags of the engine's own commands that may have an effect beyond their reply.
-const LASTING: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
+const SIDE_EFFECT_FLAGS: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
 
 /// The size that an output needs for the reply that it has lost. Random members make the next one a little longer.
 fn whole_size(out: &[u8]) -> usize {
@@ -30,7 +30,7 @@ fn has_run_short(keyspace: &Keyspace, command: Command, handled: &Handled) -> bo
         (Run::Data(_), Err(fault)) => fault.is_out_of_memory(),
         (Run::Data(_), Ok(_)) => is_lost() && keyspace.changes.dirty == 0,
         (_, Err(_)) => false,
-        (_, Ok(_)) => is_lost() && command.spec.flags & LASTING == 0,
+        (_, Ok(_)) => is_lost() && command.spec.flags & SIDE_EFFECT_FLAGS == 0,
     }
 }
 

@@ -4,7 +4,7 @@
 //! gone. It stops as soon as the need fits. For compaction, it frees up to a fifth of the limit more, and then large keys.
 
 use super::buffers::{effect_length, pending_effect_bytes};
-use super::limit::{Memory, MANY, MAX_BULK};
+use super::limit::{Memory, BULK_BYTES, MAX_BULK};
 use super::piece::{needs_compaction, Effort, UNWIELDY};
 use super::room::LARGE;
 use crate::commands::{Room, Size};
@@ -21,7 +21,7 @@ use crate::persist::Persistence;
 use crate::resp::{Args, Fault};
 
 /// Items freed between two readings of the free memory.
-const GARBAGE: usize = 1000;
+const GARBAGE_BATCH: usize = 1000;
 
 /// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
 const MIN_MARGIN: usize = 2 * RESERVE;
@@ -357,7 +357,7 @@ impl Engine {
             }
             // Garbage cannot move, and freeing it is much faster than compaction.
             while self.keyspace.has_garbage() && needs_compaction(&need) {
-                self.keyspace.free_some(64 * GARBAGE);
+                self.keyspace.free_some(64 * GARBAGE_BATCH);
             }
             let effort = match eviction {
                 Eviction::None
@@ -509,14 +509,14 @@ impl Engine {
                 && (self.keyspace.stats.evicted - was_evicted >= FEW_EVICTIONS || longest_name() > 0);
             let goes_on = match self.keyspace.has_garbage() {
                 true => {
-                    self.keyspace.free_some(GARBAGE);
+                    self.keyspace.free_some(GARBAGE_BATCH);
                     true
                 }
                 false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
-                false if lacking > MANY && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
+                false if lacking > BULK_BYTES && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
                     self.keyspace.evict_many(lacking, MAX_BULK) > 0 || self.keyspace.evict_one() > 0
                 }
                 false => self.keyspace.evict_one() > 0,

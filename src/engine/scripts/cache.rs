@@ -12,10 +12,10 @@ use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
 /// The maximum number of cached scripts from EVAL.
-const EVALS: usize = 500;
+const MAX_EVALS: usize = 500;
 
 /// Compiled size of those scripts beyond which the oldest are evicted, so that they cannot fill the Lua heap.
-const EVAL_BYTES: usize = 4 << 20;
+const MAX_EVAL_BYTES: usize = 4 << 20;
 
 /// A compiled script, or a function of a library.
 #[derive(Clone)]
@@ -48,7 +48,7 @@ pub(in crate::engine) const FLAGS: [(&str, u8); 5] = [
     ("allow-cross-slot-keys", Script::ALLOW_CROSS_SLOT),
 ];
 
-struct Kept {
+struct CachedScript {
     script: Script,
     /// Bytes of its source.
     size: usize,
@@ -76,7 +76,7 @@ impl Key {
 /// The cached scripts of one Lua machine.
 #[derive(Default)]
 pub(super) struct Cache {
-    scripts: OrderedMap<Key, Kept>,
+    scripts: OrderedMap<Key, CachedScript>,
     recent: RecentBodies,
     uses: u64,
     evals: usize,
@@ -127,9 +127,9 @@ impl Cache {
         let none = Fault::Text("NOSCRIPT No matching script. Please use EVAL.");
         let Ok(key) = sha.try_into().map(Key::new) else { return Err(none) };
         self.uses += 1;
-        let kept = self.scripts.get_mut(&key).ok_or(none)?;
-        kept.used = kept.used.map(|_| self.uses);
-        Ok(kept.script.clone())
+        let cached = self.scripts.get_mut(&key).ok_or(none)?;
+        cached.used = cached.used.map(|_| self.uses);
+        Ok(cached.script.clone())
     }
 
     pub fn has(&self, sha: &[u8]) -> bool {
@@ -139,12 +139,12 @@ impl Cache {
     /// The flags of a cached script. This does not count as a use.
     pub fn flags(&self, sha: &[u8]) -> Option<u8> {
         let key = Key::new(sha.try_into().ok()?);
-        self.scripts.get(&key).map(|kept| kept.script.flags)
+        self.scripts.get(&key).map(|cached| cached.script.flags)
     }
 
     /// The number of scripts, and the total bytes of their sources.
     pub fn size(&self) -> (usize, usize) {
-        (self.scripts.len(), self.scripts.values().map(|kept| kept.size).sum())
+        (self.scripts.len(), self.scripts.values().map(|cached| cached.size).sum())
     }
 
     /// Returns the script with this source, and compiles it unless it is cached. For `is_request`, see [`shebang`].
@@ -163,10 +163,10 @@ impl Cache {
                 if remembered.is_none() {
                     self.recent.insert(source, sha);
                 }
-            } else if let Some(kept) = self.scripts.get_mut(&Key::new(&sha)).filter(|kept| kept.used.is_some()) {
-                kept.used = None;
+            } else if let Some(cached) = self.scripts.get_mut(&Key::new(&sha)).filter(|cached| cached.used.is_some()) {
+                cached.used = None;
                 self.evals -= 1;
-                self.eval_bytes -= kept.compiled;
+                self.eval_bytes -= cached.compiled;
             }
             return Ok(script);
         }
@@ -175,13 +175,13 @@ impl Cache {
             let loaded = machine.load(&source[start..], b"@user_script");
             // The index doubles when it is full.
             let count = self.scripts.len();
-            let index_size = if count.is_power_of_two() { 2 * count * size_of::<(Key, Kept)>() } else { 0 };
+            let index_size = if count.is_power_of_two() { 2 * count * size_of::<(Key, CachedScript)>() } else { 0 };
             let has_slot = machine.reserve_pin() && crate::memory::is_room_for(2 * index_size);
             match if has_slot { loaded } else { Err(Value::NIL) } {
                 Ok(function) => break (function, machine.used().saturating_sub(before).max(source.len())),
                 Err(Value::NIL) if self.evals > 0 => {
                     while self.evals > 0 {
-                        self.forget_oldest(machine);
+                        self.evict_oldest(machine);
                     }
                 }
                 Err(error) => return Err(compile_error(machine, "ERR Error compiling script (new function): ", error)),
@@ -189,29 +189,30 @@ impl Cache {
         };
         let script = Script { name: sha.as_slice().into(), function: machine.pin(function), flags };
         let used = by_eval.then_some(self.uses);
-        self.scripts.insert(Key::new(&sha), Kept { script: script.clone(), size: source.len(), compiled, used });
+        self.scripts
+            .insert(Key::new(&sha), CachedScript { script: script.clone(), size: source.len(), compiled, used });
         self.evals += by_eval as usize;
         self.eval_bytes += if by_eval { compiled } else { 0 };
-        while self.evals > EVALS || self.evals > 1 && self.eval_bytes > EVAL_BYTES {
-            self.forget_oldest(machine);
+        while self.evals > MAX_EVALS || self.evals > 1 && self.eval_bytes > MAX_EVAL_BYTES {
+            self.evict_oldest(machine);
         }
         Ok(script)
     }
 
     /// Removes all scripts and frees their memory.
     pub fn clear(&mut self, machine: &mut Machine) {
-        self.scripts.values().for_each(|kept| machine.release(kept.script.function));
+        self.scripts.values().for_each(|cached| machine.release(cached.script.function));
         *self = Cache::default();
         machine.collect_garbage();
     }
 
-    fn forget_oldest(&mut self, machine: &mut Machine) {
-        let brought = self.scripts.iter().filter_map(|(sha, kept)| Some((kept.used?, *sha)));
-        let Some((_, sha)) = brought.min() else { return };
-        if let Some(kept) = self.scripts.remove(&sha) {
-            machine.release(kept.script.function);
+    fn evict_oldest(&mut self, machine: &mut Machine) {
+        let evictable = self.scripts.iter().filter_map(|(sha, cached)| Some((cached.used?, *sha)));
+        let Some((_, sha)) = evictable.min() else { return };
+        if let Some(cached) = self.scripts.remove(&sha) {
+            machine.release(cached.script.function);
             self.evals -= 1;
-            self.eval_bytes -= kept.compiled;
+            self.eval_bytes -= cached.compiled;
             self.evicted += 1;
         }
     }
@@ -221,7 +222,7 @@ impl crate::memory::Relocate for Cache {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.scripts.relocate_entries(mover);
         let mut names = crate::memory::Forwarding::default();
-        self.scripts.iter_mut().for_each(|(_, kept)| names.bytes(&mut kept.script.name, mover));
+        self.scripts.iter_mut().for_each(|(_, cached)| names.bytes(&mut cached.script.name, mover));
         self.recent.relocate(mover);
     }
 }

@@ -7,7 +7,7 @@ use crate::resp::{lost_bytes, own_piece, Args, Fault, Piece, Reply};
 use std::ops::Range;
 
 /// A table that is being filled with the replies that follow.
-struct Filled {
+struct OpenTable {
     table: Value,
     kind: Fill,
     left: usize,
@@ -51,7 +51,7 @@ fn string_list(machine: &mut Machine, args: Args, range: Range<usize>) -> Value 
 
 /// Converts a command's complete reply to a Lua value.
 pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> Value {
-    let mut open: Vec<Filled> = Vec::new();
+    let mut open: Vec<OpenTable> = Vec::new();
     while let Ok(Some((piece, length))) = own_piece(reply) {
         reply = &reply[length..];
         let mut value = match piece {
@@ -82,22 +82,22 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
             }
             Piece::Array(count) | Piece::Push(count) => {
                 let table = machine.table(count, 0);
-                open.push(Filled { table, kind: Fill::Array(1), left: count });
+                open.push(OpenTable { table, kind: Fill::Array(1), left: count });
                 table
             }
             Piece::Map(pairs) => {
                 let table = machine.table(0, pairs);
-                open.push(Filled { table, kind: Fill::Map(None), left: 2 * pairs });
+                open.push(OpenTable { table, kind: Fill::Map(None), left: 2 * pairs });
                 table
             }
             Piece::Set(count) => {
                 let table = machine.table(0, count);
-                open.push(Filled { table, kind: Fill::Set, left: count });
+                open.push(OpenTable { table, kind: Fill::Set, left: count });
                 table
             }
             Piece::Attribute(pairs) => {
                 if pairs > 0 {
-                    open.push(Filled { table: Value::NIL, kind: Fill::Nothing, left: 2 * pairs });
+                    open.push(OpenTable { table: Value::NIL, kind: Fill::Nothing, left: 2 * pairs });
                 }
                 continue;
             }
@@ -109,7 +109,7 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
         loop {
             match open.last_mut() {
                 None => return value,
-                Some(Filled { left: 0, .. }) => {
+                Some(OpenTable { left: 0, .. }) => {
                     let whole = open.pop().expect("one is there");
                     value = match whole.kind {
                         Fill::Map(_) => named(machine, b"map", whole.table),
@@ -152,7 +152,7 @@ pub(super) fn error(machine: &mut Machine, text: &[u8], is_counted: bool) -> Val
 }
 
 /// A table that is being written to the reply.
-enum Written {
+enum OpenAggregate {
     Array {
         table: Value,
         at: usize,
@@ -189,29 +189,29 @@ const TOO_LARGE: Fault = Fault::Text("ERR the script's reply exceeds the size li
 /// converted. On an error, the caller must discard the partial reply.
 pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp3: bool) -> Result<(), Fault> {
     let (steps, mut size, mut depth) = (machine.steps_left(), 0, 0);
-    let mut open: Vec<Written> = Vec::new();
+    let mut open: Vec<OpenAggregate> = Vec::new();
     let mut next = Some(value);
     loop {
         let value = match next.take() {
             Some(value) => value,
             None => match open.last_mut() {
                 None => return Ok(()),
-                Some(Written::Array { table, at, length }) if *at < *length => {
+                Some(OpenAggregate::Array { table, at, length }) if *at < *length => {
                     *at += 1;
                     machine.get(*table, Value::number(*at as f64))
                 }
-                Some(Written::Map { table, at }) if machine.next(*table, *at).is_some() => {
+                Some(OpenAggregate::Map { table, at }) if machine.next(*table, *at).is_some() => {
                     let (key, value, behind) = machine.next(*table, *at).expect("just seen");
                     *at = behind;
-                    open.push(Written::Pair(value));
+                    open.push(OpenAggregate::Pair(value));
                     key
                 }
-                Some(Written::Set { table, at }) if machine.next(*table, *at).is_some() => {
+                Some(OpenAggregate::Set { table, at }) if machine.next(*table, *at).is_some() => {
                     let (key, _, behind) = machine.next(*table, *at).expect("just seen");
                     *at = behind;
                     key
                 }
-                Some(&mut Written::Pair(value)) => {
+                Some(&mut OpenAggregate::Pair(value)) => {
                     open.pop();
                     value
                 }
@@ -285,7 +285,7 @@ pub(super) fn line(reply: &mut Reply, kind: u8, parts: &[&[u8]]) {
 
 /// Writes a table that represents a scalar reply. For an aggregate, writes its header, adds its elements to `size` and
 /// returns the state for writing them.
-fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut usize) -> Option<Written> {
+fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut usize) -> Option<OpenAggregate> {
     let text = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_string());
     let inner = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_table());
     let mut count = |table: Value| {
@@ -304,10 +304,10 @@ fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut us
         reply.double(number);
     } else if let Some(map) = inner(b"map") {
         reply.map(count(map));
-        return Some(Written::Map { table: map, at: 0 });
+        return Some(OpenAggregate::Map { table: map, at: 0 });
     } else if let Some(set) = inner(b"set") {
         reply.set(count(set));
-        return Some(Written::Set { table: set, at: 0 });
+        return Some(OpenAggregate::Set { table: set, at: 0 });
     } else if let Some(digits) = text(b"big_number") {
         let digits = machine.bytes(digits);
         match reply.resp3() {
@@ -329,7 +329,7 @@ fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut us
         }
         *size += length * ELEMENT_SIZE;
         reply.array(length);
-        return Some(Written::Array { table, at: 0, length });
+        return Some(OpenAggregate::Array { table, at: 0, length });
     }
     None
 }

@@ -93,9 +93,9 @@ pub(super) type Line = (u8, Vec<u8>);
 
 /// Parses the arguments of `redis.log`.
 pub(super) fn log_line(machine: &Machine) -> Result<Line, &'static str> {
-    let [level, words @ ..] = machine.arguments() else { return Err(FEW_FOR_LOG) };
+    let [level, words @ ..] = machine.arguments() else { return Err(TOO_FEW_LOG_ARGUMENTS) };
     if words.is_empty() {
-        return Err(FEW_FOR_LOG);
+        return Err(TOO_FEW_LOG_ARGUMENTS);
     }
     let level = level.as_number().ok_or("ERR First argument must be a number (log level).")?;
     if !(0.0..=3.0).contains(&level) {
@@ -134,7 +134,7 @@ pub(super) fn argument_size(machine: &Machine) -> usize {
     size
 }
 
-const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
+const TOO_FEW_LOG_ARGUMENTS: &str = "ERR redis.log() requires two arguments or more.";
 
 /// Handles a call of any API function other than `redis.call` and `redis.pcall`.
 #[inline(never)]
@@ -189,7 +189,7 @@ pub(super) fn serve_utility(
         "set_repl" if given != 1 => Err("ERR redis.set_repl() requires one argument."),
         "set_repl" => match first.as_number() {
             Some(flags) if (0.0..=3.0).contains(&flags) => {
-                run.deaf = !(flags as u8) & (LOG | REPLICAS);
+                run.muted = !(flags as u8) & (LOG | REPLICAS);
                 Ok(Value::NIL)
             }
             _ => Err("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."),
@@ -314,7 +314,7 @@ impl Engine {
         if let Some(tracks) = self.sessions.get_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
             tracks.caching = run.caching;
         }
-        self.effects.mute(run.deaf);
+        self.effects.mute(run.muted);
         self.run_inside(id, command, args, &mut words.reply, OnWait::Refuse);
         self.effects.mute(0);
         Ok(())

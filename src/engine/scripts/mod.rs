@@ -301,7 +301,7 @@ struct Run {
     has_written: bool,
     /// The readers of effects that the script has turned off with `redis.set_repl`. See
     /// [`crate::engine::effects::EffectStream::mute`].
-    deaf: u8,
+    muted: u8,
     /// Memory was over its limit when the script began.
     lacks_memory: bool,
     /// In a cluster, the hash slot of the keys that the script has used.
@@ -451,7 +451,7 @@ impl Engine {
                 return Err(Fault::Text("ERR Can not execute a script with write flag using *_ro command."));
             }
         }
-        let (resp3, has_written, deaf, spec) = (false, false, 0, call.spec);
+        let (resp3, has_written, muted, spec) = (false, false, 0, call.spec);
         let (function, is_function) = (script.function, script.flags & Script::FUNCTION != 0);
         if self.cluster.is_enabled() && script.flags & Script::NO_CLUSTER != 0 {
             return Err(Fault::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
@@ -465,7 +465,7 @@ impl Engine {
             resp3,
             caching,
             has_written,
-            deaf,
+            muted,
             lacks_memory,
             slot,
             db,

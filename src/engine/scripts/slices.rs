@@ -24,7 +24,7 @@ const BUSY: [Fault; 2] = [
 ];
 
 /// How often the kill error is raised in a script that catches it, before the script is stopped by force.
-const TOLD: usize = 1000;
+const MAX_KILL_ERRORS: usize = 1000;
 
 /// A running function's name, the arguments of its command, and its duration in milliseconds.
 pub(super) type Running = (Rc<[u8]>, Vec<Box<[u8]>>, i64);
@@ -37,13 +37,13 @@ pub(super) struct Paused {
     begun: Option<(Stopwatch, u64)>,
     is_killed: bool,
     /// The client has disconnected, so the script has a session of its own.
-    is_alone: bool,
+    is_detached: bool,
 }
 
 impl Interpreter {
     /// Suspends a script after a slice. Its client blocks until the script ends.
     pub(super) fn suspend(&mut self, run: Run, now_us: i64, begun: Option<(Stopwatch, u64)>) -> Outcome {
-        self.paused = Some(Paused { run, now_us, begun, is_killed: false, is_alone: false });
+        self.paused = Some(Paused { run, now_us, begun, is_killed: false, is_detached: false });
         Outcome::Wait(Wait::new(SCRIPT, Vec::new(), None, TimeoutReply::Null))
     }
 }
@@ -127,7 +127,7 @@ impl Scripts {
             (session.user, session.unrestricted, session.is_read_only) = permissions;
         }
         if let Some(paused) = self.paused_mut() {
-            (paused.run.session, paused.is_alone) = (own, true);
+            (paused.run.session, paused.is_detached) = (own, true);
         }
     }
 }
@@ -182,7 +182,7 @@ impl Engine {
             );
             self.metrics.count_calls(blocked.command, 1);
         }
-        if paused.is_alone {
+        if paused.is_detached {
             self.close(id);
         } else if let Some(session) = self.sessions.get_mut(id) {
             // Earlier replies may still be waiting, for the store or for a slow client.
@@ -205,7 +205,7 @@ impl Engine {
 
 /// Terminates a script, even one that catches errors.
 fn kill(machine: &mut lua::Machine) -> lua::Outcome {
-    for _ in 0..TOLD {
+    for _ in 0..MAX_KILL_ERRORS {
         let text = error(machine, b"ERR Script killed by user with SCRIPT KILL...", false);
         machine.raise(text);
         match machine.run(1) {
