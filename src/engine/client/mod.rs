@@ -1,6 +1,5 @@
 //! The CLIENT commands, which inspect and manage connections.
 //!
-//!
 //! [`limits`] enforces the limits on output, memory and idle time, [`pause`](mod@pause) implements write pauses, and
 //! [`list`] implements CLIENT LIST and CLIENT KILL.
 

@@ -1,6 +1,5 @@
 //! Imports a Redis RDB or append-only file into the keyspace.
 //!
-//!
 //! The importing session has exclusive access, and other clients get LOADING errors. The host submits an append-only
 //! file as commands of that session. Keys do not expire during an import: the file has a DEL at the point where each
 //! key expired, and the commands before it must still find the key.

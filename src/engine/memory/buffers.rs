@@ -155,7 +155,6 @@ impl Engine {
 
     /// Makes room for a buffer of `bytes` that will hold a whole request of `size` bytes. Returns whether it fits.
     ///
-    ///
     /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
     /// it, so space for both is cleared at once. Otherwise two small windows are much cheaper to clear than one large
     /// one.

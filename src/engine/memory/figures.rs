@@ -1,6 +1,5 @@
 //! Memory metrics for INFO, MEMORY STATS and MEMORY DOCTOR, under Redis' names.
 //!
-//!
 //! `used_memory` is the allocator's exact count, plus an estimate for keys that have not been loaded. The overhead
 //! consists of the memory in use at startup, the sessions, the replication backlog, the log buffer and the hash tables
 //! of keys. The rest is the dataset. `Memory::not_counted` defines which memory is excluded from `maxmemory`.

@@ -1,17 +1,14 @@
 //! Tracks memory usage, and enforces `maxmemory` with an admission check before each command.
 //!
-//!
 //! Before a command runs, keys are evicted to remove the excess, but only for one time slice, whose length is set by
 //! `maxmemory-eviction-tenacity`. Ticks and later commands do the rest. As in Redis, a command may therefore run while
 //! memory is over the limit. Once the excess is larger than [`SLACK`] allows, each command first evicts as much as the
 //! previous one added, however long that takes.
 //!
-//!
 //! Only data counts towards the limit, not the buffers of requests, replies and logs. The keys that a large write
 //! displaces are therefore evicted after it has succeeded. It may exceed the limit by more ([`LARGE_WRITE_SLACK`]). In
 //! a series of such writes, each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the
 //! work.
-//!
 //!
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 

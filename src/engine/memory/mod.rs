@@ -1,6 +1,5 @@
 //! The MEMORY commands, and the enforcement of `maxmemory` and `memoryLimit`.
 //!
-//!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
 mod buffers;

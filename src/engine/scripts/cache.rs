@@ -1,6 +1,5 @@
 //! The script cache: compiled scripts by the SHA-1 hash of their source.
 //!
-//!
 //! Scripts from SCRIPT LOAD stay until a flush. Scripts from EVAL are evicted in LRU order beyond 500, or earlier if
 //! they are large.
 

@@ -1,6 +1,5 @@
 //! Lua scripting: EVAL, EVALSHA and SCRIPT, on the interpreter in [`crate::lua`].
 //!
-//!
 //! A script runs in its caller's session, with that session's permissions and database, and its effects form one atomic
 //! unit. The machine returns to the engine for each call of the `redis` API.
 

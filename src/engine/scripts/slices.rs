@@ -1,6 +1,5 @@
 //! Runs long scripts in time slices.
 //!
-//!
 //! After each slice, control returns to the host, and the next tick continues the script. Other clients' commands wait
 //! in between, and get a BUSY error after `busy-reply-threshold`. The script sees a frozen clock, and its effects still
 //! form one atomic unit.
