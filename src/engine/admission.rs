@@ -12,7 +12,7 @@ use crate::bytes::key_slot;
 use crate::commands::spec::{flags, marks};
 use crate::resp::{Args, Fault};
 
-/// Declares [`Rule`], and walks over it that are unrolled even in a build that is optimized for size.
+/// Declares [`Rule`], and the loops over all rules. They are unrolled even in a build that is optimized for size.
 macro_rules! rules {
     ($($(#[$doc:meta])* $rule:ident,)*) => {
         /// A reason not to run a command right away, in the order in which Redis checks them.
@@ -62,7 +62,7 @@ rules! {
     Permissions,
     /// Keys may belong to another node, or be in transit.
     Routing,
-    /// Memory is metered.
+    /// Memory usage is checked against a limit.
     Memory,
     /// The store is failing.
     Store,
@@ -72,7 +72,7 @@ rules! {
     Shared,
     /// The client is a RESP2 subscriber.
     Subscriber,
-    /// An import or a recovery has the keyspace to itself.
+    /// An import or a recovery has exclusive use of the keyspace.
     Loading,
     /// A script is between two slices.
     Script,
@@ -226,8 +226,8 @@ impl Engine {
             )
     }
 
-    /// The database of a session whose reads may be answered from copies until the epoch moves; `None` while a read
-    /// does more than a second one in the same second would have to.
+    /// The session's database, if the host may serve its reads from the read cache until the epoch changes. `None`
+    /// while a repeated read must reach the engine, for example to be monitored, tracked, timed or counted for LFU.
     pub fn copies_for(&self, id: SessionId) -> Option<usize> {
         let session = self.sessions.get(id)?;
         // These rules accepted the first read, and do not treat a second one differently.

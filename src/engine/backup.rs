@@ -17,14 +17,14 @@ use crate::memory::{reserve_urgently, Need};
 use crate::rdb::{estimated_size, part_encoder, try_dump, type_and_version, UNIT};
 use crate::resp::Fault;
 
-/// The size of a part, which is also the most that DUMPUPTO returns.
+/// The maximum size of a part, and of a payload that DUMPUPTO returns.
 const MAX_PART: usize = 1 << 20;
 const MIN_PART: usize = UNIT / 4;
 
 /// A part takes at most this fraction of the memory that is left.
 const PART_SHARE: usize = 8;
 
-/// A bound on the bytes of a reply beside its part.
+/// An upper bound on the bytes of a reply, excluding its part.
 const REPLY_FRAME: usize = 128;
 
 crate::commands! {
@@ -51,7 +51,7 @@ crate::commands! {
     }
 }
 
-/// The most bytes of a value in one reply, up to `wanted`.
+/// The maximum number of value bytes in one reply, up to `wanted`.
 fn part_size(engine: &Engine, wanted: usize) -> usize {
     let mut size = engine.memory.usage().map_or(wanted, |usage| (usage.free() / PART_SHARE).max(MIN_PART).min(wanted));
     // Free memory may be too fragmented for a large part and its copy in the reply.
@@ -91,7 +91,8 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
     let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine, MAX_PART));
     let session = engine.sessions.caller(call.session);
     let db = session.db;
-    // A reading can hold memory and displace another one. Read-only sessions cannot list keys to export them anyway.
+    // An open cursor can hold memory and displace another one. Read-only sessions cannot list keys to export them
+    // anyway.
     if session.is_read_only {
         return Err(Fault::Text("NOPERM A read-only session cannot run the 'dumppart' command"));
     }

@@ -1,7 +1,8 @@
-//! Commands that wait for keys: who waits for what, serving them in Redis' order, giving up in time.
+//! Blocking commands: the index of blocked clients by key, timeout, acknowledgement and storage operation.
 //!
-//! A waiting command is kept whole and run again when one of its keys was written. Clients are served per key in
-//! the order in which they began to wait; keys in the order in which they were written.
+//! A blocked command is stored with its arguments, and runs again when one of its keys is written. As in Redis, keys
+//! are served in the order of their writes, and the clients of a key in the order in which they blocked. [`serve`]
+//! unblocks them.
 
 mod serve;
 
@@ -18,25 +19,26 @@ use std::collections::VecDeque;
 pub(super) struct AckWait {
     pub session: SessionId,
     pub replicas: i64,
-    /// Where the client's last write stands in the stream for replicas.
+    /// The replication offset of the client's last write.
     pub offset: u64,
-    /// Logs are asked for, not memory: whether the own one, and up to which effect.
+    /// For WAITAOF: whether the local log is required, and the number of the effect that must be durable. `None` for
+    /// WAIT.
     pub logs: Option<(bool, u64)>,
 }
 
 /// A session that waits for the store.
 pub(super) struct StoreWait {
     pub session: SessionId,
-    /// The snapshot of this number; none for the log, which is then read back.
+    /// The number of the awaited snapshot. `None` for DEBUG LOADAOF, which waits for the log and then reloads it.
     pub snapshot: Option<u64>,
 }
 
-/// The blocked sessions, indexed by what unblocks them.
+/// The blocked sessions, indexed by the event that unblocks them.
 #[derive(Default)]
 pub struct Waits {
     queues: OrderedMap<(usize, Box<[u8]>), VecDeque<SessionId>>,
     deadlines: OrderedSet<(i64, SessionId)>,
-    /// Keys that were written and that somebody waits for, in order.
+    /// Written keys that have blocked clients, in the order of their writes.
     ready: VecDeque<(usize, Box<[u8]>)>,
     /// Written keys whose blocked clients could not be served because of a pause, or of `has_yielded`.
     deferred: OrderedSet<(usize, Box<[u8]>)>,
@@ -51,7 +53,7 @@ pub struct Waits {
 }
 
 impl Waits {
-    /// Adds the growth of the lists for another client that waits for `count` keys.
+    /// Adds the memory by which the indexes grow when another client blocks on `count` keys.
     pub(super) fn add_growth(&self, need: &mut Need, count: usize) {
         need.piece(self.queues.growth(count)).piece(self.deadlines.growth(1));
     }
@@ -61,25 +63,26 @@ impl Waits {
         self.count
     }
 
-    /// Whether some clients are to be served at the next tick.
+    /// Whether serving blocked clients was interrupted, and must continue at the next tick.
     pub(super) fn has_yielded(&self) -> bool {
         self.has_yielded
     }
 
-    /// Whether a session is among them. Its data came in time, so it must not time out.
+    /// Whether a session is still to be served after such an interruption. Its data came in time, so it must not time
+    /// out.
     fn awaits_turn(&self, id: SessionId) -> bool {
         let is_queued = |name| self.queues.get(name).is_some_and(|queue| queue.contains(&id));
         self.has_yielded && self.deferred.iter().any(is_queued)
     }
 
-    /// Makes the keys of those clients ready again.
+    /// Makes the deferred keys ready again after such an interruption.
     pub(super) fn resume_yielded(&mut self) {
         if std::mem::take(&mut self.has_yielded) {
             self.resume_deferred();
         }
     }
 
-    /// Notes that a key was written.
+    /// Marks a written key as ready, if a client is blocked on it.
     pub(crate) fn written(&mut self, db: usize, key: &[u8]) {
         if self.queues.is_empty() {
             return;
@@ -90,7 +93,7 @@ impl Waits {
         }
     }
 
-    /// Makes every waiting command look at its keys again.
+    /// Marks every key that has blocked clients as ready.
     pub(crate) fn wake_all(&mut self) {
         self.ready.clear();
         self.ready.extend(self.queues.keys().cloned());
@@ -109,7 +112,7 @@ impl Waits {
         self.deadlines.first().map(|&(deadline, _)| deadline)
     }
 
-    /// How many keys are waited for.
+    /// The number of keys that have blocked clients.
     pub(crate) fn keys(&self) -> usize {
         self.queues.len()
     }
@@ -152,7 +155,7 @@ impl Waits {
         }
     }
 
-    /// Changes when a blocked command runs again by itself.
+    /// Sets the time at which a blocked command is retried even without a write.
     fn set_retry(&mut self, id: SessionId, session: &mut Session, at: Option<i64>) {
         let Some(Blocked { wait, .. }) = session.blocked.as_mut().filter(|blocked| blocked.wait.retry_at != at) else {
             return;
@@ -261,7 +264,7 @@ impl TimeoutReply {
         }
     }
 
-    /// What is answered at once where waiting is not allowed.
+    /// Writes the immediate reply for a context that does not allow blocking, such as a transaction or a script.
     pub(crate) fn write_refusal(self, reply: &mut Reply) {
         match self {
             TimeoutReply::Null | TimeoutReply::NullArrayOrNull => reply.null(),
@@ -271,7 +274,7 @@ impl TimeoutReply {
 }
 
 impl Engine {
-    /// Puts a session to wait.
+    /// Blocks a session on a command.
     pub(crate) fn block(&mut self, id: SessionId, command: Command, args: Args, wait: Box<Wait>) {
         let Some(session) = self.sessions.get_mut(id) else { return };
         self.waits.add(id, session, command, args, wait);
@@ -279,7 +282,7 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// Ends a session's wait without a reply; what it waited with.
+    /// Unblocks a session without a reply, and returns the command on which it was blocked.
     pub(super) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
         let blocked = self.sessions.get_mut(id)?.blocked.take()?;
         self.waits.remove(id, &blocked);

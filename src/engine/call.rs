@@ -6,31 +6,31 @@ use crate::commands::spec::Spec;
 use crate::commands::{help, Handled, Outcome};
 use crate::resp::{Args, Reply};
 
-/// What becomes of a command that would wait.
+/// How to handle a command that would block.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnWait {
-    /// Its session waits.
+    /// Block its session.
     Block,
-    /// It is answered at once, as when its time is up.
+    /// Reply at once, as if it had timed out.
     Refuse,
-    /// Who runs it sees to that; it was seen when it came.
+    /// Leave the handling to the caller. Monitors do not see the command, because they saw its first attempt.
     Leave,
 }
 
-/// One run of a command with the engine's powers.
+/// One invocation of a [`super::PowerHandler`], a handler with access to the whole engine.
 pub struct Call<'a> {
-    /// Whose command it is.
+    /// The calling session.
     pub session: SessionId,
-    /// Its arguments, the name included.
+    /// The arguments, including the command name.
     pub args: Args<'a>,
-    /// What is declared of it.
+    /// The command's declaration.
     pub spec: &'static Spec,
     pub(crate) out: &'a mut Vec<u8>,
     pub(crate) resp3: bool,
 }
 
 impl Call<'_> {
-    /// Where the reply goes.
+    /// A writer for the reply.
     #[inline]
     pub fn reply(&mut self) -> Reply<'_> {
         Reply::new(self.out, self.resp3)

@@ -4,7 +4,8 @@ use super::pubsub::for_each_notification;
 use super::Engine;
 
 impl Engine {
-    /// Passes on what was changed: to those who watch, to those who wait, to those who listen.
+    /// Passes the recorded changes on to WATCH, blocked clients, tracking clients and keyspace notifications. Also adds
+    /// pending expirations and evictions to the effect stream.
     #[inline(always)]
     pub(crate) fn settle_changes(&mut self) {
         let changes = &mut self.keyspace.changes;

@@ -1,11 +1,11 @@
-//! A session's own state: who it is, which protocol it speaks, which database it uses.
+//! The connection commands: AUTH, ECHO, HELLO, PING, QUIT, RESET and SELECT.
 
 use super::{Call, Engine, PowerHandler, ReplyMode};
 use crate::bytes::{c_text, number::parse_i64};
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Fault, Reply};
 
-/// The Redis version that replies and behaviour follow; HELLO and INFO name it.
+/// The Redis version whose behaviour the engine follows, as reported by HELLO and INFO.
 pub const REDIS_VERSION: &str = "7.4.0";
 
 crate::commands! {
@@ -110,7 +110,8 @@ fn echo(_: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Whether a name can stand in CLIENT LIST's line, which shows it up to a zero byte.
+/// Whether a name is valid in a line of CLIENT LIST. Only the part before the first zero byte is shown there, and
+/// checked.
 pub(super) fn is_printable(name: &[u8]) -> bool {
     c_text(name).iter().all(|byte| (b'!'..=b'~').contains(byte))
 }
@@ -219,7 +220,7 @@ fn reset(engine: &mut Engine, mut call: Call) -> Handled {
     let session = engine.sessions.get_mut(call.session).expect("the caller is open");
     session.transaction = None;
     session.db = 0;
-    // A client in this program reads RESP3 alone, and need not authenticate.
+    // An in-process client reads only RESP3, and need not authenticate.
     session.resp3 = session.internal;
     session.name.clear();
     session.reply_mode = ReplyMode::On;

@@ -1,8 +1,9 @@
-//! For a host that answers reads out of copies of what it read before: when it may, and what it owes the engine for it.
+//! Support for the host's read cache, which serves repeated GETs without calling the engine.
 //!
-//! A copy is good for a session while three things stand still: the version of the key ([`Keyspace::version`]), what
-//! stands between the session and its commands ([`Sessions::epoch`]), and the second, in which a read after the first one
-//! changes nothing about the key. Its expiry the host must know.
+//! A cached value (a "copy") is valid for a session while three things are unchanged: the key's version
+//! ([`Keyspace::version`]), the state that admission depends on ([`Sessions::epoch`]), and the current second, within
+//! which a repeated read does not change the key's access time. The host must check the expiration time itself.
+//! [`Engine::copies_for`] reports whether a session may use the cache.
 //!
 //! [`Sessions::epoch`]: super::Sessions::epoch
 //! [`Keyspace::version`]: crate::keyspace::Keyspace::version
@@ -12,7 +13,7 @@ use crate::keyspace::Keyspace;
 use crate::resp::Args;
 
 impl Metrics {
-    /// Counts `reads` GETs of a session that the host answered from copies.
+    /// Counts `reads` GETs that the host served for a session from its read cache.
     pub fn count_copied(
         &mut self,
         keyspace: &mut Keyspace,
@@ -31,7 +32,7 @@ impl Metrics {
 }
 
 impl Engine {
-    /// [`Engine::call`] of a command whose index in the table is known; its name stands among `args` all the same.
+    /// Like [`Engine::call`], for a command whose index in the table is known. `args` must still include the name.
     #[inline]
     pub fn call_known(&mut self, id: SessionId, index: usize, args: Args, out: &mut Vec<u8>) {
         match (self.table.get(index), self.sessions.get(id)) {

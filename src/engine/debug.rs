@@ -1,4 +1,4 @@
-//! DEBUG: what tests of servers and of clients lean on. Closed unless `enable-debug-command` opens it.
+//! The DEBUG command, on which the test suites of servers and clients rely. It requires `enable-debug-command`.
 
 use super::config::parse_memory;
 use super::{digest, Call, Engine, HostError};
@@ -37,24 +37,24 @@ const SUBCOMMANDS: &[(&str, &str)] = &[
     ("HELP", "Lists the subcommands."),
 ];
 
-/// The double that PROTOCOL answers, as Redis' does.
+/// The reply to DEBUG PROTOCOL DOUBLE, as in Redis.
 #[allow(clippy::approx_constant)]
 const EXAMPLE: f64 = 3.141;
 
-/// Bytes of a piece of the file that RELOAD makes.
+/// The number of RDB bytes that RELOAD encodes and decodes at a time.
 const PIECE: usize = 256 << 10;
 
-/// Bytes of a value as it stands in an RDB file: a dump without its type, version and checksum.
+/// The size of a value in an RDB file: that of its DUMP payload without type, version and checksum.
 fn serialized(value: ValueRef) -> Result<usize, Fault> {
     let mut length = 0;
     rdb::dump_in_pieces(value, &mut |piece| length += piece.len()).ok_or(Fault::NO_MEMORY)?;
     Ok(length - 11)
 }
 
-/// Most keys that POPULATE makes at once.
+/// The maximum number of keys that one POPULATE creates.
 const MAX_KEYS: i64 = 10_000_000;
 
-/// Most bytes that POPULATE fills a value with.
+/// The maximum size of a value that POPULATE creates, in bytes.
 const MAX_VALUE: i64 = 1 << 20;
 
 /// Lists `[number, policy, victim, sampled, pool]` for each recorded eviction, newest first. Keys are `[key, value]`.
@@ -113,7 +113,8 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             super::config::rewrite_all(engine, true)?;
             call.reply().ok();
         }
-        // Tables and buffers grow and shrink by rules of their own here, and what is large stands alone in a list.
+        // These settings have no effect: tables and buffers resize by their own rules, and a large list element always
+        // gets its own node.
         (b"dict-resizing", 3) => call.reply().ok(),
         (b"replybuffer", 4) if args.is(2, "peak-reset-time") || args.is(2, "resizing") => call.reply().ok(),
         (b"quicklist-packed-threshold", 3) => {
@@ -192,7 +193,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             for option in args.iter_from(2) {
                 match option.to_ascii_lowercase().as_slice() {
                     b"merge" => {}
-                    // There is no file but the one that is made now.
+                    // RELOAD has no existing file to load, only the one that it generates.
                     b"noflush" | b"nosave" => {
                         return Err(Fault::Text(
                             "ERR Error trying to load the RDB dump: NOFLUSH and NOSAVE are not supported",
@@ -213,7 +214,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"sleep", 3) => {
-            // The host stops, and everybody with it.
+            // This blocks the host's thread, and so all clients.
             let none = "ERR DEBUG SLEEP is not available: the host controls this engine's clock";
             engine.config.host().sleep(parse_f64(args.at(2)).unwrap_or(0.0)).map_err(|error| match error {
                 HostError::Unsupported => Fault::Text(none),

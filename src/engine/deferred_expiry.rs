@@ -58,7 +58,7 @@ impl Deferral {
         first <= now && (self.is_sweeping || is_busy || sweep_time(first) <= now)
     }
 
-    /// When a tick is wanted for a sweep, if the first deadline is `first`.
+    /// The time of the next sweep, if the first deadline is `first`.
     pub(super) fn next_sweep(&self, memory: &Memory, metrics: &Metrics, first: i64, now: i64) -> Option<i64> {
         match self.is_sweep_due(memory, metrics, first, now) {
             true => Some(first),

@@ -1,6 +1,7 @@
-//! DEBUG DIGEST: one hash of all data, equal on any two servers that hold the same, in whatever order and encoding.
+//! DEBUG DIGEST: a hash of all data. It is equal on servers with the same data, regardless of insertion order and
+//! encoding.
 //!
-//! What has an order is mixed in one after the other, what has none is joined by exclusive or; see [`Digest`].
+//! Ordered elements are hashed in sequence, and unordered ones are combined with XOR. See [`Digest`].
 
 use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
 use crate::bytes::sha1::{hex, sha1};
@@ -8,22 +9,22 @@ use crate::keyspace::{Entry, Keyspace, ValueRef};
 use crate::structures::listpack::Item;
 use crate::structures::stream::StreamId;
 
-/// What was taken in so far.
+/// A running SHA-1 digest.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Digest([u8; 20]);
 
 impl Digest {
-    /// Its 40 hexadecimal digits.
+    /// The digest as 40 hexadecimal digits.
     pub(super) fn text(self) -> String {
         hex(self.0).iter().map(|&digit| digit as char).collect()
     }
 
-    /// Takes in one of several things whose order says nothing.
+    /// Adds an element of an unordered collection, by XOR with its hash.
     fn join(&mut self, bytes: &[u8]) {
         self.0.iter_mut().zip(sha1(bytes)).for_each(|(held, new)| *held ^= new);
     }
 
-    /// Takes in what follows.
+    /// Adds the next element of a sequence, so that order affects the result.
     fn mix(&mut self, bytes: &[u8]) {
         self.join(bytes);
         self.0 = sha1(&self.0);
@@ -34,7 +35,7 @@ impl Digest {
     }
 }
 
-/// All data of all databases. O(bytes).
+/// The digest of all databases. O(bytes).
 pub(super) fn of_all(space: &Keyspace) -> Digest {
     let mut all = Digest::default();
     for (number, database) in (0..space.databases()).map(|db| (db, space.database(db))) {
@@ -52,14 +53,14 @@ pub(super) fn of_all(space: &Keyspace) -> Digest {
     all
 }
 
-/// A key's value and whether it expires. O(bytes).
+/// The digest of a key's value, and of whether it has a TTL. O(bytes).
 pub(super) fn of_value(entry: &Entry) -> Digest {
     let mut digest = Digest::default();
     take_value(&mut digest, entry);
     digest
 }
 
-/// The text of a score: as few digits as read back the same.
+/// Formats a score with the fewest digits that parse back to the same number.
 fn score_text(score: f64) -> Vec<u8> {
     let mut text = Vec::new();
     match score.is_finite() && score != 0.0 {

@@ -1,4 +1,4 @@
-//! Takes a client's command: looks it up, admits it, and queues or executes it.
+//! Dispatches a client's command: looks it up, admits it, and queues or executes it.
 
 use super::admission::{Admission, Rule};
 use super::call::OnWait;
@@ -10,8 +10,8 @@ use crate::commands::spec::marks;
 use crate::commands::Outcome;
 use crate::resp::{join, Args, Fault, Reply};
 
-/// The same where `rename-command` gave commands other names. This program's own clients go on using the old ones. Requests over
-/// HTTP, whose rights are told by names, have neither.
+/// Looks up a command when `rename-command` is in use. In-process clients keep using the original names. An HTTP
+/// request can use neither name of a renamed command, because its permissions are checked by name.
 #[cold]
 fn find_renamed(
     sessions: &Sessions,
@@ -47,7 +47,7 @@ impl Engine {
         }
     }
 
-    /// The fast path: what [`Engine::run_gated`] amounts to for a command that is exempt from admission.
+    /// The fast path. It is equivalent to [`Engine::run_gated`] for a command that is exempt from admission.
     #[inline(never)]
     pub(super) fn run_plain(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) {
         let now = self.keyspace.now();
@@ -114,7 +114,7 @@ impl Engine {
                         transaction.push(command, KeptArgs::new(args));
                     }
                     Reply::new(out, false).raw(b"+QUEUED\r\n");
-                    // What is queued is input that was not worked off.
+                    // Queued commands count towards the query buffer limit.
                     if transaction.size() > limit {
                         self.metrics.stats.input_limit_closed += 1;
                         self.kill(id);
@@ -122,7 +122,7 @@ impl Engine {
                 } else {
                     if self.tracking.is_active() {
                         self.limit_tracking();
-                        // What that told this session comes before its reply.
+                        // Invalidation messages from that eviction must precede the reply.
                         if let Some(session) = self.sessions.get_mut(id) {
                             join(out, &mut session.out);
                         }
@@ -135,7 +135,7 @@ impl Engine {
             Err(fault) if args.is(0, "exec") => {
                 session.transaction = None;
                 self.unwatch_all(id);
-                // Who has to go elsewhere is told where.
+                // A cluster redirection is returned unchanged, so that the client can follow it.
                 let fault = if fault.is_redirection() { fault } else { exec_abort(&fault) };
                 self.refuse(id, &fault, out);
             }
@@ -144,7 +144,8 @@ impl Engine {
                     transaction.spoiled = true;
                 }
                 if is_web_request(args.at(0)) {
-                    // A web page makes a browser talk to this port: what follows in the request must not be run.
+                    // A web page can make a browser send HTTP to this port (cross-protocol scripting). The rest of that
+                    // request must not run.
                     if let Some(session) = self.sessions.get_mut(id).filter(|session| !session.internal) {
                         session.killed = true;
                         return true;
@@ -182,7 +183,7 @@ impl Engine {
     }
 }
 
-/// Whether a command's name is how a request over HTTP looks to a parser of RESP.
+/// Whether a command name is the start of a line of an HTTP request, parsed as an inline command.
 fn is_web_request(name: &[u8]) -> bool {
     name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
 }

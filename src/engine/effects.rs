@@ -1,5 +1,6 @@
-//! The effect stream: what every change was, in order, numbered once, in units that must be repeated whole. Whoever has to
-//! know is an [`EffectReader`]; [`readers`] has them all.
+//! The effect stream: a numbered sequence of commands that replay every change, grouped into atomic units.
+//!
+//! The append-only log, the replicas and the host each consume it as an [`EffectReader`]. [`readers`] lists them.
 
 use super::replication::Replication;
 use super::Engine;
@@ -7,29 +8,30 @@ use crate::keyspace::{Effect, EffectReader, Words};
 use crate::persist::{LogBuffer, Persistence};
 use std::rc::Rc;
 
-/// Effects that belong together: of one command, of one transaction.
+/// The effects of one command or transaction, which must be applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unit {
-    /// Number of its first effect; the first of all is 1.
+    /// The number of its first effect. Numbering starts at 1.
     pub first: u64,
     /// The effects in order.
     pub effects: Vec<Effect>,
 }
 
-/// The append log and the host, whose effects are numbered; and the replicas. As the flags of `redis.set_repl`.
+/// Bits for the two groups of readers, with the values that `redis.set_repl` uses. `LOG` is the append-only log and the
+/// host, and only their effects are numbered.
 pub(crate) const LOG: u8 = 1;
 pub(crate) const REPLICAS: u8 = 2;
 
-/// Where the stream stands.
+/// The position of the effect stream, its open unit and the host's buffer.
 #[derive(Default)]
 pub struct EffectStream {
-    /// Number of the last effect. While nobody reads none are made.
+    /// The number of the last effect. No effects are recorded while there is no reader.
     last: u64,
-    /// How many units are open, one inside the other: they are one.
+    /// The nesting depth of open units. Nested units are merged into the outermost one.
     depth: u32,
-    /// Those who were told of the unit that is open, as it has effects for them: [`LOG`] and [`REPLICAS`].
+    /// The readers that have begun the open unit, because it has effects for them: [`LOG`] and [`REPLICAS`].
     told: u8,
-    /// Those who are not told of the changes of now, see `redis.set_repl`; only of the removal of keys that were due.
+    /// The readers that `redis.set_repl` has muted. They still receive expirations and evictions.
     deaf: u8,
     host: Option<Kept>,
     sink: Option<Rc<dyn EffectSink>>,
@@ -46,8 +48,8 @@ pub trait EffectSink {
 }
 
 impl EffectStream {
-    /// Bytes of the effects that were not taken, which do not count towards `maxmemory`: evictions would make more of them, and so
-    /// lead to more evictions.
+    /// The bytes of the effects that the host has not taken. They do not count towards `maxmemory`, because each
+    /// eviction would add an effect and so cause more evictions.
     pub(crate) fn bytes(&self) -> usize {
         self.host.as_ref().map_or(0, |kept| kept.bytes)
     }
@@ -82,7 +84,7 @@ impl EffectStream {
         }
     }
 
-    /// Begins a unit, or goes on with the one that is open; each has an [`EffectStream::end_unit`].
+    /// Begins a unit, or nests inside the open one. Each call must be matched by [`EffectStream::end_unit`].
     pub(crate) fn begin_unit(&mut self) {
         self.depth += 1;
     }
@@ -97,7 +99,7 @@ impl EffectStream {
         self.told == 0
     }
 
-    /// Ends what [`EffectStream::begin_unit`] began. The unit is whole with the last end.
+    /// Matches a call of [`EffectStream::begin_unit`]. The outermost call completes the unit.
     pub(super) fn end_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         self.depth -= 1;
         if self.depth == 0 {
@@ -105,7 +107,7 @@ impl EffectStream {
         }
     }
 
-    /// Ends the unit here for all who read. What still follows in it is another one.
+    /// Completes the open unit for all readers now. Its remaining effects form a new unit.
     pub(super) fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         let told = std::mem::take(&mut self.told);
         if told != 0 {
@@ -125,7 +127,7 @@ impl EffectStream {
         self.last = last;
     }
 
-    /// Whether somebody reads the effects.
+    /// Whether the log, a replica or the host reads the effects.
     #[inline]
     pub(super) fn has_readers(&self, persist: &Persistence, replication: &Replication) -> bool {
         persist.log.is_on() || self.host.is_some() || replication.writes()
@@ -147,7 +149,7 @@ impl EffectReader for Kept {
     }
 
     fn effect(&mut self, db: usize, words: Words) {
-        // Who begins to read inside a unit begins with the next one.
+        // If recording started in the middle of a unit, the rest of that unit is skipped.
         let Some(unit) = &mut self.open else { return };
         if let Some(sink) = &self.sink {
             return sink.effect(db, words);
@@ -168,7 +170,7 @@ impl EffectReader for Kept {
     }
 }
 
-/// All who read the stream, and whether each is of the [`LOG`] or the [`REPLICAS`].
+/// All active readers, each with its group: [`LOG`] or [`REPLICAS`].
 fn readers<'a>(
     log: &'a mut Option<LogBuffer>,
     host: &'a mut Option<Kept>,
@@ -192,7 +194,7 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// `appendonly`. A transaction that switches the log is cut in two.
+    /// Sets `appendonly`. A transaction that changes it is split into two units.
     pub(super) fn set_append_log(&mut self, wanted: bool) {
         self.effects.cut_unit(&mut self.persist, &mut self.replication);
         self.persist.set_log(wanted, self.effects.last);
@@ -240,7 +242,7 @@ impl Engine {
             for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| hears)) {
                 reader.effect(effect.db, Words::Made(&effect.argv));
             }
-            // From where it is: for the log a plain SET is copied once.
+            // The arguments are passed by reference, so a plain SET is copied only once for the log.
             if let Some(args) = args.filter(|_| hears) {
                 reader.effect(db, args);
             }
@@ -250,7 +252,7 @@ impl Engine {
         }
         stream.told = if stream.depth == 0 { 0 } else { told };
         stream.last += (removals + if deaf & LOG == 0 { own } else { 0 }) as u64;
-        // Keys that were due would have gone without it.
+        // Expirations and evictions do not count as the client's own writes.
         let is_own = args.is_some() || !changes.effects.is_empty();
         changes.removals.clear();
         changes.removed_bytes = 0;

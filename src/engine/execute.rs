@@ -84,7 +84,8 @@ impl Engine {
         on_wait == OnWait::Refuse
     }
 
-    /// Runs a command that passed the gates. Its reply is in `out`, unless it waits.
+    /// Runs an admitted command, and records its metrics and effects. Appends the reply to `out`, unless the command
+    /// blocks.
     pub(crate) fn perform(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> Outcome {
         let start = out.len();
         let Some(session) = self.sessions.get(id) else { return Outcome::Done };

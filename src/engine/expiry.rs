@@ -78,7 +78,7 @@ impl ActiveExpiry {
         cfg!(feature = "on-demand") && self.deferral.is_some()
     }
 
-    /// The state of deferral, unless somebody could observe a removal.
+    /// The state of deferral, unless a client, a replica or the host could observe a removal.
     pub(super) fn active_deferral(
         &self,
         keyspace: &Keyspace,

@@ -1,8 +1,8 @@
-//! Sessions whose connections outlive the engine: what one is, as bytes, and one that is the same again.
+//! Serializes and restores sessions whose connections outlive the engine, as in a hibernating Durable Object.
 //!
 //! ```text
 //! | flags u8 | db u16 | active u32 | length u8, user | length u16, name | SUBSCRIBE … in RESP |    little-endian
-//! | FEED u8  | place in the stream u64 |                                                           a master that called
+//! | FEED u8  | replication offset u64 |                                     an incoming connection from a master
 //! ```
 //!
 //! `active` is the time of the last request in seconds, so that `timeout` counts across hibernation. It is present if
@@ -21,8 +21,9 @@ const HAS_ACTIVE: u8 = 64;
 const FEED: u8 = 128;
 
 impl Sessions {
-    /// A session as bytes; `None` while it holds what these cannot say: a transaction, watched keys, a wait, a part of a command
-    /// or of a reply, tracking, MONITOR, a part in replication.
+    /// Serializes a session. Returns `None` while it has state that the format cannot hold: a transaction, watched
+    /// keys, a blocked command, pending input or output, tracking, MONITOR, or a role in replication other than an idle
+    /// feed.
     pub fn remember(&self, acl: &Acl, replication: &Replication, id: SessionId) -> Option<Vec<u8>> {
         let session = self.get(id)?;
         let holds = session.transaction.is_some()
@@ -80,7 +81,8 @@ impl Sessions {
 }
 
 impl Engine {
-    /// Makes a new session what [`Sessions::remember`] said of another. False where it cannot be: its user is gone.
+    /// Restores the result of [`Sessions::remember`] into a new session. Returns false if that is impossible, for
+    /// example because its user was deleted.
     pub fn resume(&mut self, id: SessionId, mut bytes: &[u8]) -> bool {
         if let [FEED, place @ ..] = bytes {
             return place.try_into().is_ok_and(|place| {

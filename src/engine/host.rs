@@ -2,7 +2,7 @@
 //!
 //! Sockets, timers and the data store's writes are not here. The host polls the engine for those.
 
-/// Why a [`Host`] did not do a job.
+/// The reason why a [`Host`] call did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostError {
     /// The host does not offer the service, or has no such file configured.
@@ -11,7 +11,7 @@ pub enum HostError {
     Failed(String),
 }
 
-/// The result of a job that a [`Host`] may not support.
+/// The result of a call that a [`Host`] may not support.
 pub type HostResult<T = ()> = Result<T, HostError>;
 
 /// The current value of a parameter.

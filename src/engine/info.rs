@@ -1,5 +1,7 @@
-//! INFO: figures in Redis' sections and under Redis' names. What belongs to a process (its id, its processor time) is told by the host,
-//! where there is one that knows; what this engine never does, as forking, is 0.
+//! The INFO command, with Redis' sections and field names.
+//!
+//! The host supplies the fields about the process, such as its ID and CPU time, if it can. Fields for features that
+//! this engine lacks, such as forking, are 0.
 
 use super::metrics::{CommandStats, Section};
 use super::{Acl, Call, Engine, Host, Metrics, Replication, Session, REDIS_VERSION};
@@ -10,11 +12,11 @@ use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::persist::Reason;
 use std::fmt::Write;
 
-/// The most expiring keys in the sample of one database, and the most keys that are visited to find them.
+/// The maximum number of expiring keys in the sample of one database, and of keys that are visited to find them.
 const SAMPLE: usize = 500;
 const MAX_VISITS: usize = 5000;
 
-/// Name, title, whether it is shown when none is named, and what writes it.
+/// A section's name, its title, whether it is shown by default, and the function that writes it.
 type Described = (&'static str, &'static str, bool, fn(&Engine, &mut Section));
 
 /// The sections in the order in which they are shown.
@@ -34,7 +36,7 @@ const SECTIONS: &[Described] = &[
     ("keyspace", "Keyspace", true, keyspace),
 ];
 
-/// Fields of things that this engine does not have or do, by section; what a host says of its process takes their place.
+/// Placeholder fields by section, for features that this engine lacks. Values from the host override them.
 const ABSENT: &[(&str, &str)] = &[
     (
         "server",
@@ -72,7 +74,8 @@ impl Metrics {
 }
 
 impl Engine {
-    /// The text of INFO. A section is chosen by its lower-case name; each opens with a comment line.
+    /// The text of INFO. `chosen` selects sections by their lower-case names. Each section starts with a `# Title`
+    /// line.
     pub fn info(&self, chosen: impl Fn(&str) -> bool) -> String {
         let mut text = Section(String::new());
         for (name, title, _, write) in SECTIONS {
@@ -96,7 +99,7 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     let all = asked.iter().any(|name| name == "all" || name == "everything");
     let default = asked.is_empty() || asked.iter().any(|name| name == "default");
     let is_default = |wanted: &str| SECTIONS.iter().any(|(name, _, default, _)| *name == wanted && *default);
-    // The stream's offset is that behind the commands before it in a pipeline.
+    // The replication offset must include the earlier commands of the same pipeline.
     engine.feed_followers();
     let text = engine.info(|name| all || (default && is_default(name)) || asked.iter().any(|asked| asked == name));
     call.reply().verbatim("txt", text.as_bytes());
@@ -106,13 +109,13 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
 fn server(engine: &Engine, text: &mut Section) {
     let now = engine.keyspace.now_us();
     let uptime = (now - engine.metrics.started_us()).max(0) / 1_000_000;
-    // One engine has one id: it follows from its seed and the instant it was made at.
+    // The run ID is derived from the seed and the start time, so it is constant for an engine.
     let mut rng = Rng::new(hash_bytes(engine.keyspace.seed, &engine.metrics.started_us().to_le_bytes()));
     let id: String = (0..5).map(|_| format!("{:08x}", rng.next_u64() as u32)).collect();
     text.line("redis_version", REDIS_VERSION);
     text.line("cachelet_version", env!("CARGO_PKG_VERSION"));
     text.line("redis_mode", engine.sentinel.mode(&engine.cluster));
-    // Clients turn features off where it is 32, and integers have 64 bits here, too.
+    // Clients disable features if this is 32, but integers have 64 bits in wasm32 too.
     text.line("arch_bits", 64);
     text.line("run_id", id);
     if let Some(port) = engine.config.parameter("port") {
@@ -256,7 +259,7 @@ fn stats(engine: &Engine, text: &mut Section) {
     text.line("tracking_total_prefixes", prefixes);
     text.line("total_error_replies", stats.errors);
     text.line("unexpected_error_replies", stats.unexpected_errors);
-    // Every payload is looked through.
+    // Every RESTORE payload is validated.
     let restored = engine.table.commands().iter().zip(engine.metrics.commands());
     let restored =
         restored.filter(|(command, _)| command.spec.name.starts_with("restore")).map(|(_, stats)| stats.calls);
@@ -278,7 +281,7 @@ fn commandstats(engine: &Engine, text: &mut Section) {
     for (command, stats) in engine.table.commands().iter().zip(engine.metrics.commands()) {
         let CommandStats { calls, rejected, failed, nanos } = stats;
         if calls + rejected + failed > 0 {
-            // What was not timed stays 0, in the place where readers look for it.
+            // The times of a command that was not timed are 0 rather than omitted, because parsers expect the fields.
             let (micros, each) = (nanos / 1000, Fixed(*nanos as f64 / 1000.0 / (*calls).max(1) as f64, 2));
             text.line(
                 &format!("cmdstat_{}", command.spec.name),
@@ -350,11 +353,12 @@ fn keyspace(engine: &Engine, text: &mut Section) {
     }
 }
 
-/// Adds the fields of a section that it does not have by itself, as its host has them where that knows.
+/// Appends the host's fields and then the placeholders to the section that begins at `start`, skipping fields that it
+/// already has.
 fn add_absent(host: &dyn Host, section: &str, start: usize, text: &mut String) {
     let Some((_, fields)) = ABSENT.iter().find(|(name, _)| *name == section) else { return };
     let told = host.info(section);
-    // Clients that connect ask for INFO: each line is looked at once.
+    // Many clients send INFO when they connect, so each line is parsed only once.
     let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
     let mut known: Vec<String> = text[start..].lines().map(name).collect();
     for line in told.iter().map(String::as_str).chain(fields.split(' ')) {

@@ -13,8 +13,8 @@ const WRITES_PAUSED: Fault =
 /// Bytes of buffered input that one session may process before the others get their turn.
 const TURN_BYTES: usize = 256 << 10;
 
-/// A buffer grows to the whole size of an argument once this part of it has arrived. One that doubled to the end would
-/// become too large to move, and leave no place for its successor.
+/// A buffer grows to the full size of an argument once this fraction of it has arrived. A buffer that kept doubling
+/// would become too large to move, and leave no contiguous space for the next size.
 const ARRIVED_SHARE: usize = 16;
 
 /// Prefetches the keys of the requests at the start of `input`. Returns the length of those requests.
@@ -29,7 +29,7 @@ fn prefetch(keyspace: &mut crate::keyspace::Keyspace, db: usize, input: &[u8]) -
 }
 
 impl Engine {
-    /// Runs or keeps a client's input.
+    /// Runs a client's input, and buffers the part that cannot run yet.
     pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
         let Some(session) = self.sessions.get(id) else { return };
         if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
@@ -40,8 +40,8 @@ impl Engine {
         }
     }
 
-    /// Keeps input for later; false when there is nothing to go on with: it is too much and the session is closed for it, or there is no
-    /// room for a request, which is passed over.
+    /// Appends input to the session's buffer. Returns false if the caller has nothing to process: the session was
+    /// closed for exceeding a limit, the input was spilled, or the request was discarded for lack of memory.
     pub(super) fn keep(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let limit = self.sessions.limits.input;
         let Some(session) = self.sessions.get_mut(id) else { return false };
@@ -55,7 +55,7 @@ impl Engine {
             return false;
         }
         let held = session.pending.len();
-        // It doubles, but not beyond what is coming.
+        // The buffer doubles, but not beyond the known size of the request.
         let coming = if needed > 0 { needed.saturating_sub(session.unprocessed()) } else { held };
         let more = rest.len().max(if coming / ARRIVED_SHARE <= held { coming } else { held });
         let skips_steps = more > RESERVE.max(rest.len()) && more / 4 > held;
@@ -101,18 +101,18 @@ impl Engine {
         self.sessions.get(id).is_some_and(|session| !session.killed)
     }
 
-    /// Closes a session whose input cannot be held.
+    /// Closes a session whose input cannot be buffered.
     pub(super) fn close_for_input(&mut self, id: SessionId) {
         self.metrics.stats.input_limit_closed += 1;
         self.kill(id);
     }
 
-    /// Lets go of a request for which memory has no room, and of what is still to come of it: it is answered as one that is refused.
-    /// Closes a session of which anything else should be kept.
+    /// Discards a request that does not fit in memory, including the part that has yet to arrive, and replies with an
+    /// OOM error. Closes the session instead if other input would be lost too. Always returns false.
     #[cold]
     pub(super) fn pass_over(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let Some(session) = self.sessions.get_mut(id) else { return false };
-        // A link's other side is told nothing: it has to send all of it again.
+        // A link gets no error reply. It is closed, and the other server has to send everything again.
         let waits = session.link.is_some() || session.holds_input() || session.stalled;
         let held = session.unprocessed();
         if !waits && session.parser.as_mut().is_some_and(|parser| parser.refuse(held)) {
@@ -122,7 +122,7 @@ impl Engine {
         } else if let Some(parsed) =
             session.parser.as_mut().filter(|_| !waits).and_then(|parser| parser.refuse_after_parsed())
         {
-            // Only the beginning of a length is left.
+            // At most an incomplete length line remains in the buffer.
             session.pending = session.pending[session.processed + parsed..].to_vec();
             session.processed = 0;
             let (line, rest) = rest.split_at(rest.len().min(64));
@@ -136,7 +136,7 @@ impl Engine {
         false
     }
 
-    /// Goes on with a session's kept input.
+    /// Continues with a session's buffered and spilled input.
     pub(super) fn go_on(&mut self, id: SessionId) {
         self.process_pending(id);
         if self.sessions.get(id).is_some_and(|session| !session.overflow.is_empty()) {
@@ -164,8 +164,8 @@ impl Engine {
                     session.pending = pending;
                 }
             } else {
-                // What is left moves to the front only when it is the smaller part: a client that takes its replies
-                // in small pieces would else have all of its input moved for each.
+                // The remaining input is moved to the front only when it is the smaller part. Otherwise, a client that
+                // reads its replies in small pieces would cause all of its input to be moved for each piece.
                 if done > pending.len() / 2 {
                     pending.drain(..done);
                     pending.shrink_to((2 * pending.len()).max(64 << 10));
@@ -178,7 +178,8 @@ impl Engine {
         self.sessions.note_buffers(id);
     }
 
-    /// Runs the whole requests at the start of `bytes`, up to the one with which they are `most` bytes; how many bytes they took.
+    /// Runs the complete requests at the start of `bytes`, and yields once they reach `max_bytes`. Returns the number
+    /// of bytes consumed.
     fn process(&mut self, id: SessionId, bytes: &[u8], most: usize) -> usize {
         let limits = self.keyspace.limits.bulk;
         let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
@@ -194,7 +195,7 @@ impl Engine {
             if session.holds_input() {
                 break;
             }
-            // What a replica says concerns what it was sent.
+            // A replica never stalls, because its input acknowledges the output that it was sent.
             if (out.len() > STALL_BYTES || !has_room_for_reply(&mut out))
                 && session.follower.is_none()
                 && self.sessions.stall(&self.memory, id, out.len())
@@ -228,7 +229,8 @@ impl Engine {
                 Ok(Parsed::Request(taken)) => {
                     let args = parser.args(&bytes[at..]);
                     if taken > RESERVE && out.is_empty() {
-                        // The output cannot move while the command runs, and could divide the place for its value.
+                        // The output buffer cannot move while the command runs, and could fragment the space that its
+                        // value needs.
                         out = Vec::new();
                     }
                     if !has_room_for_reply(&mut out) {
@@ -274,7 +276,7 @@ impl Engine {
         at
     }
 
-    /// Answers a request for which there was no memory to read it in.
+    /// Replies with an OOM error to a request that did not fit in memory, and makes an open transaction fail.
     #[cold]
     pub fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
         if let Some(transaction) = self.sessions.get_mut(id).and_then(|session| session.transaction.as_mut()) {
@@ -283,8 +285,8 @@ impl Engine {
         self.refuse(id, &Fault::NO_MEMORY, out);
     }
 
-    /// Runs one whole command for a session and appends its reply to `out`. This is the in-process door: no RESP
-    /// is parsed.
+    /// Runs one command for a session and appends its reply to `out`. This is the entry point for in-process clients,
+    /// so no RESP is parsed.
     #[inline]
     pub fn call(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
         if args.len() > 0 && self.sessions.get(id).is_some_and(|session| !session.holds_input()) {
@@ -300,7 +302,8 @@ impl Engine {
         self.finish();
     }
 
-    /// What follows the commands of one input: sessions whose waits ended go on with their own input.
+    /// Ends a batch of commands: runs the buffered input of unblocked sessions, sends BCAST invalidations and feeds the
+    /// replicas.
     #[inline]
     pub(super) fn finish(&mut self) {
         while let Some(id) = self.sessions.next_resumable() {
@@ -354,7 +357,7 @@ impl Engine {
         self.sessions.limits.all_input = input;
     }
 
-    /// Takes spilled input back for as long as the session can run it.
+    /// Processes spilled input for as long as the session can run it.
     #[cold]
     pub(in crate::engine) fn resume_spilled_input(&mut self, id: SessionId) {
         let Some(mut waiting) = self.sessions.get_mut(id).map(|session| std::mem::take(&mut session.overflow)) else {

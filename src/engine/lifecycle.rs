@@ -83,7 +83,8 @@ impl Engine {
         self.finish();
     }
 
-    /// Ends a link. Answers who asked, unless that is done: with the other side's reply, or that there is none.
+    /// Tells the owner of a link that it has ended. A client that is still blocked on it gets `reply`, or an error if
+    /// there is none.
     pub(super) fn end_link(&mut self, id: SessionId, reply: Option<&[u8]>) {
         let Some(link) = self.sessions.get_mut(id).and_then(|session| session.link.take()) else { return };
         let asker = match link.purpose {

@@ -1,5 +1,7 @@
-//! Links: sessions that the engine asked for. The host dials an address for it, see [`Sessions::take_address`], and from then on
-//! moves bytes as for any session; what comes in is the other side's, and no commands of a client.
+//! Links: sessions for connections to other servers.
+//!
+//! The host connects to the address from [`Sessions::take_address`], and then moves bytes as for any session. The input
+//! is not parsed as client commands, but passed to the part that owns the link.
 
 use super::session::{ClientRef, Purpose, ASKED};
 use super::{Engine, Metrics, Session, SessionId, Sessions};
@@ -7,7 +9,7 @@ use crate::commands::{Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, ReplyScanner};
 
 impl Sessions {
-    /// Asks another server a command, and has the caller wait for its reply.
+    /// Sends a command to another server over a new link, and blocks the caller until the reply arrives.
     pub(super) fn ask_elsewhere(
         &mut self,
         metrics: &mut Metrics,
@@ -28,7 +30,7 @@ impl Sessions {
 }
 
 impl Engine {
-    /// Takes what the other side of a link sent.
+    /// Passes the input of a link to replication, Sentinel, the cluster or the client that waits for it.
     pub(super) fn receive_from_link(&mut self, id: SessionId, input: &[u8]) {
         let purpose = self.sessions.get(id).and_then(Session::purpose);
         if matches!(purpose, Some(Purpose::Master)) {

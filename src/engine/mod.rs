@@ -1,11 +1,40 @@
-//! The engine: sessions, the gates every command passes, and what a command sets off beyond its own data.
+//! The engine: sessions, admission, and everything that a command causes beyond changing its own keys.
 //!
-//! It is synchronous and does no I/O. A host opens sessions, hands in bytes ([`Engine::receive`]) or whole commands
-//! ([`Engine::call`]) after setting the clock, then drains: sessions with output ([`Engine::next_listed`],
-//! [`Sessions::output`]), effects ([`EffectStream::take`]), and the moment of the next [`Engine::tick`].
+//! It is synchronous and does no I/O. A host opens sessions, sets the clock, and passes in bytes ([`Engine::receive`])
+//! or parsed commands ([`Engine::call`]). It then collects the output ([`Engine::next_listed`], [`Sessions::output`]),
+//! the effects ([`EffectStream::take`]) and the time of the next [`Engine::tick`].
 //!
 //! [`Engine`] is made of parts that each own their state. A part takes other parts as arguments, and never the engine.
 //! The methods of [`Engine`] do the work that spans parts, such as running a command or closing a session.
+//!
+//! # The path of a command
+//!
+//! Start reading here. Calls go down this list, and `tests/layers.rs` rejects cycles.
+//!
+//! | Module | Purpose |
+//! | --- | --- |
+//! | `transport`, `tick`, `store_requests` | The host's entry points for sockets, timers and storage |
+//! | `input` | Buffers and parses requests |
+//! | `dispatch` | Finds the command in `table`, applies the rules of `admission`, and queues or runs it |
+//! | `execute` | Calls the handler, and records the command's `effects` for the log and the replicas |
+//! | `changes` | Passes changed keys on to WATCH, blocked clients, tracking and keyspace notifications |
+//! | `output` | Writes pushes and late replies to sessions |
+//! | `release` | Frees the state that a session holds in other parts |
+//!
+//! # Other modules
+//!
+//! | Area | Modules |
+//! | --- | --- |
+//! | Sessions | `session`, `lifecycle`, `connection`, `client`, `acl`, `hibernation`, `copies` (the read cache) |
+//! | Client features | `transactions`, `blocking`, `pubsub`, `tracking`, `scripts` |
+//! | Memory | `memory`, `expiry`, `deferred_expiry` |
+//! | Storage | `persistence`, `loading`, `quota`, `backup`, `shared` |
+//! | Other servers | `links`, `replication`, `wait`, `cluster`, `sentinel` |
+//! | Administration | `config`, `server`, `info`, `metrics`, `monitor`, `debug`, `digest`, `shutdown`, `modules` |
+//! | Support | `call` (handler arguments), `may_write`, `replay`, `host` (the host's services) |
+//! | Test support | `simulation`, `large_values` |
+//!
+//! Commands that need only the keyspace are in [`crate::commands`].
 
 mod acl;
 mod admission;
@@ -92,7 +121,7 @@ use sentinel::SentinelMode;
 use tracking::TrackingTable;
 use transactions::Watches;
 
-/// A handler of a command that needs more than data: sessions, channels, configuration.
+/// The handler of a command that needs the whole engine, such as its sessions, channels or configuration.
 pub type PowerHandler = fn(&mut Engine, Call) -> Handled;
 
 crate::families! { PowerHandler;
@@ -119,12 +148,12 @@ crate::families! { PowerHandler;
     "replication" modules::TABLE,
 }
 
-/// What an engine is made with.
+/// The options for a new engine.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Seed of all chance and of the tables' hash.
+    /// The seed for all randomness and for the hash function of the tables.
     pub seed: u64,
-    /// The instant of its making, in microseconds since 1970.
+    /// The start time, in microseconds since 1970.
     pub now_us: i64,
     /// Number of databases.
     pub databases: usize,
@@ -218,8 +247,8 @@ impl Engine {
         }
     }
 
-    /// Gives an engine its seed and its first instant, where it was made without them: some hosts have neither before the
-    /// first request. No command has run yet.
+    /// Sets the seed and the start time of an engine that was created without them, because some hosts have neither
+    /// before the first request. Must be called before any command runs.
     pub fn begin(&mut self, seed: u64, now_us: i64) {
         self.keyspace.reseed(seed);
         self.keyspace.set_clock(now_us);
@@ -233,7 +262,7 @@ impl Engine {
         }
     }
 
-    /// Sets the instant that the commands to come see, in microseconds since 1970.
+    /// Sets the time that subsequent commands see, in microseconds since 1970.
     #[inline]
     pub fn set_clock(&mut self, now_us: i64) {
         self.keyspace.set_clock(now_us);

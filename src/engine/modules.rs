@@ -1,11 +1,11 @@
-//! MODULE. There are no modules: WebAssembly cannot load what is compiled for a machine.
+//! The MODULE command, for compatibility only. WebAssembly cannot load native Redis modules.
 
 use super::{Call, Engine, PowerHandler};
 use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 
 crate::commands! {
-    /// The commands of modules.
+    /// The MODULE subcommands.
     pub static TABLE: PowerHandler, group "server";
 
     /// Exists for compatibility. Modules are not supported.

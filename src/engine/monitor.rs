@@ -1,5 +1,4 @@
-//! MONITOR: every command that runs, as it runs, for those who debug. And what must never be shown or kept: secrets
-//! among the arguments.
+//! MONITOR, which streams commands to a client as they run. Secret arguments, such as passwords, are redacted.
 
 use super::session::{address, Session};
 use super::{Call, Engine, PowerHandler, SessionId};
@@ -9,7 +8,7 @@ use crate::resp::{Args, Fault};
 use std::fmt::Write;
 
 crate::commands! {
-    /// The command that watches all others.
+    /// The MONITOR command.
     pub static TABLE: PowerHandler, group "server";
 
     /// Streams every command that the server runs to this connection.
@@ -28,7 +27,7 @@ fn monitor(engine: &mut Engine, mut call: Call) -> Handled {
     if session.transaction.is_some() {
         return Err(Fault::Text("ERR MONITOR isn't allowed for DENY BLOCKING client"));
     }
-    // As in Redis a second MONITOR answers nothing.
+    // As in Redis, a second MONITOR gets no reply.
     if !std::mem::replace(&mut session.monitor, true) {
         engine.monitors.sessions.push(call.session);
         call.reply().ok();
@@ -36,10 +35,10 @@ fn monitor(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Stands in the place of a secret.
+/// The replacement for a secret argument.
 pub(super) const REDACTED: &[u8] = b"(redacted)";
 
-/// Appends an argument as MONITOR shows it: quoted, and printable whatever it holds.
+/// Appends an argument as MONITOR shows it: quoted, with unprintable bytes escaped.
 pub(super) fn push_quoted(line: &mut String, arg: &[u8]) {
     line.push('"');
     for &byte in arg {
@@ -88,7 +87,7 @@ impl Engine {
         if self.monitors.is_empty() {
             return;
         }
-        // Quoted, a byte takes four at most; and what grows as it is written takes as much again.
+        // An escaped byte takes up to four bytes, and the growing string can have twice the capacity that it needs.
         if !crate::memory::is_room_for(8 * args.size() + 8 * args.len()) {
             return self.monitors.sessions.clone().into_iter().for_each(|monitor| self.kill(monitor));
         }

@@ -18,7 +18,8 @@ impl Sessions {
         self.get(id).is_some_and(|session| session.killed || (session.closing && session.unsent() == 0))
     }
 
-    /// Makes a session with `output` bytes of replies wait until the host has taken some. Returns false if it goes on instead.
+    /// Pauses a session with `output` bytes of replies until the host has taken some. Returns false if the session
+    /// continues instead.
     #[cold]
     pub(super) fn stall(&mut self, memory: &Memory, id: SessionId, output: usize) -> bool {
         let stalls = !self.runs_into_limit(id, output, memory.limit());
@@ -44,7 +45,8 @@ impl Engine {
         self.check_client_memory(id);
     }
 
-    /// Closes a session whose output lacks something for want of memory: what follows would be taken for it.
+    /// Closes a session if part of its output was dropped for lack of memory. Its client would otherwise misread the
+    /// following replies.
     #[inline]
     pub(super) fn check_lost(&mut self, id: SessionId) {
         if lost() {

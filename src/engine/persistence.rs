@@ -1,4 +1,6 @@
-//! The persistence commands, and the waits of clients for the store. `store_requests.rs` has the host's side.
+//! The persistence commands, the clients that they block, and the host's calls to flush or clear the store.
+//!
+//! `store_requests.rs` passes the individual reads and writes to the host.
 
 use super::blocking::StoreWait;
 use super::host::HostError;
@@ -172,7 +174,8 @@ fn begin_snapshot(persist: &mut Persistence, space: &mut Keyspace, replication: 
 }
 
 impl Sessions {
-    /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
+    /// Whether a session's last command made a change that `appendfsync always` requires to be durable, and that is not
+    /// yet.
     pub fn owes(&self, id: SessionId, persist: &Persistence) -> bool {
         let Some(session) = self.get(id) else { return false };
         let (last, command) = session.logged;
@@ -184,7 +187,7 @@ impl Sessions {
         self.get(id).map_or(0, |session| session.logged.0)
     }
 
-    /// The connections whose waiting replies would acknowledge effects that the store has not taken.
+    /// The connections whose unsent replies would acknowledge effects that are not durable yet.
     pub(super) fn awaiting_store(&self, persist: &Persistence) -> Vec<SessionId> {
         self.select(&|session| !session.internal && session.unsent() > 0 && persist.is_owed(session.logged.0))
     }
@@ -255,7 +258,8 @@ impl Engine {
         if self.scripts.is_running() {
             return false;
         }
-        // The first call frees what is waiting for the store, and the second keeps the flush itself from being stored.
+        // The first call frees the data that is waiting to be written, and the second keeps the flush itself from being
+        // stored.
         self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
         self.run_here(&[b"FLUSHALL", b"SYNC"]);
         if libraries && !self.keyspace.libraries.is_empty() {
@@ -273,7 +277,8 @@ impl Engine {
         true
     }
 
-    /// Requests that every change so far becomes durable now, after SHUTDOWN SAVE in a snapshot. Returns the goal.
+    /// Requests that every change so far becomes durable now. After SHUTDOWN SAVE, this takes a snapshot. Returns the
+    /// goal.
     pub fn request_durable(&mut self, erase: Erase) -> Goal {
         let in_snapshot = self.shutdown.saves() == Some(true);
         self.replication

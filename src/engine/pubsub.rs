@@ -1,7 +1,7 @@
-//! Channels: who listens to what, and passing messages on.
+//! Pub/sub: the commands, the table of subscriptions and keyspace notifications. [`delivery`] sends the messages.
 //!
-//! Every table here is ordered, so that the same subscriptions are served in the same order in every run.
-//! Publishing costs one look-up in the channels, one match for each distinct pattern, and a copy for each receiver.
+//! Every table here is ordered, so that the same subscriptions are served in the same order in every run. Publishing
+//! costs one channel lookup, one match for each distinct pattern, and a copy for each receiver.
 
 mod delivery;
 
@@ -144,7 +144,7 @@ crate::commands! {
 
 type Listeners = OrderedMap<Box<[u8]>, OrderedSet<SessionId>>;
 
-/// Who listens to what.
+/// The subscribers of each channel, pattern and shard channel.
 #[derive(Default)]
 pub(crate) struct Subscriptions {
     channels: Listeners,
@@ -177,12 +177,12 @@ impl Subscriptions {
         self.channels.is_empty() && self.patterns.is_empty() && self.shard_channels.is_empty()
     }
 
-    /// The shard channels that somebody listens to.
+    /// The shard channels that have subscribers.
     pub(crate) fn shards(&self) -> impl Iterator<Item = &Box<[u8]>> {
         self.shard_channels.keys()
     }
 
-    /// How many channels, patterns and shard channels have listeners.
+    /// The numbers of channels, patterns and shard channels that have subscribers.
     pub(crate) fn counts(&self) -> (usize, usize, usize) {
         (self.channels.len(), self.patterns.len(), self.shard_channels.len())
     }
@@ -195,7 +195,7 @@ impl Subscriptions {
         }
     }
 
-    /// Adds the growth of the lists that `count` further subscriptions of a session go into.
+    /// Adds the memory by which the tables grow for `count` further subscriptions of a session.
     pub(super) fn add_growth(&self, need: &mut Need, session: &Session, count: usize) {
         let own = [&session.channels, &session.patterns, &session.shard_channels].map(|names| names.growth(count));
         let all = Kind::ALL.map(|kind| self.of(kind).growth(count));
@@ -211,7 +211,7 @@ impl Subscriptions {
         self.of(kind).get(channel).map_or(0, OrderedSet::len) + matching.map(|(_, ids)| ids.len()).sum::<usize>()
     }
 
-    /// Takes a listener off a name; a name that nobody listens to is forgotten.
+    /// Removes a subscriber, and the channel or pattern too if that was its last one.
     fn remove(&mut self, kind: Kind, name: &[u8], id: SessionId) {
         let listeners = self.of_mut(kind);
         if let Some(ids) = listeners.get_mut(name) {
@@ -241,7 +241,7 @@ impl Subscriptions {
         self.notify = flags;
     }
 
-    /// The classes of events that somebody may hear, here or, with `is_shared`, in another engine.
+    /// The classes of events that may have a subscriber, in this engine or, with `is_shared`, in another.
     pub(crate) fn heard_events(&self, is_shared: bool) -> u32 {
         let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | Class::SUBKEYS) != 0;
         if published && (is_shared || !self.is_empty()) {
@@ -262,7 +262,7 @@ impl Subscriptions {
     }
 }
 
-/// What a subscription names.
+/// The kind of a subscription.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Channel,
@@ -289,7 +289,7 @@ impl Kind {
         }
     }
 
-    /// The count that confirmations carry: shard channels are counted apart.
+    /// The subscription count in a confirmation. Shard channels are counted separately.
     fn count(self, session: &Session) -> usize {
         match self {
             Kind::Shard => session.shard_channels.len(),
@@ -298,7 +298,8 @@ impl Kind {
     }
 }
 
-/// Writes a confirmation. It is a push: CLIENT REPLY OFF does not hold it back.
+/// Writes the confirmation of a subscribe or unsubscribe command. It is a push, so CLIENT REPLY OFF does not suppress
+/// it.
 fn confirm(engine: &mut Engine, call: &mut Call, kind: Kind, word: &[u8], name: Option<&[u8]>) {
     let session = engine.sessions.caller(call.session);
     let count = kind.count(session);
@@ -375,7 +376,7 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
     leave(engine, call, Kind::Shard)
 }
 
-/// Makes room for the subscribers' copies of a message, if they could use up the memory.
+/// Frees memory for the subscribers' copies of a message, if they could exhaust it.
 fn make_room_for_message(engine: &mut Engine, kind: Kind, args: Args) -> Result<(), Fault> {
     let may_lack = |usage: Usage| {
         usage.is_close() || args.size().saturating_mul(engine.sessions.open_count()) > usage.ungrown() / 2
@@ -390,7 +391,7 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
     make_room_for_message(engine, Kind::Channel, call.args)?;
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
-        // There the bus brings it to all.
+        // The cluster bus carries the message to all nodes, including replicas.
         true => {
             engine.cluster.publish(false, call.args.at(1), call.args.at(2));
             engine.settle_cluster();
@@ -466,7 +467,8 @@ fn pubsub_numpat(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Calls `publish` with each channel and message that `notify-keyspace-events` asks for about an event.
+/// Calls `publish` with the channel and message of each notification that `notify-keyspace-events` enables for an
+/// event.
 pub(super) fn for_each_notification(event: &Event, notify: u32, publish: &mut impl FnMut(&[u8], &[u8])) {
     let db = event.db;
     if notify & NOTIFY_KEYSPACE != 0 {

@@ -5,7 +5,7 @@ use super::Engine;
 use crate::keyspace::Keyspace;
 use crate::persist::{FailedAttempt, Remedy};
 
-/// One key in so many is evicted for each attempt.
+/// Each attempt evicts this fraction of the evictable keys.
 const EVICTED_SHARE: usize = 4;
 
 /// A value below this size is never singled out as too large for the store.
@@ -27,7 +27,7 @@ fn choose_remedy(attempt: &FailedAttempt, keyspace: &Keyspace, may_evict: bool) 
 }
 
 impl Engine {
-    /// Ends a failed attempt to make room in the store, and begins the next one if it is due.
+    /// Ends a failed attempt to free space in the store, and begins the next one if it is due.
     #[cold]
     pub(super) fn make_room_in_store(&mut self) {
         if let Some(attempt) = self.persist.failed_attempt() {

@@ -1,4 +1,5 @@
-//! Releases what a session holds in other parts: its wait, its watched keys, its subscriptions and its snapshot.
+//! Releases the state that a session holds in other parts: its blocked command, watched keys, subscriptions and
+//! snapshot.
 
 use super::{Engine, SessionId};
 

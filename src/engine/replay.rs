@@ -8,7 +8,7 @@ use super::{Command, Engine, SessionId};
 use crate::commands::spec::flags;
 use crate::resp::{lost, Args, Fault};
 
-/// Bytes that are reserved for the reply, so that there is room for an error about memory.
+/// Bytes that are reserved for the reply, so that an OOM error always fits.
 const ERROR_BYTES: usize = 256;
 
 /// The result of replaying an effect.
@@ -19,7 +19,7 @@ pub(super) enum Replayed<'a> {
     NoMemory,
     /// It returned this error, which has nothing to do with memory.
     Failed(&'a [u8]),
-    /// It would have to wait.
+    /// It would block.
     Blocked,
 }
 
@@ -55,7 +55,7 @@ impl Engine {
         }
     }
 
-    /// Runs a command of the engine's own, without admission checks.
+    /// Runs an internal command in a temporary session, without admission checks.
     pub(super) fn run_here(&mut self, words: &[&[u8]]) {
         let kept = KeptArgs::of(words.iter().copied());
         let Ok(command) = self.table.find_checked(&mut self.metrics, kept.args()) else { return };

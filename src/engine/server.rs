@@ -1,4 +1,5 @@
-//! Commands about the server itself.
+//! Declares the server commands. TIME and LOLWUT are implemented here, and DEBUG, INFO and SHUTDOWN in their own
+//! modules.
 
 use super::{Call, Engine, PowerHandler, REDIS_VERSION};
 use crate::bytes::number::parse_i64;
@@ -55,7 +56,7 @@ crate::commands! {
     }
 }
 
-/// Side of LOLWUT's picture, in blocks.
+/// The side length of LOLWUT's picture, in blocks.
 const PICTURE: usize = 8;
 
 fn lolwut(engine: &mut Engine, mut call: Call) -> Handled {
@@ -63,7 +64,7 @@ fn lolwut(engine: &mut Engine, mut call: Call) -> Handled {
     if args.is(1, "version") && args.len() > 2 {
         parse_i64(args.at(2)).ok_or(Fault::NotInteger)?;
     }
-    // A wall of slots, some of them full: chance of its own, so that the keyspace's is left alone.
+    // Draws a grid of randomly filled slots. A separate generator leaves the keyspace's random sequence unchanged.
     let mut rng = Rng::new(engine.keyspace.now() as u64);
     let mut text = String::new();
     for row in 0..PICTURE {

@@ -26,7 +26,7 @@ use crate::resp::{Args, Fault, Parsed, Parser};
 
 const INVALID: Fault = Fault::Text("ERR invalid log entry");
 
-/// A bound on the bytes that a copied word takes beyond its own.
+/// An upper bound on the memory overhead of one copied argument.
 const WORD_OVERHEAD: usize = 32;
 
 /// The state for sharing a log. It is inactive until [`Shared::enable`].
@@ -81,7 +81,7 @@ impl SavedSession {
     /// The memory for saving a session.
     fn need_for(session: &Session) -> Need {
         let queued = session.transaction.iter().flat_map(|open| &open.queue).map(|(_, args)| args);
-        // A wait has another copy of its keys.
+        // A blocked command holds a second copy of its keys.
         let commands = queued.chain(session.blocked.iter().flat_map(|blocked| [&blocked.args; 2]));
         let lengths = commands.flat_map(|args| [args.size(), WORD_OVERHEAD * args.args().len()]);
         let size: Size = lengths.chain(session.watched.iter().map(|(_, key)| key.len())).collect();
@@ -191,7 +191,7 @@ impl Memory {
 }
 
 impl Engine {
-    /// Starts a draft, and serves the blocked clients that the log has given data or whose time is up.
+    /// Starts a draft, and serves the blocked clients that have received data from the log or have timed out.
     pub fn begin_draft(&mut self) {
         let Engine { shared, keyspace, .. } = self;
         if shared.savepoint.is_none() {
@@ -214,7 +214,7 @@ impl Engine {
         units
     }
 
-    /// Undoes what the latest draft did to sessions. The host discards their output.
+    /// Undoes the latest draft's changes to sessions. The host discards their output.
     pub fn restore_sessions(&mut self) {
         while let Some(saved) = self.shared.sessions.pop() {
             self.unblock(saved.id);
@@ -279,7 +279,7 @@ impl Engine {
             return Ok(());
         }
         let mut out = Vec::new();
-        // The copies of savepoints and snapshots make way for the second attempt.
+        // If memory runs out, the copies held by savepoints and snapshots are freed for a second attempt.
         for _ in 0..2 {
             if self.check_replay_memory(id, command, args).is_ok() {
                 crate::memory::waive_margin(true);

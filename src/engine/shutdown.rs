@@ -123,7 +123,7 @@ pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Text("ERR Errors trying to SHUTDOWN: cannot save because persistence is disabled"));
     }
 
-    // Nothing is answered: the connection ends with the server.
+    // There is no reply. The connection closes when the server exits.
     engine.shutdown.request(&given, engine.sessions.client(call.session));
     // The client blocks while replicas catch up, so that it learns of an abort and its next commands do not run.
     if engine.replication.has_followers() && !given("now") && !engine.sessions.caller(call.session).internal {
@@ -210,7 +210,7 @@ mod tests {
         ask(&mut net.servers[0], client, line)
     }
 
-    /// A master, its replica that has not said yet that it has the last write, and SHUTDOWN.
+    /// Attaches a replica, makes a write that it has not acknowledged yet, and sends the SHUTDOWN command in `line`.
     fn ending(net: &mut Net, line: &str) {
         net.tell(1, "REPLICAOF host 0");
         net.pass(1);

@@ -1,4 +1,5 @@
-//! The command table: found by name in one probe or two, whatever the case. [`List`] sorts it at compile time.
+//! The command table, with a case-insensitive hash index that finds a name in one or two probes. [`List`] sorts the
+//! commands at compile time.
 
 mod list;
 
@@ -13,41 +14,41 @@ use crate::resp::{quoted, Args, Fault, MAX_QUOTED_BYTES};
 use crate::structures::ordered::OrderedMap;
 use std::borrow::Cow;
 
-/// What runs a command.
+/// A command's handler.
 #[derive(Clone, Copy)]
 pub(crate) enum Run {
-    /// On data alone.
+    /// Needs only the keyspace.
     Data(DataHandler),
-    /// With the engine's powers: sessions, channels, configuration.
+    /// Needs the whole engine, such as its sessions, channels or configuration.
     Power(PowerHandler),
-    /// Through its subcommands.
+    /// Has no handler of its own, only subcommands.
     Container,
 }
 
-/// A command as the engine knows it.
+/// An entry of the command table.
 #[derive(Clone, Copy)]
 pub struct Command {
-    /// What is declared of it.
+    /// The command's declaration.
     pub spec: &'static Spec,
     pub(crate) run: Run,
-    /// Its place in [`Table::commands`].
+    /// Its index in [`Table::commands`].
     pub(crate) index: u16,
-    /// It has subcommands.
     pub(crate) has_subcommands: bool,
-    /// It is called by its name alone and works on data alone: no session, no setting changes by it.
+    /// See [`Command::is_plain()`].
     pub(crate) is_plain: bool,
-    /// Its first argument is a key.
+    /// Whether its first argument is a key.
     pub(crate) has_key: bool,
-    /// What it needs memory for.
+    /// The kinds of memory that it needs.
     pub(super) needs: Needs,
-    /// It may take long: nothing that is declared of it says otherwise.
+    /// Whether it is declared neither as `FAST` nor as O(1).
     pub(crate) may_be_slow: bool,
-    /// Its name has at most eight bytes, all of them letters.
+    /// Whether its name has at most eight bytes, all of them letters.
     has_short_name: bool,
 }
 
 impl Command {
-    /// Whether it is called by its name alone and works on data alone: no session and no setting changes by it.
+    /// Whether this is a data command that is neither a container nor a subcommand. It changes no session and no
+    /// setting.
     pub fn is_plain(&self) -> bool {
         self.is_plain
     }
@@ -73,7 +74,7 @@ impl Command {
     }
 }
 
-/// Longest command name, `container|subcommand` included.
+/// The maximum length of a command name, including names of the form `container|subcommand`.
 const MAX_NAME: usize = 40;
 
 /// The size of the index. It is a constant, so that a lookup needs no bounds check.
@@ -84,25 +85,25 @@ pub struct Table {
     commands: &'static [Command],
     /// Open addressing over the hash of the name. It is filled at run time, because hashed data does not compress.
     slots: Box<[Slot; SLOTS]>,
-    /// From `rename-command`: the original name for each new one. It is empty for a name that was taken away.
+    /// From `rename-command`: the original name for each new one. It is empty for a name that was disabled.
     renamed: Option<Box<OrderedMap<Vec<u8>, Vec<u8>>>>,
 }
 
-/// A place in the index: what tells names apart, and where the command is.
+/// A slot of the hash index: a fingerprint of the name, and the command's index.
 #[derive(Clone, Copy)]
 struct Slot {
     /// See [`word`].
     word: u64,
     /// 0 in an empty slot.
     length: u8,
-    /// Word and length say it all: the name is of letters and has eight at most.
+    /// Whether `word` and `length` identify the name without a full comparison. That holds for up to eight letters.
     is_whole: bool,
     /// An index into the commands.
     index: u16,
 }
 
-/// The first and the last four bytes of a name, with bit 5 set as in lower case letters. A byte that becomes a letter by
-/// that was this letter in one of its cases.
+/// A case-insensitive fingerprint: the first and last four bytes of a name, each with bit 5 set. Only the two cases of
+/// a letter map to that lower-case letter, so a name of letters has no false matches in those bytes.
 #[inline(always)]
 fn word(name: &[u8]) -> u64 {
     let length = name.len();
@@ -139,7 +140,7 @@ impl Table {
         Table { commands, slots, renamed: None }
     }
 
-    /// Every command and subcommand, by name.
+    /// Every command and subcommand, sorted by name.
     pub fn commands(&self) -> &[Command] {
         self.commands
     }
@@ -189,7 +190,7 @@ impl Table {
         self.find_name(&name[..length])
     }
 
-    /// The subcommands of `container`, by name.
+    /// The subcommands of `container`, sorted by name.
     pub fn subcommands<'a>(&'a self, container: &'a Spec) -> impl Iterator<Item = Command> + 'a {
         self.commands
             .iter()
@@ -219,14 +220,15 @@ impl Table {
         self.renamed.is_some()
     }
 
-    /// What a command was called before it was renamed, in lower case; nothing where a name stands for none.
+    /// A command's name before `rename-command`, in lower case if any command was renamed. It is empty if `name` was
+    /// disabled.
     pub(super) fn real_name<'a>(&self, name: &'a [u8]) -> Cow<'a, [u8]> {
         let Some(names) = &self.renamed else { return name.into() };
         let lower = name.to_ascii_lowercase();
         names.get(&lower).cloned().unwrap_or(lower).into()
     }
 
-    /// `rename-command`: gives a command another name, or none at all.
+    /// `rename-command`: renames a command, or disables it if the new name is empty.
     pub(super) fn rename_command(&mut self, args: &[&[u8]]) -> Result<(), String> {
         let [old, new] = args else { return Err("Bad directive or wrong number of arguments".into()) };
         let (old, new) = (old.to_ascii_lowercase(), new.to_ascii_lowercase());
@@ -252,12 +254,12 @@ impl Table {
     }
 }
 
-/// What a command needs memory for beyond its reply.
+/// The kinds of memory that a command needs, apart from its reply.
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct Needs {
-    /// For anything. A write has effects, and a blocking command registers its client.
+    /// Whether it needs any. A write has effects, and a blocking command registers its client.
     pub any: bool,
-    /// For what it keeps, so that it must not run where there is none.
+    /// Whether it stores data or state, so that it must be rejected when memory is full.
     pub keeps: bool,
 }
 

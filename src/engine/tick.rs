@@ -3,8 +3,8 @@
 use super::Engine;
 
 impl Engine {
-    /// Does what time asks for: ends waits, removes expired keys, frees unlinked values; one slice of each. Returns
-    /// when it is wanted again, in milliseconds since 1970.
+    /// Runs one slice of background work: timeouts, expiration, eviction, lazy freeing, snapshots, replication and the
+    /// cluster. Returns the time of the next tick, in milliseconds since 1970.
     pub fn tick(&mut self) -> Option<i64> {
         if self.loading.is_recovering() {
             self.finish();
@@ -59,7 +59,7 @@ impl Engine {
         self.next_tick()
     }
 
-    /// When [`Engine::tick`] is wanted, in milliseconds since 1970; `None` while nothing waits for time.
+    /// When [`Engine::tick`] should run next, in milliseconds since 1970. `None` if nothing is scheduled.
     pub fn next_tick(&self) -> Option<i64> {
         let now = self.keyspace.now();
         if self.scripts.is_running() || self.sessions.yielded() > 0 || self.waits.has_yielded() {

@@ -1,13 +1,14 @@
-//! CLIENT TRACKING: who may hold which keys in a cache of its own, and telling it when they change.
+//! CLIENT TRACKING: sends invalidation messages to clients that cache keys.
 //!
-//! Without BCAST the engine remembers, for each key that a tracking session read, who read it; the first change tells
-//! them and forgets the key. With BCAST nothing is remembered but prefixes, and what changed under them is told once
-//! for each input. A table entry names a session and the client that had it then, so that entries of clients that are
-//! gone cost nothing to leave behind: they go with the key's next change, or with the limit
-//! `tracking-table-max-keys`.
+//! In the default mode, the table records which clients have read each key (its "holders"). The first change notifies
+//! them and removes the key. With BCAST, only prefixes are recorded, and the changed keys under them are sent once for
+//! each batch of input.
 //!
-//! The table is also limited to a share of the memory. If a key cannot be recorded at all, every client is told that all
-//! keys have changed, which is always safe.
+//! An entry identifies both a session and the client ID that it had at the time, so the entries of disconnected clients
+//! need no cleanup. They are removed at the key's next change, or evicted under `tracking-table-max-keys`.
+//!
+//! The table is also limited to a share of the memory. If a key cannot be recorded at all, all keys are invalidated for
+//! every client, which is always safe.
 
 use super::memory::Memory;
 use super::session::{ClientRef, Sessions, Tracks};
@@ -61,19 +62,19 @@ crate::commands! {
     }
 }
 
-/// Where RESP2 clients find the messages.
+/// The channel on which RESP2 clients receive invalidation messages.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
-/// Most keys that are pushed out of a full table before one command.
+/// The number of keys to evict from a full table before one command. It is multiplied by `found_full`.
 const EVICTIONS: usize = 100;
 
-/// The table may take this part of `memoryLimit`, and twice that part of `maxmemory`.
+/// The table may take this fraction of `memoryLimit`, and twice that fraction of `maxmemory`.
 const MEMORY_SHARE: usize = 16;
 
-/// About the bytes of a key in the table, beyond its name and its holders.
+/// The approximate bytes of a key in the table, excluding its name and its holders.
 const KEY_BYTES: usize = 80;
 
-/// The most changed keys that one message for a prefix lists.
+/// The maximum number of changed keys in one message for a prefix.
 const MAX_CHANGED: usize = 4096;
 
 /// Whether a copy of `key` leaves enough memory for replies and deletions.
@@ -81,7 +82,7 @@ fn has_room_for(key: &[u8], usage: Option<Usage>) -> bool {
     usage.is_none_or(|usage| !usage.exhausted && usage.free() > RESERVE.min(usage.limit / 32) + 2 * key.len())
 }
 
-/// A key and who read it.
+/// A key and the clients that have read it.
 struct TrackedKey {
     key: Box<[u8]>,
     holders: Vec<ClientRef>,
@@ -93,16 +94,17 @@ impl Keyed for TrackedKey {
     }
 }
 
-/// Who listens to a prefix, and what changed under it in this input and by whom.
+/// The clients that track a prefix, and the keys under it that changed since the last broadcast, each with its last
+/// writer.
 #[derive(Default)]
 struct Prefix {
     holders: OrderedSet<ClientRef>,
     changed: OrderedMap<Box<[u8]>, Option<ClientRef>>,
 }
 
-/// What all sessions track.
+/// The tracked keys and prefixes of all sessions.
 pub(crate) struct TrackingTable {
-    /// Sessions that track.
+    /// The number of sessions that have tracking enabled.
     sessions: usize,
     /// `tracking-table-max-keys`; 0 for no limit.
     limit: usize,
@@ -114,11 +116,11 @@ pub(crate) struct TrackingTable {
     /// A read or a change was not recorded. All keys are invalidated once the current input has been answered.
     has_overflowed: bool,
     prefixes: OrderedMap<Box<[u8]>, Prefix>,
-    /// Some prefix has changes to tell.
+    /// Whether any prefix has changes to broadcast.
     changed: bool,
-    /// How often in a row the table was found full: the effort grows with it.
+    /// The number of consecutive times that the table was over its limit. Eviction effort grows with it.
     found_full: usize,
-    /// Chance of its own, so that the keyspace's is the same with and without trackers.
+    /// A separate generator, so that tracking does not change the keyspace's random sequence.
     rng: Rng,
     seed: u64,
 }
@@ -141,13 +143,13 @@ impl TrackingTable {
         }
     }
 
-    /// Adds the growth of the lists that `count` further prefixes of a session go into.
+    /// Adds the memory by which the tables grow for `count` further prefixes of a session.
     pub(super) fn add_growth(&self, need: &mut crate::memory::Need, session: &Session, count: usize) {
         need.piece(self.prefixes.growth(count));
         need.piece(session.tracks.as_ref().map_or(0, |tracks| tracks.prefixes.growth(count)));
     }
 
-    /// Keys in the table, entries over all of them, and prefixes.
+    /// The numbers of keys, of holders over all keys, and of prefixes.
     pub(crate) fn counts(&self) -> (usize, usize, usize) {
         (self.keys.len(), self.holders, self.prefixes.len())
     }
@@ -168,7 +170,7 @@ impl TrackingTable {
         self.limit = limit;
     }
 
-    /// About the memory of the table.
+    /// The approximate memory of the table.
     fn bytes(&self) -> usize {
         self.name_bytes + KEY_BYTES * self.keys.len() + size_of::<ClientRef>() * self.holders
     }
@@ -207,7 +209,7 @@ impl TrackingTable {
         }
     }
 
-    /// Remembers the keys that a session's command read, and ends what CLIENT CACHING said.
+    /// Records the keys that a session's command has read, and resets CLIENT CACHING.
     pub(super) fn remember_keys(
         &mut self,
         id: SessionId,
@@ -220,7 +222,7 @@ impl TrackingTable {
         let in_transaction = session.transaction.is_some();
         let Some(tracks) = session.tracks.as_deref_mut() else { return };
         let caching = tracks.caching;
-        // Inside MULTI what CLIENT CACHING said holds until EXEC is through.
+        // Inside MULTI, CLIENT CACHING stays in effect until EXEC has finished.
         if !in_transaction && !command.spec.name.starts_with("client|") {
             tracks.caching = false;
         }
@@ -238,7 +240,7 @@ impl TrackingTable {
                 return;
             }
             let key = args.at(at);
-            // Keys are pushed out only between commands, and a script can read any number of them.
+            // Keys are evicted only between commands, and a script can read any number of them.
             self.has_overflowed |= self.bytes() / 2 > self.max_bytes || !has_room_for(key, memory.usage());
             if self.has_overflowed {
                 return;
@@ -273,11 +275,11 @@ impl TrackingTable {
     }
 }
 
-/// What a message names.
+/// The keys that a message invalidates.
 enum Named<'a> {
     Key(&'a [u8]),
     Keys(&'a [&'a [u8]]),
-    /// All keys: everything was flushed.
+    /// All keys, after a flush or an overflow of the table.
     All,
 }
 
@@ -315,7 +317,7 @@ impl Engine {
         }
     }
 
-    /// Tells everybody that all keys are gone.
+    /// Invalidates all keys for every tracking client, and empties the table.
     pub(super) fn invalidate_all(&mut self) {
         let trackers: Vec<ClientRef> = self
             .sessions
@@ -329,7 +331,7 @@ impl Engine {
         self.tracking.clear_keys();
     }
 
-    /// Tells those who track prefixes what has changed under them since the last time.
+    /// Sends BCAST clients the keys that changed since the last call. Invalidates all keys if the table has overflowed.
     pub(super) fn broadcast_changes(&mut self) {
         if std::mem::take(&mut self.tracking.has_overflowed) {
             self.tracking.prefixes.values_mut().for_each(|state| state.changed.clear());
@@ -360,7 +362,7 @@ impl Engine {
         }
     }
 
-    /// Pushes keys out of a table that holds more than it may.
+    /// Evicts and invalidates random keys if the table is over its limit.
     pub(super) fn limit_tracking(&mut self) {
         let limit = self.memory.usage().map_or(usize::MAX, |usage| usage.limit);
         let maxmemory = if self.memory.limit() > 0 { self.memory.limit().saturating_mul(2) } else { usize::MAX };
@@ -382,7 +384,7 @@ impl Engine {
         }
     }
 
-    /// Sends a message to a session that tracks, or to whom it redirects.
+    /// Sends an invalidation message to a tracking client, or to the client that it redirects to.
     fn send_tracking(&mut self, holder: ClientRef, named: Named) {
         let Some(tracks) = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref()) else { return };
         let redirect = tracks.redirect;

@@ -1,4 +1,4 @@
-//! MULTI, EXEC, DISCARD, WATCH, UNWATCH.
+//! Transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH, and the table of watched keys.
 
 use super::call::OnWait;
 use super::memory::has_room_for_reply;
@@ -81,13 +81,14 @@ fn watch(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Text("ERR WATCH inside MULTI is not allowed"));
     }
     let db = engine.sessions.caller(call.session).db;
-    // Short keys take many times their length, which is all that admission has made room for.
+    // Admission has checked memory only for the length of the keys, but watching a short key takes many times that.
     if !is_room_for(call.args.iter_from(1).map(registration_bytes).fold(0, usize::saturating_add)) {
         return Err(Fault::NO_MEMORY);
     }
     engine.watches.seed = engine.keyspace.seed;
     for key in call.args.iter_from(1) {
-        // A key that is due but still there counts as gone already: its removal later is no change.
+        // An expired key that is still in memory counts as deleted, so its later removal does not abort the
+        // transaction.
         let is_hidden = engine.keyspace.keys(db).expire_or_hide(key);
         engine.settle_changes();
         let session = engine.sessions.get_mut(call.session).expect("the caller is open");
@@ -166,7 +167,7 @@ impl Keyed for WatchedKey {
 /// The sessions that WATCH each key. Mirrors the `watched` list of each session. Only WATCH copies a name.
 #[derive(Default)]
 pub(super) struct Watches {
-    /// Created on first use, because the seed may not be known when the engine is.
+    /// Created on first use, because the seed may not be known when the engine is created.
     keys: Option<Dict<WatchedKey>>,
     /// The number of watched keys. A name counts once for each database.
     len: usize,

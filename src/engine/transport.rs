@@ -1,10 +1,10 @@
-//! The calls with which a host hands in the bytes of a session, and confirms the bytes that it has sent.
+//! The calls with which a host passes in a session's input, and confirms the output that it has sent.
 
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
 
 impl Engine {
-    /// Hands in bytes that a session's client sent. Whole requests are run, the rest is kept.
+    /// Receives bytes from a session's connection. Runs the complete requests and buffers the rest.
     pub fn receive(&mut self, id: SessionId, input: &[u8]) {
         let now = self.keyspace.now();
         self.metrics.stats.turns[0] += 1;
@@ -72,7 +72,8 @@ impl Engine {
         resume
     }
 
-    /// A session's host is there: it gets what it waits for, if that has come, or is told that its time is up.
+    /// Polls for the reply of a blocked session whose host may disappear without notice. Such a session is served, or
+    /// timed out, only here.
     pub fn ask_again(&mut self, id: SessionId) {
         let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
         let (db, deadline) = (blocked.db, blocked.wait.deadline);

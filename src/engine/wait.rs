@@ -1,4 +1,4 @@
-//! WAIT and WAITAOF: a client's writes are acknowledged by replicas, as they say themselves, and by the own log when it is
+//! WAIT and WAITAOF, which block until replicas have acknowledged a client's writes, or the local log has made them
 //! durable.
 
 use super::blocking::AckWait;
@@ -33,10 +33,10 @@ crate::commands! {
     }
 }
 
-/// The `kind` of these waits.
+/// The `kind` of a command that is blocked on acknowledgements.
 const ACKNOWLEDGED: &str = "acknowledged";
 
-/// Reads a time-out in milliseconds: the deadline, none for 0.
+/// Parses a timeout in milliseconds, and returns the deadline. A timeout of 0 has none.
 fn deadline(text: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     let millis = parse_i64(text).ok_or(Fault::Text("ERR timeout is not an integer or out of range"))?;
     if millis < 0 {
@@ -96,7 +96,7 @@ fn block(
 ) -> Handled {
     let all_written = engine.replication.written();
     let session = engine.sessions.caller(call.session);
-    // An in-process client waits on another session than the one that wrote.
+    // An in-process client blocks on a different session from the one that wrote, so it waits for all writes.
     let offset = if session.internal { all_written } else { session.written };
     let wait = AckWait { session: call.session, replicas, offset, logs };
     let cannot_block = session.transaction.is_some();

@@ -1,4 +1,4 @@
-//! Ends the waits of blocked commands: with a reply, at their timeout, or by running them again.
+//! Unblocks clients: with a given reply, at their timeout, or by running their commands again.
 
 use crate::engine::call::OnWait;
 use crate::engine::session::Blocked;
@@ -6,7 +6,7 @@ use crate::engine::{Engine, SessionId, Sessions, Waits};
 use crate::resp::{join, Fault, Reply};
 
 impl Waits {
-    /// The next session whose wait has timed out. The caller must end that wait before it asks again.
+    /// The next blocked session that has timed out. The caller must unblock it before calling this again.
     pub(in crate::engine) fn next_timed_out(&mut self, sessions: &mut Sessions, now: i64) -> Option<SessionId> {
         loop {
             let &(deadline, id) = self.deadlines.first()?;
@@ -40,7 +40,8 @@ impl Engine {
         self.sessions.resume(id);
     }
 
-    /// Ends a wait with what its time-out answers, and goes on with the session's input later.
+    /// Unblocks a session with its timeout reply, or with the current counts for WAIT and WAITAOF. Its buffered input
+    /// runs later.
     pub(in crate::engine) fn time_out(&mut self, id: SessionId) {
         self.shared.save_session(&self.sessions, &self.memory, id);
         let Some(blocked) = self.sessions.get(id).and_then(|session| session.blocked.as_ref()) else { return };
@@ -53,7 +54,8 @@ impl Engine {
         });
     }
 
-    /// Ends the waits for what has been acknowledged; of those who ask by themselves only that of `asking`.
+    /// Unblocks each WAIT and WAITAOF that has enough acknowledgements. A session that polls for its reply is served
+    /// only if it is `asking`.
     pub(in crate::engine) fn serve_acknowledged(&mut self, asking: Option<SessionId>) {
         for awaited in self.waits.ack_waits() {
             let id = awaited.session;
@@ -66,7 +68,7 @@ impl Engine {
         }
     }
 
-    /// Runs the waiting commands of written keys again, until no key is left that could serve somebody.
+    /// Retries the commands that are blocked on written keys, until no key is ready.
     #[inline(always)]
     pub(in crate::engine) fn serve_waits(&mut self) {
         if !self.waits.ready.is_empty() {
@@ -98,7 +100,7 @@ impl Engine {
         }
     }
 
-    /// Runs a session's waiting command again if `key` is what it waits for.
+    /// Retries a session's blocked command if `key` has the type that it needs, or if any change of the key wakes it.
     pub(in crate::engine) fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
         let Some(session) = self.sessions.get(id) else { return };
         let Some(blocked) = &session.blocked else { return };

@@ -6,7 +6,8 @@ use crate::engine::session::registration_bytes;
 use crate::engine::{Engine, SessionId};
 
 impl Engine {
-    /// Sends a message to everybody who listens to `channel`, by name or by pattern; how many received it.
+    /// Sends a message to the subscribers of `channel` and of the patterns that match it. Returns the number of
+    /// receivers.
     pub(in crate::engine) fn publish(&mut self, channel: &[u8], message: &[u8]) -> usize {
         if self.shared.is_enabled() {
             self.effects.record_message([b"PUBLISH", channel, message]);
@@ -26,7 +27,7 @@ impl Engine {
         }
     }
 
-    /// Sends a message to everybody who listens to a shard channel; how many received it.
+    /// Sends a message to the subscribers of a shard channel. Returns the number of receivers.
     pub(in crate::engine) fn publish_to_shard(&mut self, channel: &[u8], message: &[u8]) -> usize {
         if self.shared.is_enabled() {
             self.effects.record_message([b"SPUBLISH", channel, message]);
@@ -34,7 +35,7 @@ impl Engine {
         self.deliver(Kind::Shard, channel, &[b"smessage", channel, message])
     }
 
-    /// Ends all subscriptions to a shard channel, and tells who had them.
+    /// Removes all subscriptions to a shard channel, and sends `sunsubscribe` to each subscriber.
     pub(in crate::engine) fn end_shard_channel(&mut self, name: &[u8]) {
         let listeners = self.subscriptions.shard_channels.get(name);
         let listeners: Vec<SessionId> = listeners.map(|ids| ids.iter().copied().collect()).unwrap_or_default();
@@ -55,7 +56,7 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// Writes a push to everybody who listens to `name`.
+    /// Writes a push to each subscriber of `name` that may receive it. Returns their number.
     fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
         let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
         let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
