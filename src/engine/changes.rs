@@ -43,7 +43,7 @@ impl Engine {
             if tracks && !whole {
                 let by = self.sessions.current();
                 self.tracking.record_change(&self.memory, &name.1, by);
-                self.tell_holders(&name.1, by);
+                self.invalidate_key(&name.1, by);
             }
             self.waits.written(name.0, &name.1);
             self.watches.key_changed(name.0, &name.1, &self.keyspace, &mut self.sessions);

@@ -151,7 +151,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             }
             let port = parse_i64(args.at(3)).and_then(|port| u16::try_from(port).ok()).filter(|&port| port > 0);
             let port = port.ok_or(Fault::Text("ERR Invalid TCP port specified"))?;
-            return Ok(engine.sessions.ask_elsewhere(
+            return Ok(engine.sessions.query_remote(
                 &mut engine.metrics,
                 call.session,
                 args.at(2),

@@ -46,7 +46,7 @@ pub(super) fn of_all(space: &Keyspace) -> Digest {
         for entry in database.iter() {
             let mut digest = Digest::default();
             digest.mix(entry.key());
-            take_value(&mut digest, entry);
+            mix_value(&mut digest, entry);
             all.join(&digest.0);
         }
     }
@@ -56,7 +56,7 @@ pub(super) fn of_all(space: &Keyspace) -> Digest {
 /// The digest of a key's value, and of whether it has a TTL. O(bytes).
 pub(super) fn of_value(entry: &Entry) -> Digest {
     let mut digest = Digest::default();
-    take_value(&mut digest, entry);
+    mix_value(&mut digest, entry);
     digest
 }
 
@@ -70,7 +70,7 @@ fn score_text(score: f64) -> Vec<u8> {
     text
 }
 
-fn take_value(digest: &mut Digest, entry: &Entry) {
+fn mix_value(digest: &mut Digest, entry: &Entry) {
     let kind = |digest: &mut Digest, number: u32| digest.mix(&number.to_be_bytes());
     match entry.value() {
         ValueRef::Str(text) => {

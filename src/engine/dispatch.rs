@@ -43,11 +43,11 @@ impl Engine {
                 self.run_plain(id, command, args, out);
                 true
             }
-            _ => self.run_gated(id, args, out),
+            _ => self.run_with_admission(id, args, out),
         }
     }
 
-    /// The fast path. It is equivalent to [`Engine::run_gated`] for a command that is exempt from admission.
+    /// The fast path: the equivalent of [`Engine::run_with_admission`] for a command that is exempt from admission.
     #[inline(never)]
     pub(super) fn run_plain(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) {
         let now = self.keyspace.now();
@@ -71,7 +71,7 @@ impl Engine {
     }
 
     #[inline(never)]
-    fn run_gated(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
+    fn run_with_admission(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
         if self.pauses.is_active() {
             self.expire_pauses();
         }

@@ -30,10 +30,10 @@ pub struct EffectStream {
     /// The nesting depth of open units. Nested units are merged into the outermost one.
     depth: u32,
     /// The readers that have begun the open unit, because it has effects for them: [`LOG`] and [`REPLICAS`].
-    told: u8,
+    begun: u8,
     /// The readers that `redis.set_repl` has muted. They still receive expirations and evictions.
-    deaf: u8,
-    host: Option<Kept>,
+    muted: u8,
+    host: Option<HostBuffer>,
     sink: Option<Rc<dyn EffectSink>>,
 }
 
@@ -51,7 +51,7 @@ impl EffectStream {
     /// The bytes of the effects that the host has not taken. They do not count towards `maxmemory`, because each
     /// eviction would add an effect and so cause more evictions.
     pub(crate) fn bytes(&self) -> usize {
-        self.host.as_ref().map_or(0, |kept| kept.bytes)
+        self.host.as_ref().map_or(0, |buffer| buffer.bytes)
     }
 
     /// Whether the host takes the effects.
@@ -66,21 +66,21 @@ impl EffectStream {
 
     /// The effects since the last call, in units, unless a sink has received them.
     pub fn take(&mut self) -> Vec<Unit> {
-        let Some(kept) = &mut self.host else { return Vec::new() };
-        kept.bytes = 0;
-        std::mem::take(&mut kept.units)
+        let Some(buffer) = &mut self.host else { return Vec::new() };
+        buffer.bytes = 0;
+        std::mem::take(&mut buffer.units)
     }
 
     /// Adds a PUBLISH or SPUBLISH command to the effects that the host takes. No other reader sees it.
     pub(super) fn record_message(&mut self, words: [&[u8]; 3]) {
-        let Some(kept) = &mut self.host else { return };
-        let is_own_unit = kept.open.is_none();
+        let Some(buffer) = &mut self.host else { return };
+        let is_own_unit = buffer.open.is_none();
         if is_own_unit {
-            kept.begin(self.last + 1, 0);
+            buffer.begin(self.last + 1, 0);
         }
-        kept.effect(0, Words::Borrowed(&words));
+        buffer.effect(0, Words::Borrowed(&words));
         if is_own_unit {
-            kept.end();
+            buffer.end();
         }
     }
 
@@ -96,7 +96,7 @@ impl EffectStream {
 
     /// Whether every recorded effect belongs to a complete unit.
     pub(super) fn is_between_effects(&self) -> bool {
-        self.told == 0
+        self.begun == 0
     }
 
     /// Matches a call of [`EffectStream::begin_unit`]. The outermost call completes the unit.
@@ -109,17 +109,17 @@ impl EffectStream {
 
     /// Completes the open unit for all readers now. Its remaining effects form a new unit.
     pub(super) fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
-        let told = std::mem::take(&mut self.told);
-        if told != 0 {
+        let begun = std::mem::take(&mut self.begun);
+        if begun != 0 {
             readers(&mut persist.log.buffer, &mut self.host, replication)
-                .filter(|(who, _)| told & who != 0)
+                .filter(|(group, _)| begun & group != 0)
                 .for_each(|(_, reader)| reader.end());
         }
     }
 
     /// Hides the following changes from these readers, and returns the readers that were muted before.
     pub(super) fn mute(&mut self, readers: u8) -> u8 {
-        std::mem::replace(&mut self.deaf, readers)
+        std::mem::replace(&mut self.muted, readers)
     }
 
     /// Continues the numbering of a log that was loaded from a store.
@@ -136,14 +136,14 @@ impl EffectStream {
 
 /// Units that the host has not taken yet.
 #[derive(Default)]
-struct Kept {
+struct HostBuffer {
     units: Vec<Unit>,
     open: Option<Unit>,
     bytes: usize,
     sink: Option<Rc<dyn EffectSink>>,
 }
 
-impl EffectReader for Kept {
+impl EffectReader for HostBuffer {
     fn begin(&mut self, first: u64, _time: i64) {
         self.open = Some(Unit { first, effects: Vec::new() });
     }
@@ -173,7 +173,7 @@ impl EffectReader for Kept {
 /// All active readers, each with its group: [`LOG`] or [`REPLICAS`].
 fn readers<'a>(
     log: &'a mut Option<LogBuffer>,
-    host: &'a mut Option<Kept>,
+    host: &'a mut Option<HostBuffer>,
     replication: &'a mut Replication,
 ) -> impl Iterator<Item = (u8, &'a mut dyn EffectReader)> {
     let log = log.as_mut().map(|log| (LOG, log as &mut dyn EffectReader));
@@ -187,7 +187,7 @@ impl Engine {
         match wanted {
             true => {
                 let EffectStream { host, sink, .. } = &mut self.effects;
-                host.get_or_insert_with(|| Kept { sink: sink.clone(), ..Kept::default() });
+                host.get_or_insert_with(|| HostBuffer { sink: sink.clone(), ..HostBuffer::default() });
             }
             false => self.effects.host = None,
         }
@@ -206,12 +206,12 @@ impl Engine {
     #[inline(never)]
     pub(super) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
         // Engines that share a log would diverge if a script could hide its writes.
-        let deaf = if self.shared.is_enabled() { 0 } else { self.effects.deaf };
+        let muted = if self.shared.is_enabled() { 0 } else { self.effects.muted };
         let changes = &mut self.keyspace.changes;
-        if deaf == LOG | REPLICAS {
+        if muted == LOG | REPLICAS {
             changes.effects.clear();
         }
-        let args = args.filter(|_| deaf != LOG | REPLICAS).filter(|_| changes.effects.is_empty());
+        let args = args.filter(|_| muted != LOG | REPLICAS).filter(|_| changes.effects.is_empty());
         let (removals, own) = (changes.removals.len(), changes.effects.len() + args.is_some() as usize);
         if removals + own == 0 {
             return;
@@ -222,42 +222,42 @@ impl Engine {
             self.persist.quota.break_log();
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_on() {
-            self.persist.file_changes(&mut self.keyspace, &self.table, db, args, deaf & LOG != 0);
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, args, muted & LOG != 0);
         }
         if removals > 0 {
             self.make_room_for_removals(args);
         }
         let now = self.keyspace.now();
         let (changes, stream) = (&mut self.keyspace.changes, &mut self.effects);
-        let mut told = stream.told;
-        for (who, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
-            let hears = deaf & who == 0;
-            if !hears && removals == 0 {
+        let mut begun = stream.begun;
+        for (group, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
+            let is_unmuted = muted & group == 0;
+            if !is_unmuted && removals == 0 {
                 continue;
             }
-            if stream.told & who == 0 {
+            if stream.begun & group == 0 {
                 reader.begin(stream.last + 1, now);
             }
-            told |= who;
-            for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| hears)) {
+            begun |= group;
+            for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| is_unmuted)) {
                 reader.effect(effect.db, Words::Made(&effect.argv));
             }
             // The arguments are passed by reference, so a plain SET is copied only once for the log.
-            if let Some(args) = args.filter(|_| hears) {
+            if let Some(args) = args.filter(|_| is_unmuted) {
                 reader.effect(db, args);
             }
             if stream.depth == 0 {
                 reader.end();
             }
         }
-        stream.told = if stream.depth == 0 { 0 } else { told };
-        stream.last += (removals + if deaf & LOG == 0 { own } else { 0 }) as u64;
+        stream.begun = if stream.depth == 0 { 0 } else { begun };
+        stream.last += (removals + if muted & LOG == 0 { own } else { 0 }) as u64;
         // Expirations and evictions do not count as the client's own writes.
         let is_own = args.is_some() || !changes.effects.is_empty();
         changes.removals.clear();
         changes.removed_bytes = 0;
         changes.effects.clear();
-        let logs = self.persist.log.is_on() && (removals > 0 || deaf & LOG == 0);
+        let logs = self.persist.log.is_on() && (removals > 0 || muted & LOG == 0);
         if logs {
             self.persist.effects_added(now);
         }

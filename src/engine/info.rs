@@ -17,10 +17,10 @@ const SAMPLE: usize = 500;
 const MAX_VISITS: usize = 5000;
 
 /// A section's name, its title, whether it is shown by default, and the function that writes it.
-type Described = (&'static str, &'static str, bool, fn(&Engine, &mut Section));
+type SectionSpec = (&'static str, &'static str, bool, fn(&Engine, &mut Section));
 
 /// The sections in the order in which they are shown.
-const SECTIONS: &[Described] = &[
+const SECTIONS: &[SectionSpec] = &[
     ("server", "Server", true, server),
     ("clients", "Clients", true, clients),
     ("memory", "Memory", true, super::memory::info),
@@ -37,7 +37,7 @@ const SECTIONS: &[Described] = &[
 ];
 
 /// Placeholder fields by section, for features that this engine lacks. Values from the host override them.
-const ABSENT: &[(&str, &str)] = &[
+const PLACEHOLDERS: &[(&str, &str)] = &[
     (
         "server",
         "redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 os:WebAssembly monotonic_clock:host multiplexing_api:host \
@@ -86,7 +86,7 @@ impl Engine {
                 let _ = write!(text.0, "# {title}\r\n");
                 let start = text.0.len();
                 write(self, &mut text);
-                add_absent(self.config.host(), name, start, &mut text.0);
+                add_missing_fields(self.config.host(), name, start, &mut text.0);
             }
         }
         text.0
@@ -355,13 +355,13 @@ fn keyspace(engine: &Engine, text: &mut Section) {
 
 /// Appends the host's fields and then the placeholders to the section that begins at `start`, skipping fields that it
 /// already has.
-fn add_absent(host: &dyn Host, section: &str, start: usize, text: &mut String) {
-    let Some((_, fields)) = ABSENT.iter().find(|(name, _)| *name == section) else { return };
-    let told = host.info(section);
+fn add_missing_fields(host: &dyn Host, section: &str, start: usize, text: &mut String) {
+    let Some((_, fields)) = PLACEHOLDERS.iter().find(|(name, _)| *name == section) else { return };
+    let from_host = host.info(section);
     // Many clients send INFO when they connect, so each line is parsed only once.
     let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
     let mut known: Vec<String> = text[start..].lines().map(name).collect();
-    for line in told.iter().map(String::as_str).chain(fields.split(' ')) {
+    for line in from_host.iter().map(String::as_str).chain(fields.split(' ')) {
         let name = name(line);
         if !known.contains(&name) {
             let _ = write!(text, "{line}\r\n");

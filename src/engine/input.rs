@@ -89,7 +89,7 @@ impl Engine {
             false => engine.make_piece_for_input(held + more, size),
         };
         if !(grow(self) || make_room(self) && grow(self) || grow_urgently(self)) {
-            return self.pass_over(id, rest);
+            return self.discard_request(id, rest);
         }
         let Some(session) = self.sessions.get_mut(id) else { return false };
         session.pending.extend_from_slice(rest);
@@ -110,7 +110,7 @@ impl Engine {
     /// Discards a request that does not fit in memory, including the part that has yet to arrive, and replies with an
     /// OOM error. Closes the session instead if other input would be lost too. Always returns false.
     #[cold]
-    pub(super) fn pass_over(&mut self, id: SessionId, rest: &[u8]) -> bool {
+    pub(super) fn discard_request(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let Some(session) = self.sessions.get_mut(id) else { return false };
         // A link gets no error reply. It is closed, and the other server has to send everything again.
         let waits = session.link.is_some() || session.holds_input() || session.stalled;
@@ -180,7 +180,7 @@ impl Engine {
 
     /// Runs the complete requests at the start of `bytes`, and yields once they reach `max_bytes`. Returns the number
     /// of bytes consumed.
-    fn process(&mut self, id: SessionId, bytes: &[u8], most: usize) -> usize {
+    fn process(&mut self, id: SessionId, bytes: &[u8], max_bytes: usize) -> usize {
         let limits = self.keyspace.limits.bulk;
         let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
         let Some(mut parser) = session.parser.take() else { return bytes.len() };
@@ -203,7 +203,7 @@ impl Engine {
                 break;
             }
             let Some(session) = self.sessions.get_mut(id) else { break };
-            if at >= most && at < bytes.len() {
+            if at >= max_bytes && at < bytes.len() {
                 self.sessions.yield_turn(id);
                 break;
             }
@@ -349,10 +349,10 @@ impl Engine {
     #[cold]
     pub(in crate::engine) fn bound_sessions(&mut self) {
         let input = self.sessions.limits.all_input;
-        // `pass_over` can call this function again. Without a limit, that call cannot recurse once for each session.
+        // `discard_request` can call this function again. Lifting the limit prevents a recursion for each session.
         self.sessions.limits.all_input = usize::MAX;
         while let Some(id) = self.sessions.largest(input, Session::unprocessed) {
-            self.pass_over(id, &[]);
+            self.discard_request(id, &[]);
         }
         self.sessions.limits.all_input = input;
     }

@@ -10,7 +10,7 @@ use crate::resp::{Args, ReplyScanner};
 
 impl Sessions {
     /// Sends a command to another server over a new link, and blocks the caller until the reply arrives.
-    pub(super) fn ask_elsewhere(
+    pub(super) fn query_remote(
         &mut self,
         metrics: &mut Metrics,
         asker: SessionId,

@@ -276,7 +276,7 @@ impl Engine {
         self.keyspace.changes.record_events = match self.shared.is_passive() {
             // The log carries the notifications, for the subscribers of every engine.
             true => 0,
-            false => self.subscriptions.heard_events(self.shared.is_enabled()),
+            false => self.subscriptions.subscribed_events(self.shared.is_enabled()),
         };
     }
 }

@@ -142,14 +142,14 @@ crate::commands! {
     }
 }
 
-type Listeners = OrderedMap<Box<[u8]>, OrderedSet<SessionId>>;
+type Subscribers = OrderedMap<Box<[u8]>, OrderedSet<SessionId>>;
 
 /// The subscribers of each channel, pattern and shard channel.
 #[derive(Default)]
 pub(crate) struct Subscriptions {
-    channels: Listeners,
-    patterns: Listeners,
-    shard_channels: Listeners,
+    channels: Subscribers,
+    patterns: Subscribers,
+    shard_channels: Subscribers,
     /// `notify-keyspace-events`: the classes of events, and the kinds of channels that they go to.
     pub(super) notify: u32,
     /// The sum of [`registration_bytes`] over all subscriptions.
@@ -187,7 +187,7 @@ impl Subscriptions {
         (self.channels.len(), self.patterns.len(), self.shard_channels.len())
     }
 
-    fn of(&self, kind: Kind) -> &Listeners {
+    fn of(&self, kind: Kind) -> &Subscribers {
         match kind {
             Kind::Channel => &self.channels,
             Kind::Pattern => &self.patterns,
@@ -223,7 +223,7 @@ impl Subscriptions {
         }
     }
 
-    fn of_mut(&mut self, kind: Kind) -> &mut Listeners {
+    fn of_mut(&mut self, kind: Kind) -> &mut Subscribers {
         match kind {
             Kind::Channel => &mut self.channels,
             Kind::Pattern => &mut self.patterns,
@@ -242,7 +242,7 @@ impl Subscriptions {
     }
 
     /// The classes of events that may have a subscriber, in this engine or, with `is_shared`, in another.
-    pub(crate) fn heard_events(&self, is_shared: bool) -> u32 {
+    pub(crate) fn subscribed_events(&self, is_shared: bool) -> u32 {
         let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | Class::SUBKEYS) != 0;
         if published && (is_shared || !self.is_empty()) {
             self.notify

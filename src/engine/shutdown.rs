@@ -211,7 +211,7 @@ mod tests {
     }
 
     /// Attaches a replica, makes a write that it has not acknowledged yet, and sends the SHUTDOWN command in `line`.
-    fn ending(net: &mut Net, line: &str) {
+    fn begin_shutdown(net: &mut Net, line: &str) {
         net.tell(1, "REPLICAOF host 0");
         net.pass(1);
         net.pass(1000);
@@ -220,9 +220,9 @@ mod tests {
     }
 
     #[test]
-    fn the_end_comes_when_replicas_have_what_was_written() {
+    fn shutdown_waits_for_replicas_to_catch_up() {
         let mut net = Net::new(2, 1);
-        ending(&mut net, "SHUTDOWN");
+        begin_shutdown(&mut net, "SHUTDOWN");
         assert_eq!(net.servers[0].may_end(), Some(false));
         assert_eq!(ask_master(&mut net, "SET a 2"), "", "nobody writes any more");
         net.settle();
@@ -231,21 +231,21 @@ mod tests {
     }
 
     #[test]
-    fn it_waits_for_so_long_at_most_and_not_where_it_is_to_come_now() {
+    fn shutdown_stops_waiting_at_the_timeout_and_now_skips_the_wait() {
         let mut net = Net::new(2, 2);
-        ending(&mut net, "SHUTDOWN");
+        begin_shutdown(&mut net, "SHUTDOWN");
         assert_eq!(net.servers[0].may_end(), Some(false));
         net.wait(0, 10_000);
         assert_eq!(net.servers[0].may_end(), Some(true));
         let mut net = Net::new(2, 3);
-        ending(&mut net, "SHUTDOWN NOW");
+        begin_shutdown(&mut net, "SHUTDOWN NOW");
         assert_eq!(net.servers[0].may_end(), Some(true));
     }
 
     #[test]
-    fn a_wait_that_is_called_off_lets_clients_write_again() {
+    fn an_aborted_shutdown_lets_clients_write_again() {
         let mut net = Net::new(2, 4);
-        ending(&mut net, "SHUTDOWN");
+        begin_shutdown(&mut net, "SHUTDOWN");
         assert_eq!(net.servers[0].may_end(), Some(false));
         assert_eq!(ask_master(&mut net, "SHUTDOWN ABORT"), "+OK\r\n");
         assert_eq!(net.heard(0), "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");

@@ -97,7 +97,7 @@ struct Slot {
     /// 0 in an empty slot.
     length: u8,
     /// Whether `word` and `length` identify the name without a full comparison. That holds for up to eight letters.
-    is_whole: bool,
+    is_exact: bool,
     /// An index into the commands.
     index: u16,
 }
@@ -125,7 +125,7 @@ impl Table {
     /// Indexes the result of [`List::finish`].
     pub fn new(commands: &'static [Command]) -> Self {
         // `Box::new` would build the array on the stack.
-        let empty = vec![Slot { word: 0, length: 0, is_whole: false, index: 0 }; SLOTS];
+        let empty = vec![Slot { word: 0, length: 0, is_exact: false, index: 0 }; SLOTS];
         let Ok(mut slots) = Box::<[Slot; SLOTS]>::try_from(empty) else { unreachable!() };
         for command in commands {
             let name = command.spec.name.as_bytes();
@@ -135,7 +135,7 @@ impl Table {
                 place += 1;
             }
             slots[place % SLOTS] =
-                Slot { word, length: name.len() as u8, is_whole: command.has_short_name, index: command.index };
+                Slot { word, length: name.len() as u8, is_exact: command.has_short_name, index: command.index };
         }
         Table { commands, slots, renamed: None }
     }
@@ -169,7 +169,7 @@ impl Table {
             }
             if slot.word == word && slot.length as usize == name.len() {
                 let command = &self.commands[slot.index as usize];
-                if slot.is_whole || command.spec.name.as_bytes().eq_ignore_ascii_case(name) {
+                if slot.is_exact || command.spec.name.as_bytes().eq_ignore_ascii_case(name) {
                     return Some(command);
                 }
             }

@@ -66,7 +66,7 @@ crate::commands! {
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
 /// The number of keys to evict from a full table before one command. It is multiplied by `found_full`.
-const EVICTIONS: usize = 100;
+const EVICTIONS_PER_ROUND: usize = 100;
 
 /// The table may take this fraction of `memoryLimit`, and twice that fraction of `maxmemory`.
 const MEMORY_SHARE: usize = 16;
@@ -276,21 +276,21 @@ impl TrackingTable {
 }
 
 /// The keys that a message invalidates.
-enum Named<'a> {
+enum Invalidated<'a> {
     Key(&'a [u8]),
     Keys(&'a [&'a [u8]]),
     /// All keys, after a flush or an overflow of the table.
     All,
 }
 
-fn write_named(reply: &mut Reply, named: &Named) {
-    match named {
-        Named::All => reply.null(),
-        Named::Key(key) => {
+fn write_invalidated(reply: &mut Reply, invalidated: &Invalidated) {
+    match invalidated {
+        Invalidated::All => reply.null(),
+        Invalidated::Key(key) => {
             reply.array(1);
             reply.bulk(key);
         }
-        Named::Keys(keys) => {
+        Invalidated::Keys(keys) => {
             reply.array(keys.len());
             keys.iter().for_each(|key| reply.bulk(key));
         }
@@ -304,7 +304,7 @@ fn live(sessions: &Sessions, client: ClientRef) -> Option<&Session> {
 
 impl Engine {
     /// Sends an invalidation to the clients that have read `key`. `by` is the client that changed it.
-    pub(super) fn tell_holders(&mut self, key: &[u8], by: Option<ClientRef>) {
+    pub(super) fn invalidate_key(&mut self, key: &[u8], by: Option<ClientRef>) {
         let Some(entry) = self.tracking.keys.remove(key) else { return };
         self.tracking.holders -= entry.holders.len();
         self.tracking.name_bytes -= key.len();
@@ -312,7 +312,7 @@ impl Engine {
             let tracks = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref());
             let own = by == Some(holder);
             if tracks.is_some_and(|tracks| !(tracks.bcast || tracks.noloop && own)) {
-                self.send_tracking(holder, Named::Key(key));
+                self.send_tracking(holder, Invalidated::Key(key));
             }
         }
     }
@@ -326,7 +326,7 @@ impl Engine {
             .map(|(id, session)| ClientRef { session: id, client: session.client_id })
             .collect();
         for holder in trackers {
-            self.send_tracking(holder, Named::All);
+            self.send_tracking(holder, Invalidated::All);
         }
         self.tracking.clear_keys();
     }
@@ -356,7 +356,7 @@ impl Engine {
                 let others = changed.iter().filter(|(_, by)| !(noloop && **by == Some(holder)));
                 let keys: Vec<&[u8]> = others.map(|(key, _)| &**key).collect();
                 if !keys.is_empty() {
-                    self.send_tracking(holder, Named::Keys(&keys));
+                    self.send_tracking(holder, Invalidated::Keys(&keys));
                 }
             }
         }
@@ -373,10 +373,10 @@ impl Engine {
             return;
         }
         table.found_full += 1;
-        for _ in 0..EVICTIONS.saturating_mul(self.tracking.found_full) {
+        for _ in 0..EVICTIONS_PER_ROUND.saturating_mul(self.tracking.found_full) {
             let table = &mut self.tracking;
             let Some(key) = table.keys.random(&mut table.rng).map(|entry| entry.key.clone()) else { break };
-            self.tell_holders(&key, None);
+            self.invalidate_key(&key, None);
             if !self.tracking.is_over_limit() {
                 self.tracking.found_full = 0;
                 return;
@@ -385,7 +385,7 @@ impl Engine {
     }
 
     /// Sends an invalidation message to a tracking client, or to the client that it redirects to.
-    fn send_tracking(&mut self, holder: ClientRef, named: Named) {
+    fn send_tracking(&mut self, holder: ClientRef, invalidated: Invalidated) {
         let Some(tracks) = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref()) else { return };
         let redirect = tracks.redirect;
         let target = redirect.unwrap_or(holder);
@@ -416,7 +416,7 @@ impl Engine {
                 reply.bulk(b"message");
                 reply.bulk(CHANNEL);
             }
-            write_named(reply, &named);
+            write_invalidated(reply, &invalidated);
         });
     }
 }
