@@ -1,4 +1,4 @@
-//! What CLUSTER tells: the map, the nodes, the keys of a slot.
+//! The read-only CLUSTER subcommands, which report the slot map, the nodes and the keys of a slot.
 
 use super::bus::host;
 use super::require;
@@ -145,7 +145,7 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Names of a node beside the one by which clients are to call it.
+/// The IP address and hostname of a node, except the one that is its preferred endpoint.
 fn other_names(cluster: &Cluster, node: &Node) -> Vec<(&'static str, String)> {
     let (kind, hostname) = (cluster.settings.endpoint, cluster.hostname_of(node));
     let mut names = Vec::new();
@@ -191,7 +191,8 @@ fn serving<'a>(cluster: &'a Cluster, master: &'a Node) -> impl Iterator<Item = &
 pub(super) fn slots(engine: &mut Engine, mut call: Call) -> Handled {
     engine.inform_cluster();
     let cluster = require(engine)?;
-    // Who has met nobody does not know its address. The caller does, and some clients pass over a node that has none.
+    // A node that has met no other does not know its own address, and some clients skip a node without one. Use the
+    // address that the client connected to.
     let here = engine.sessions.get(call.session).map_or("", |session| host(&session.local_address));
     let mut owned: Vec<((u16, u16), &Node)> =
         cluster.nodes().iter().flat_map(|node| ranges(node).into_iter().map(move |range| (range, node))).collect();

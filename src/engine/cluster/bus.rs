@@ -1,4 +1,5 @@
-//! Carries out what the cluster's state machine wants: links, replication, keys, `nodes.conf`.
+//! Connects the cluster's state machine to the engine. Passes it bus packets and timer ticks, loads and saves
+//! `nodes.conf`, and carries out its actions on links, replication and keys.
 
 use super::ClusterNode;
 use crate::bytes::crc16::SLOTS;
@@ -19,12 +20,13 @@ fn all_slots() -> SlotSet {
 }
 
 impl ClusterNode {
-    /// Whether [`Engine::join_cluster`] was called: before that it is not known who this node is, and nothing may be written.
+    /// Whether [`Engine::join_cluster`] has been called. Until then the node's identity is unknown, and `nodes.conf`
+    /// must not be written.
     fn has_joined(&self) -> bool {
         super::IS_HERE && self.state.as_ref().is_some_and(|cluster| cluster.me().port > 0 && !cluster.is_hosted())
     }
 
-    /// Whether it is not known yet which node this is, and whom it follows.
+    /// Whether this node has yet to learn its identity and its role from `nodes.conf`.
     pub(in crate::engine) fn is_joining(&self) -> bool {
         self.is_enabled() && !self.has_joined() && self.state.as_ref().is_some_and(|cluster| !cluster.is_hosted())
     }
@@ -33,20 +35,20 @@ impl ClusterNode {
         self.state.as_ref().filter(|_| self.has_joined()).map(|cluster| cluster.next_tick())
     }
 
-    /// How many links there are to other nodes.
+    /// The number of bus links to and from other nodes.
     pub(in crate::engine) fn node_links(&self) -> usize {
         let nodes = self.state.iter().flat_map(|cluster| cluster.nodes());
         nodes.map(|node| node.link.iter().count() + node.inbound.iter().count()).sum()
     }
 
-    /// A link to a node has ended.
+    /// Tells the state machine that a bus link has closed.
     pub(in crate::engine) fn lose_node(&mut self, id: SessionId) {
         if let Some(cluster) = self.state.as_mut().filter(|_| super::IS_HERE) {
             cluster.unlinked(id);
         }
     }
 
-    /// Writes `nodes.conf`; false where that fails.
+    /// Writes `nodes.conf`. Returns false if that fails.
     pub(super) fn save(&mut self, config: &Config) -> bool {
         let Some(text) = self.state.as_ref().map(|cluster| cluster.save()) else { return false };
         let Err(HostError::Failed(why)) = config.host().save_cluster(&text) else { return true };
@@ -60,14 +62,14 @@ impl ClusterNode {
         false
     }
 
-    /// What is in a slot. Costs a look at the 16 slots that share its segment.
+    /// The entries of a slot. This scans the slot's whole segment, which 16 slots share.
     pub(super) fn entries_of_slot<'a>(&self, keyspace: &'a Keyspace, slot: u16) -> impl Iterator<Item = &'a Entry> {
         let entries = keyspace.database(0).segment(slot as usize % SEGMENTS);
         let is_there = !self.drops_slot(slot);
         entries.filter(move |entry| is_there && key_slot(entry.key()) == slot)
     }
 
-    /// Makes this server a node of a cluster, or none; for its start.
+    /// Enables or disables cluster mode at startup.
     pub(in crate::engine) fn enable(
         &mut self,
         keyspace: &mut Keyspace,
@@ -105,8 +107,8 @@ impl ClusterNode {
 }
 
 impl Engine {
-    /// Takes the node's place in its cluster, where it has a `nodes.conf`: its host calls this once it can be reached. Does nothing for
-    /// who is no node.
+    /// Loads `nodes.conf`, if there is one, and joins the cluster. The host calls this once it is listening. Does
+    /// nothing outside cluster mode, or if the host manages the slots.
     pub fn join_cluster(&mut self) -> Result<(), String> {
         let number = |engine: &Self, name| {
             let text = engine.config.parameter(name).unwrap_or_default();
@@ -136,12 +138,12 @@ impl Engine {
         if self.cluster.state.as_ref().is_some_and(|cluster| cluster.me().is(flag::MASTER)) {
             self.settle_history();
         }
-        // What came here in a move that ended with this program.
+        // Delete the keys of any import that a restart has interrupted.
         self.cluster.drop_foreign(&all_slots());
         Ok(())
     }
 
-    /// Says that a session's other side is a node of the cluster: it came to the port of the bus.
+    /// Marks a session as a bus link, because it connected to the cluster bus port.
     pub fn accept_node(&mut self, id: SessionId) {
         let is_node = self.cluster.is_enabled();
         match self.sessions.get_mut(id).filter(|_| is_node) {
@@ -150,7 +152,7 @@ impl Engine {
         }
     }
 
-    /// Tells the state machine what time it is, and how the data stands.
+    /// Gives the state machine the current time and replication state.
     pub(super) fn inform_cluster(&mut self) {
         self.feed_followers();
         let facts = self.replication.facts(self.keyspace.now());
@@ -181,7 +183,7 @@ impl Engine {
         }
     }
 
-    /// Takes what another node sent.
+    /// Processes the complete packets in the input of a bus link.
     pub(in crate::engine) fn receive_from_node(&mut self, id: SessionId) {
         if !self.cluster.is_enabled() || self.scripts.is_running() {
             return;
@@ -205,7 +207,8 @@ impl Engine {
         }
     }
 
-    /// Does what the state machine wants. What it has to remember is written first: others may rely on it.
+    /// Carries out the state machine's pending actions. Its configuration is saved first, because other nodes may rely
+    /// on the messages that follow.
     pub(in crate::engine) fn settle_cluster(&mut self) {
         if !self.cluster.has_joined() {
             return;
@@ -231,7 +234,7 @@ impl Engine {
                 }
                 Action::Lead => {
                     self.follow_nobody();
-                    // What its master was being given of other nodes' slots.
+                    // Delete the keys of any import that the former master had not finished.
                     self.cluster.drop_foreign(&all_slots());
                 }
                 Action::Lost(slot) => self.cluster.drop_foreign(&SlotSet::from_iter([(slot, slot)])),

@@ -1,4 +1,4 @@
-//! What CLUSTER changes, and what a connection says of its next commands.
+//! The CLUSTER subcommands that change the cluster, and the connection flags ASKING, READONLY and READWRITE.
 
 use super::{read_slot, require, require_mut};
 use crate::bytes::number::parse_i64;
@@ -8,7 +8,7 @@ use crate::engine::{Call, Engine};
 use crate::resp::Fault;
 use std::net::IpAddr;
 
-/// Answers OK when the state machine's wishes have been carried out.
+/// Carries out the state machine's actions, and replies OK.
 fn done(engine: &mut Engine, mut call: Call) -> Handled {
     engine.settle_cluster();
     call.reply().ok();

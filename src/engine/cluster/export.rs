@@ -1,30 +1,37 @@
-//! Slots move to another engine as their keys are, not as a log: each key is sent as it stands, and again when it was written since.
+//! The source's side of a slot migration. It copies keys instead of replaying a log: each key is sent with its current
+//! value, and sent again if it is written afterwards.
 //!
 //! ```text
-//! here                                    there
-//! begin_export(slots) ─> id               begin_import_of_slots(slots) ─> id
-//! export_keys(id, 0, bytes)  ───────────> import_keys(id, batch 1)       the walk over all keys, then those written behind it
-//! export_keys(id, 1, bytes)  ───────────> import_keys(id, batch 2)       … while clients write here
-//! hold_slots(slots, true)                                                few are left: commands with keys of these slots wait
-//! export_keys(id, n, bytes)  ───────────> import_keys(id, the rest)      until left_to_export(id) is 0
-//!        whoever owns the map says that the slots are there now: set_slots at both, or the bus
-//! end_export(id)                          end_import_of_slots(id)
-//! drop_slots(slots), hold_slots(slots, false)                            those who waited are sent there
+//! source                                  target
+//! begin_export(slots) ─> id               begin_import(slots) ─> id
+//! export_keys(id, 0, bytes)  ───────────> import_keys(id, batch 1)    all keys, then those written since
+//! export_keys(id, 1, bytes)  ───────────> import_keys(id, batch 2)    … while clients write to the source
+//! hold_slots(slots, true)                                             few keys are left: commands on the slots wait
+//! export_keys(id, n, bytes)  ───────────> import_keys(id, the rest)   until left_to_export(id) is 0
+//!        the slots are assigned to the target, by set_slots on both sides or over the bus
+//! end_export(id)                          end_import(id)
+//! drop_slots(slots), hold_slots(slots, false)                         waiting commands are redirected
 //! ```
 //!
-//! - **Batches.** RESP commands, to be applied in order: `FLUSHDB` for all keys of these slots, which begins every export and follows a
-//!   FLUSHALL; `DEL key` for a key that is gone; the commands of `key_commands.rs` for one that is here. A large key spans
-//!   batches, and is sent again from its start if it is written meanwhile. Batches are not idempotent.
-//! - **Lost batches.** `export_keys` is told how many batches have arrived. Where that is one less than it made, it makes the last one again,
-//!   as the keys are now, each from its start. Any other number is refused: begin anew. A call that fails makes no batch and skips no key.
-//! - **Memory.** The names of the keys written since they were sent, each once, and those of the last batch.
-//! - **Ends.** Without a flip: `end_export`, `hold_slots(slots, false)`, and there `end_import_of_slots`, `drop_slots`. An export does not outlive its
-//!   engine. What was held is held again only if the host says so: it asks who owns the slots before it opens its doors.
-//! - **Held commands** wait on connections. A client in this program cannot wait: it is answered TRYAGAIN.
-//! - **`drop_slots`** deletes keys a slice at a time, without events; effects and replicas have the deletions. The slots may not be this node's.
-//! - **`set_slots`** hands in the map where no bus does: see [`SlotMap`]. The gate then answers CROSSSLOT, MOVED and CLUSTERDOWN.
+//! - **Batches** are RESP commands that must be applied in order. `FLUSHDB` deletes all keys of these slots; it
+//!   starts every export and follows a FLUSHALL. `DEL key` stands for a deleted key, and the commands of
+//!   `key_commands.rs` for an existing one. A large key spans batches, and is sent again from its start if it is
+//!   written meanwhile. Batches are not idempotent.
+//! - **Lost batches.** `export_keys` is told how many batches have arrived. If only the last one is missing, it sends
+//!   that batch's keys again, with their current values and each from its start. Any other number is an error, and the
+//!   migration must restart. A call that fails produces no batch and skips no key.
+//! - **Memory.** An export holds the names of the keys that were written after being sent, each once, and the names of
+//!   the keys in the last batch.
+//! - **Aborting.** Call `end_export` and `hold_slots(slots, false)` on the source, and `end_import` and `drop_slots` on
+//!   the target. Exports and holds do not survive a restart. The host must find out who owns the slots, and hold them
+//!   again if necessary, before it accepts clients.
+//! - **Held commands** wait if they came from a connection. An in-process client cannot wait, and gets TRYAGAIN.
+//! - **`drop_slots`** deletes keys incrementally, without keyspace events. The deletions are logged and replicated.
+//!   This node must not own the slots.
+//! - **`set_slots`** supplies the slot map if there is no cluster bus: see [`SlotMap`]. Commands are then routed as in
+//!   any cluster, with CROSSSLOT, MOVED and CLUSTERDOWN errors.
 //!
-//! No client reaches any of this by a command.
+//! These functions are for the host and for `moves.rs`. Clients cannot call them directly.
 
 use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
@@ -35,7 +42,7 @@ use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
 
-/// Keys that one batch looks at, at most, and that one slice deletes.
+/// The most keys that one batch examines, and that one step of dropping slots deletes.
 const LOOKS: usize = 10_000;
 const DELETED: usize = 500;
 
@@ -47,22 +54,22 @@ pub(in crate::engine) const HELD: Fault = Fault::Text("TRYAGAIN The slot is bein
 pub(super) const GONE: Fault = Fault::Text("ERR This slot migration has ended or lost keys in transit. Restart it");
 pub(super) const NO_CLUSTER: Fault = Fault::Text("ERR Cluster mode requires the full build of Cachelet");
 
-/// What is done about slots beside serving them.
+/// The state of the slots that are being exported, imported, held or dropped.
 #[derive(Default)]
 pub(super) struct Handover {
-    /// Commands with keys of these wait.
+    /// Commands on these slots must wait.
     held: Option<SlotSet>,
-    /// The keys of these are being deleted, and the segment that is next.
+    /// The slots whose keys are being deleted, and the next segment to process.
     dropped: Option<SlotSet>,
     next: usize,
     exports: Vec<Export>,
-    /// Of each import its slots, and how often databases had been emptied when it began.
+    /// For each import: its ID, its slots, and how many times databases had been flushed when it began.
     pub(super) imports: Vec<(u32, SlotSet, u32)>,
 }
 
 struct Export {
     id: ExportId,
-    /// How many batches it has made.
+    /// The number of batches produced so far.
     batches: u32,
     /// The position in the current key, if that is large and has been started.
     cursor: Option<KeyCursor>,
@@ -89,7 +96,8 @@ fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), usize> {
 }
 
 impl Handover {
-    /// Has the keys of some slots deleted. `dropped` is never an empty set: the search for its next segment would not end.
+    /// Schedules the keys of `slots` for deletion. `dropped` must never be an empty set, or the search for its next
+    /// segment would not end.
     pub(super) fn begin_dropping(&mut self, slots: &SlotSet) {
         if !slots.is_empty() {
             self.dropped.get_or_insert_default().set_all(slots, true);
@@ -103,7 +111,7 @@ impl Handover {
 }
 
 impl ClusterNode {
-    /// Begins to send the keys of some slots.
+    /// Starts an export of the keys of `slots`.
     pub fn begin_export(&mut self, keyspace: &mut Keyspace, slots: SlotSet) -> Result<ExportId, Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
@@ -142,7 +150,6 @@ impl ClusterNode {
         self.handover.exports.iter().find(|export| export.id == id).map_or(0, |export| export.wasted_batches)
     }
 
-    /// Ends an export.
     pub fn end_export(&mut self, keyspace: &mut Keyspace, id: ExportId) {
         self.handover.exports.retain(|export| export.id != id);
         keyspace.end_export(id);
@@ -174,7 +181,7 @@ impl ClusterNode {
         self.handover.held.as_ref().is_some_and(|held| held.has(slot))
     }
 
-    /// Deletes all keys of slots that are not this node's, a slice with each tick.
+    /// Deletes all keys of `slots`, some on each tick. Fails if this node owns any of the slots.
     pub fn drop_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
@@ -188,9 +195,9 @@ impl ClusterNode {
         Ok(())
     }
 
-    /// Deletes the keys of those among some slots that another node has, and that do not come here key by key.
+    /// Drops those of `slots` that another node owns, unless they are being imported key by key (SETSLOT IMPORTING).
     pub(super) fn drop_foreign(&mut self, slots: &SlotSet) {
-        // What a replica has is its master's.
+        // A replica leaves deletions to its master.
         let is_master = |cluster: &&crate::cluster::Cluster| super::IS_HERE && cluster.me().is(flag::MASTER);
         let Some(cluster) = self.state.as_deref().filter(is_master) else { return };
         let is_foreign =
@@ -199,18 +206,18 @@ impl ClusterNode {
         self.handover.begin_dropping(&foreign);
     }
 
-    /// Whether the keys of a slot are being deleted: they are there no more for who asks.
+    /// Whether the keys of a slot are being deleted. Clients no longer see such keys.
     pub(super) fn drops_slot(&self, slot: u16) -> bool {
         self.handover.dropped.as_ref().is_some_and(|dropped| dropped.has(slot))
     }
 
-    /// Whether slots are there whose keys are being deleted.
+    /// Whether the keys of any slot are being deleted.
     pub fn is_dropping(&self) -> bool {
         self.handover.dropped.is_some()
     }
 
-    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
-    /// has all, once the last batch is there.
+    /// Estimates the number of keys that remain to be sent. The rest of a large key counts as several. 0 means that the
+    /// target has all keys once the last batch has arrived.
     pub fn left_to_export(&self, keyspace: &Keyspace, scripts: &Scripts, id: ExportId) -> usize {
         let cursor = self.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
         let rest = cursor.filter(|_| keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
@@ -229,7 +236,7 @@ impl ClusterNode {
 }
 
 impl Engine {
-    /// Takes the map of slots from the host. It makes this engine a node of a cluster without a bus.
+    /// Sets the slot map from the host. This makes the engine a cluster node without a bus.
     pub fn set_slots(&mut self, map: &SlotMap) -> Result<(), Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
@@ -238,7 +245,7 @@ impl Engine {
             if (1..self.keyspace.databases()).any(|db| !self.keyspace.database(db).is_empty()) {
                 return Err(Fault::Text("ERR Cluster mode supports only database 0, but other databases contain keys"));
             }
-            // A store has its segments for all databases that there were.
+            // The other databases are not removed, because the store has segments for all of them.
             self.cluster.set_enabled(&mut self.keyspace, true, self.metrics.started_us());
             self.sessions.iter_mut().for_each(|session| session.db = 0);
         }
@@ -255,8 +262,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Appends about `most` bytes of commands to `out`, of which the other side has `arrived` batches; what is still to be sent then tells
-    /// [`ClusterNode::left_to_export`].
+    /// Appends the next batch, about `most` bytes of commands, to `out`. `arrived` is the number of batches that the
+    /// target has received. [`ClusterNode::left_to_export`] then reports how much remains.
     pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
         let index =
             self.cluster.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
@@ -274,7 +281,7 @@ impl Engine {
         // The target may end up as full as this node, and must then hold a batch and its copy in the log.
         let most = self.memory.usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
         let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
-        // What a script writes is whole when it ends.
+        // A script's writes are consistent only once it has ended.
         while out.len() - start < most && !self.scripts.is_running() {
             let key = match self.keyspace.next_to_export(id, &mut budget) {
                 None => break,
@@ -304,13 +311,13 @@ impl Engine {
         Ok(())
     }
 
-    /// Has commands with keys of these slots wait, or go on. So do writes that name no key, and scripts that may write.
+    /// Pauses or resumes commands on `slots`. Writes without keys, and scripts that may write, are paused as well.
     pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
         self.cluster.set_held(&mut self.sessions, slots, holds);
         self.finish();
     }
 
-    /// Deletes some keys of dropped slots; true while others are left.
+    /// Deletes some keys of dropped slots. Returns true if it should be called again.
     pub(in crate::engine) fn drop_some(&mut self) -> bool {
         let mut left = DELETED;
         while let Some(dropped) = self.cluster.handover.dropped.as_ref().filter(|_| super::IS_HERE && left > 0) {
@@ -323,7 +330,7 @@ impl Engine {
             if self.load_segment(segment).is_err() {
                 return false;
             }
-            // To look at a key costs less than to delete it.
+            // Scanning a key counts as a sixteenth of deleting one.
             let looked = self.keyspace.database(0).segment_len(segment) / 16;
             // A batch ends once it is full, or before a long name that there is no memory to copy.
             let mut copier = self.keyspace.changes.key_copier();
@@ -339,7 +346,7 @@ impl Engine {
         self.cluster.is_dropping()
     }
 
-    /// Deletes up to `most` keys of dropped slots out of a segment; how many.
+    /// Deletes up to `most` keys of dropped slots from a segment, and returns their number.
     fn drop_from(&mut self, segment: usize, most: usize) -> usize {
         let is_loaded = self.load_segment(segment).is_ok();
         let Some(dropped) = self.cluster.handover.dropped.as_mut().filter(|_| is_loaded) else { return 0 };
@@ -359,7 +366,7 @@ impl Engine {
         count
     }
 
-    /// Sees to it that nothing old is left in a slot that gets keys again.
+    /// Finishes dropping a slot at once, because it is about to receive keys again.
     pub(super) fn take_slot_back(&mut self, slot: u16) {
         if self.cluster.drops_slot(slot) {
             self.drop_from(slot as usize % SEGMENTS, usize::MAX);

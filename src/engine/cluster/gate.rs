@@ -1,4 +1,5 @@
-//! The gate of a cluster's node: a command whose keys are elsewhere is sent there.
+//! Routes commands by hash slot. A command that this node cannot serve gets a MOVED or ASK redirection, or a CROSSSLOT,
+//! TRYAGAIN or CLUSTERDOWN error.
 
 use super::ClusterNode;
 use crate::bytes::key_slot;
@@ -15,7 +16,7 @@ const UNSERVED: Fault = Fault::Text("CLUSTERDOWN Hash slot not served");
 const DOWN: Fault = Fault::Text("CLUSTERDOWN The cluster is down");
 const READS_ONLY: Fault = Fault::Text("CLUSTERDOWN The cluster is down and only accepts read commands");
 
-/// What was found out about the keys of a request.
+/// A summary of the keys of a request.
 #[derive(Default)]
 struct Keys {
     slot: Option<u16>,
@@ -48,21 +49,22 @@ impl Keys {
     }
 }
 
-/// Whether a command is about shard channels, which stand for no keys.
+/// Whether a command's key arguments are shard channels instead of keys.
 fn is_of_channels(spec: &Spec) -> bool {
     spec.has(flags::PUBSUB)
 }
 
-/// The error that sends a client to another node.
+/// Builds a MOVED or ASK redirection to `node`.
 fn elsewhere(cluster: &Cluster, word: &str, slot: u16, node: &Node) -> Fault {
     let port = if node.key == ME { cluster.announced_port() } else { node.port };
     let name = cluster.endpoint(node).unwrap_or_default();
-    // A host may have names of its own.
+    // A host that manages the slots may identify nodes by a name without a port.
     let port = if port == 0 && cluster.is_hosted() { String::new() } else { format!(":{port}") };
     Fault::made(format!("{word} {slot} {name}{port}"))
 }
 
-/// Where commands with these keys are served: here, or the error that says what to do.
+/// Checks that this node can serve the requests, and returns the slot of their keys, if any. The error is the reply for
+/// the client.
 fn route(
     cluster: &Cluster,
     keyspace: &mut Keyspace,
@@ -113,7 +115,7 @@ fn route(
 }
 
 impl ClusterNode {
-    /// Whether a command on data is served here for certain, as nearly all are that a client of a cluster sends.
+    /// The fast path of routing: whether this node can certainly serve a data command. If not, the full check decides.
     #[inline(never)]
     pub(in crate::engine) fn serves_locally(&self, session: &Session, command: &Command, args: Args) -> bool {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return false };
@@ -128,7 +130,7 @@ impl ClusterNode {
         is_one && first.is_none_or(|slot| cluster.is_mine(slot))
     }
 
-    /// Sends a command away whose keys are elsewhere.
+    /// Returns a redirection or another error if this node cannot serve the command's keys.
     pub(in crate::engine) fn check_slots(
         &self,
         keyspace: &mut Keyspace,
@@ -141,7 +143,7 @@ impl ClusterNode {
 
         let said = session.said;
         let (is_exec, is_inside) = (command.spec.name == "exec", session.transaction.is_some());
-        // It holds for the next command, or the next transaction.
+        // ASKING applies to the next command, or to the next transaction.
         session.said.asked = said.asking;
         session.said.asking = said.asking && (is_inside && !is_exec || command.spec.name == "multi");
         match session.transaction.as_ref().filter(|_| is_exec) {
@@ -191,7 +193,7 @@ impl ClusterNode {
 }
 
 impl Engine {
-    /// Sends those away who wait for keys, or listen to shard channels, that are served elsewhere now.
+    /// Redirects blocked clients, and ends shard channel subscriptions, for slots that this node no longer serves.
     pub(super) fn redirect_waiting(&mut self) {
         let serves = |cluster: &Cluster, name: &[u8]| {
             let owner = cluster.owner(key_slot(name)).map(|node| node.key);

@@ -26,7 +26,7 @@ struct Batch<'b> {
 }
 
 impl ClusterNode {
-    /// Begins to take keys of slots that are still another's.
+    /// Starts an import of slots that another node still owns, and returns its ID.
     pub fn begin_import(&mut self, keyspace: &Keyspace, slots: SlotSet) -> Result<u32, Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
@@ -37,7 +37,7 @@ impl ClusterNode {
         Ok(id)
     }
 
-    /// Ends an import: its keys stay.
+    /// Ends an import. The imported keys are not deleted.
     pub fn end_import(&mut self, id: u32) {
         self.handover.imports.retain(|import| import.0 != id);
     }
@@ -47,7 +47,7 @@ impl Engine {
     /// Applies a batch. After an error, part of it may have been applied, so the migration must start again.
     pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
         let import = self.cluster.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
-        // Who deleted all keys here deleted some that are not sent again.
+        // A flush since the start of the import has deleted keys that the source will not send again.
         let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
         let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();
         let session = self.open(true);

@@ -1,11 +1,11 @@
-//! MIGRATE: keys go to another server and are deleted here once they have arrived.
+//! MIGRATE: sends keys to another server, and deletes them locally once the target has acknowledged them.
 //!
 //! ```text
-//! dial ─> AUTH, SELECT, RESTORE of every key, all at once ─> a reply to each ─> those that arrived are deleted ─> +OK
+//! connect ─> pipeline AUTH, SELECT and a RESTORE per key ─> read the replies ─> delete the restored keys ─> +OK
 //! ```
 //!
-//! Other clients are served meanwhile; who would write one of the keys waits. What this program's own clients write or delete,
-//! which cannot wait, is sent once more after the last reply.
+//! Other clients are served meanwhile, but a command that would write one of the keys waits. In-process clients cannot
+//! wait, so the keys that they write or delete are sent again after the last reply.
 
 use super::ClusterNode;
 use crate::bytes::number::parse_i64;
@@ -19,7 +19,7 @@ use crate::memory::leaving;
 use crate::rdb::try_dump;
 use crate::resp::{Args, Fault, Reply, ReplyScanner};
 
-/// Milliseconds where none are given.
+/// The timeout in milliseconds if the command's own is not positive.
 const TIMEOUT: i64 = 1000;
 
 /// An upper bound on the bytes of a RESTORE command besides its key and payload.
@@ -27,19 +27,21 @@ const FRAMING: usize = 128;
 
 const TOO_LARGE: Fault = Fault::Text("OOM not enough memory to serialize the keys for MIGRATE");
 
-/// Keys on their way to another server.
+/// A MIGRATE command in progress.
 pub(super) struct Migration {
     /// The session of the link to the target.
     link: SessionId,
     db: usize,
-    /// The key of each reply to come; none for those to AUTH and SELECT. With what tells whether it was written since.
+    /// For each expected reply, the key and its version when it was sent. `None` for other commands, such as AUTH and
+    /// SELECT.
     awaited: Vec<Option<(Box<[u8]>, u32)>>,
-    /// How many replies have come.
+    /// The number of replies received.
     read: usize,
     ending: ReplyScanner,
-    /// What the other server has, and the version that was sent.
+    /// The keys that the target has acknowledged, each with the version that was sent.
     arrived: Vec<(Box<[u8]>, u32)>,
-    /// AUTH or SELECT failed: keys that arrive do so in the wrong place.
+    /// A command such as AUTH or SELECT failed, so later keys may be in the wrong database and do not count as
+    /// migrated.
     is_astray: bool,
     copies: bool,
     fault: Option<Fault>,
@@ -83,7 +85,7 @@ fn read(args: Args<'_>) -> Result<Options<'_>, Fault> {
     Ok(options)
 }
 
-/// Visits the keys behind KEYS, or else the single key. Passwords are skipped, because one may be the word `keys`.
+/// Visits the keys after KEYS, or else the single key. Passwords are skipped, because one may be the word `keys`.
 pub(super) fn keys_by(args: Args, visit: &mut dyn FnMut(usize, &'static str)) {
     const USE: &str = "RW.access.delete";
     let mut at = 6;
@@ -187,7 +189,7 @@ impl Migration {
         Ok(true)
     }
 
-    /// Has the other server follow what became of keys here after they were sent.
+    /// Sends the target the keys that were written or deleted here after they had been sent.
     fn send_changes(&mut self, keyspace: &mut Keyspace, out: &mut Vec<u8>) {
         for (key, version) in std::mem::take(&mut self.arrived) {
             if *keyspace.version(&key) == version {
@@ -290,14 +292,14 @@ impl ClusterNode {
 }
 
 impl Engine {
-    /// Deletes what has arrived at the other server, and answers who asked.
+    /// Deletes the keys that the target has acknowledged, and replies to the client that sent MIGRATE.
     pub(in crate::engine) fn end_migration(&mut self, id: SessionId, client: ClientRef) {
         if !super::IS_HERE {
             return;
         }
         let Some(migration) = self.cluster.take_migration(id) else { return };
         let mut arrived = migration.arrived;
-        // Where the link ended early, the other server may not have the last of it.
+        // If the link closed early, the target may not have the latest version of a key.
         arrived.retain(|(key, version)| *self.keyspace.version(key) == *version);
         let (asker, waits) = (client.session, self.sessions.waits_for_link(client));
         if !arrived.is_empty() && !migration.copies {

@@ -1,5 +1,8 @@
-//! A node of a Redis Cluster: the commands, the gate for keys that are elsewhere, and what the state machine of
-//! [`crate::cluster`] needs of the engine. An instance that is no node says so: clients and tools ask to find that out.
+//! Redis Cluster support: the CLUSTER commands, routing by hash slot, key and slot migration, and the adapter between
+//! the engine and the state machine in [`crate::cluster`].
+//!
+//! Outside cluster mode, the commands reply that cluster support is disabled. Clients and tools use that to detect the
+//! mode.
 
 mod answers;
 mod bus;
@@ -30,7 +33,7 @@ use export::Handover;
 use migrate::Migration;
 use moves::Move;
 
-/// Whether this build can be a node. Where it cannot, what follows from being one is never asked for, and so left out.
+/// Whether this build supports cluster mode. Checking it lets the compiler remove the cluster code from other builds.
 const IS_HERE: bool = cfg!(feature = "cluster");
 
 crate::commands! {
@@ -435,12 +438,12 @@ fn help(engine: &mut Engine, call: Call) -> Handled {
     super::help(engine, call)
 }
 
-/// The cluster that this node is of, or the error that it is of none.
+/// Returns the cluster state, or an error if cluster mode is disabled.
 fn require(engine: &Engine) -> Result<&Cluster, Fault> {
     engine.cluster.state.as_deref().ok_or(DISABLED)
 }
 
-/// The same for who changes something about it.
+/// Like [`require`], for commands that change the cluster. Also fails if the host manages the slots.
 fn require_mut(engine: &mut Engine) -> Result<&mut Cluster, Fault> {
     let cluster = engine.cluster.state.as_deref_mut().ok_or(DISABLED)?;
     if cluster.is_hosted() {

@@ -1,18 +1,20 @@
-//! CLUSTER MIGRATESLOTS: whole ranges of slots go to another node at once. Commands with several keys work all the time, nobody is told ASK.
+//! Atomic slot migration (CLUSTER MIGRATESLOTS), called a *move* here. Whole slot ranges change owner at once, so
+//! multi-key commands keep working and clients never get an ASK redirection.
 //!
 //! ```text
-//! owner                                       new owner
-//! [AUTH]  SYNCSLOTS BEGIN name owner slots ─> +OK       who is no Cachelet does not know this command
-//! SYNCSLOTS KEYS name batch                ─> +OK       see export.rs; one batch on its way at a time, while clients write
-//! …  few keys are left: commands with keys of these slots wait
-//! SYNCSLOTS KEYS name batch                ─> +OK
-//! SYNCSLOTS COMMIT name epoch              ─> :epoch    takes the slots in a newer epoch, and has written that down: no way back
-//! gives the slots away, sends who waited there, deletes the keys
+//! source                                       target
+//! [AUTH]  SYNCSLOTS BEGIN name source slots ─> +OK       only Cachelet supports this command
+//! SYNCSLOTS KEYS name batch                 ─> +OK       see export.rs; one batch in flight, while clients write
+//! …  few keys are left: commands on these slots wait
+//! SYNCSLOTS KEYS name batch                 ─> +OK
+//! SYNCSLOTS COMMIT name epoch               ─> :epoch    has claimed the slots in a newer epoch and saved that: final
+//! gives up the slots, redirects waiting commands, deletes the keys
 //! ```
 //!
-//! Who does not hear the answer to COMMIT cannot know whose the slots are. So commands go on waiting, and `SYNCSLOTS STATE name` asks on a new
-//! link. That question ends a move that was not committed: a COMMIT that comes late does nothing. Where the other node has failed, and no replica
-//! of it took the slots either, the owner takes them back in a newer epoch.
+//! If the reply to COMMIT is lost, the source cannot know who owns the slots. Commands therefore keep waiting while it
+//! sends `SYNCSLOTS STATE name` on a new link. That query aborts an uncommitted move, so a late COMMIT has no effect.
+//! If the target has failed and none of its replicas has taken over the slots, the source reclaims them in a newer
+//! epoch.
 
 mod commands;
 mod ending;
@@ -31,22 +33,24 @@ use crate::engine::{Call, Config, Engine, Metrics, Replication, SessionId, Sessi
 use crate::keyspace::Keyspace;
 use crate::resp::{lost, Fault, ReplyScanner};
 
-/// Bytes of a batch.
+/// The approximate size of a batch in bytes.
 const BATCH: usize = 1 << 20;
 
-/// Keys that are few enough to have clients wait for them.
+/// Commands on the slots are paused once no more than this many keys remain.
 const FEW: usize = 100;
 
-/// Batches after which clients wait all the same, where ever more is written.
+/// After this many batches without progress, commands are paused anyway, because clients write faster than keys are
+/// sent.
 const PATIENCE: u32 = 50;
 
-/// Milliseconds for which clients wait for a silent target before the move lets them go on, and tries again later.
+/// Milliseconds for which paused commands wait for a silent target. They then resume, and the move tries again later.
+/// This is also the timeout for starting and committing a move.
 const HOLD: i64 = 5000;
 
-/// Milliseconds between two questions what became of a move.
+/// Milliseconds between two queries for the outcome of a commit.
 const AGAIN: i64 = 500;
 
-/// Moves that are over and still told of.
+/// Finished moves are forgotten, oldest first, while there are more moves than this.
 const KEPT: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +66,7 @@ pub(in crate::engine) enum Stage {
 }
 
 impl Stage {
-    /// The words of Valkey, which has these commands, too.
+    /// The state in CLUSTER GETSLOTMIGRATIONS. The names are Valkey's.
     fn name(self) -> &'static str {
         match self {
             Stage::Connecting => "connecting",
@@ -81,7 +85,7 @@ impl Stage {
     }
 }
 
-/// A move of slots, as either side has it.
+/// A slot migration, on the source or on the target.
 pub(super) struct Move {
     name: NodeId,
     is_export: bool,
@@ -90,19 +94,21 @@ pub(super) struct Move {
     target: NodeId,
     stage: Stage,
     message: String,
-    /// Milliseconds since 1970: when it began, when its stage changed, when the other side was heard.
+    /// When the move began, when its stage last changed, and when the other node last sent a message. Milliseconds
+    /// since 1970.
     created: i64,
     updated: i64,
     heard: i64,
-    /// The session of the other side.
+    /// The session that is connected to the other node.
     link: Option<SessionId>,
-    /// The number of the export, or of the import.
+    /// The ID of the export or import.
     transfer: u32,
-    /// Batches that arrived; the fewest keys that were left, and batches since then.
+    /// The number of acknowledged batches, the lowest count of remaining keys so far, and the batches sent since that
+    /// low.
     arrived: u32,
     least: usize,
     stalled: u32,
-    /// The next reply is that to AUTH.
+    /// The next reply is the reply to AUTH.
     logs_in: bool,
     /// The client that requested it, until it has started.
     asker: Option<ClientRef>,
@@ -130,7 +136,7 @@ fn read_slots(text: &[u8]) -> Result<SlotSet, Fault> {
     slots.ok_or(Fault::Text("ERR Invalid or out of range slot"))
 }
 
-/// What the owner of slots says to the node that takes them.
+/// CLUSTER SYNCSLOTS: the target's side of the protocol.
 pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
     require_mut(engine)?;
     let args = call.args;
@@ -160,7 +166,7 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
             return Ok(Outcome::Done);
         }
         (6, _) if args.is(2, "state") => {
-            // The map says so, also where this node was started again since.
+            // Answer from the slot map, which survives a restart of this node.
             let slots = read_slots(args.at(5))?;
             let cluster = require(engine)?;
             let is_of = |id: &[u8]| slots.iter().all(|slot| cluster.owner(slot).is_some_and(|node| node.id == id));
@@ -170,7 +176,7 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
                 return Ok(Outcome::Done);
             }
             if !is_of(args.at(4)) {
-                // The bus will tell whose they are.
+                // The source will learn the new owner from the bus.
                 return Err(Fault::Text("ERR These slots have since moved to another node"));
             }
             if let Some(at) = found {
@@ -185,7 +191,7 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl ClusterNode {
-    /// Whether a slot goes elsewhere, or comes here, with others.
+    /// Whether a slot is part of an unfinished move, in either direction.
     pub(super) fn is_on_the_move(&self, slot: u16) -> bool {
         self.moves.iter().any(|one| !one.stage.is_over() && one.slots.has(slot))
     }
@@ -289,7 +295,7 @@ impl ClusterNode {
         }
     }
 
-    /// Connects to the node that is to take the slots: to begin, or to find out how it ended.
+    /// Connects to the target, to begin the move or to query the outcome of its commit.
     fn call_target(
         &mut self,
         sessions: &mut Sessions,
@@ -350,7 +356,7 @@ impl ClusterNode {
             let text = String::from_utf8_lossy(text).into_owned();
             let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
             if stage == Stage::Committing && !is_told {
-                // It cannot say yet: it loads its data, or its map changes.
+                // The outcome is still unknown: the target is loading its data, or its slot map is changing.
                 let link = self.moves[at].link;
                 link.into_iter().for_each(|id| sessions.disconnect(id));
                 return Ok(Progress::None);
@@ -403,7 +409,7 @@ impl ClusterNode {
 }
 
 impl Engine {
-    /// Takes replies of the node that takes slots.
+    /// Processes the replies from the target of a move.
     pub(in crate::engine) fn receive_from_new_owner(&mut self, id: SessionId) {
         if !super::IS_HERE {
             return;
@@ -471,7 +477,7 @@ impl Engine {
             if !batch.is_empty() {
                 return self.cluster.tell_target(&mut self.sessions, at, &[b"KEYS", &batch]);
             }
-            // An empty batch needs no journey.
+            // An empty batch need not be sent.
             self.cluster.moves[at].arrived += 1;
             if self.scripts.is_running() {
                 return Ok(());
@@ -520,11 +526,11 @@ impl Engine {
         }
     }
 
-    /// It is not known whether the other node has the slots.
+    /// Queries the target after the reply to COMMIT was lost, or reclaims the slots if the target has failed.
     fn ask_for_outcome(&mut self, at: usize) {
         let target = self.cluster.moves[at].target;
         let Some(cluster) = &mut self.cluster.state else { return };
-        // Its replicas had their time to take its slots, these included.
+        // The target's replicas have had time to take over its slots, including these.
         if cluster.has_failed_permanently(&target) {
             cluster.reclaim();
             self.settle_cluster();
@@ -537,16 +543,16 @@ impl Engine {
         }
     }
 
-    /// Takes the slots of a move in an epoch above that of their owner; which one.
+    /// Claims the slots of a move in an epoch greater than `above`, the source's. Returns the new epoch.
     fn commit_move(&mut self, at: usize, above: u64) -> Result<u64, Fault> {
         let one = &self.cluster.moves[at];
         let (source, slots, transfer) = (one.source, one.slots.clone(), one.transfer);
         if self.keyspace.now() - one.heard > HOLD {
-            // This node stood still. The owner may have taken the slots back.
+            // This node has stalled, so the source may have reclaimed the slots.
             self.end_move(at, Stage::Failed, "The commit request arrived too late");
             return Err(UNCOMMITTED);
         }
-        // An empty batch finds out whether all is still there.
+        // An empty batch checks that no flush has deleted the imported keys.
         if let Err(fault) = self.import_keys(transfer, b"") {
             self.end_move(at, Stage::Failed, &fault.text());
             return Err(fault);

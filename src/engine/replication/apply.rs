@@ -1,11 +1,12 @@
-//! Commands of the master: applied as they come, transactions whole, and passed on byte for byte.
+//! Applies the master's command stream on a replica, and forwards it unchanged to the replica's own replicas. A
+//! transaction is applied only once it has been received in full.
 //!
-//! Where there is a log, what came at once is one unit of it, which ends with the place in the stream: after a restart the replica
-//! goes on from there.
+//! If the append-only log is on, each chunk of input becomes one log unit that ends with the position in the stream, so
+//! the replica can continue from there after a restart. Without a log, snapshots record the position.
 //!
-//! The offset moves only past what has been applied in full. If memory runs out, the replica disconnects and later asks
-//! for the same command again. If that happens within a transaction, the data is in a state that the master never had,
-//! and is discarded before any client, replica or store can see it.
+//! The offset moves only past commands that have been applied in full. If memory runs out, the replica disconnects and
+//! later asks for the same command again. If that happens within a transaction, the data is in a state that the master
+//! never had, and is discarded before any client, replica or store can see it.
 
 use super::errors::printable;
 use super::slots::parse_slot_command;
@@ -18,7 +19,7 @@ use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 use crate::resp::{Args, Parsed, Parser};
 
-/// Most bytes of an argument: places of arguments have 32 bits.
+/// The maximum length of an argument, because argument offsets have 32 bits.
 const LONGEST: usize = (1 << 31) - 1;
 
 /// Bytes of input that are taken at a time while memory is short.
@@ -35,13 +36,13 @@ fn no_memory_for(name: &[u8]) -> String {
     format!("Out of memory for the master's command '{}'", printable(name).to_ascii_lowercase())
 }
 
-/// Names the place in the stream among a log's effects.
+/// The REPLCONF option with which the log records the position in the stream.
 pub(super) const POSITION: &[u8] = b"position";
 
-/// No history.
+/// The replication ID that stands for no history.
 pub(super) const NONE: HistoryId = [b'0'; 40];
 
-/// The words of a place in a stream.
+/// Splits a saved position into its history ID, offset and database.
 fn words(text: &str) -> Option<[&str; 3]> {
     text.split(' ').collect::<Vec<_>>().try_into().ok()
 }
@@ -105,7 +106,7 @@ impl Replication {
             (self.id, self.backlog, self.offset) = (None, None, 0);
         }
         if is_joining {
-            // Whom it follows is known when it has joined.
+            // A cluster node learns its role only when it has joined, so the backlog must not expire before that.
             self.alone_since = now;
         }
     }
@@ -134,7 +135,7 @@ impl Replication {
 }
 
 impl Engine {
-    /// Applies what is whole of the stream.
+    /// Buffers `input`, and applies the commands and transactions that are now complete.
     pub(super) fn apply_stream(&mut self, id: SessionId, input: &[u8]) {
         if self.replication.waits_for_store(&self.config, &self.persist, self.keyspace.now()) {
             return self.replication.drop_link(&mut self.sessions, &self.config, id, self.keyspace.now());
@@ -163,7 +164,7 @@ impl Engine {
         let mut parser = session.parser.take().unwrap_or_default();
         pending.extend_from_slice(input);
         let scanned = self.replication.master.as_ref().map_or(0, |master| master.scanned);
-        // What is before `done` was applied. Between it and `at` stands a transaction whose end has not come.
+        // The bytes before `done` have been applied. Those from `done` to `at` are a transaction that awaits its EXEC.
         let (mut done, mut at, mut failure) = (0, scanned, None);
         let (mut out, mut is_torn) = (Vec::new(), false);
         self.keyspace.suspends_expiry = true;
@@ -232,7 +233,8 @@ impl Engine {
         self.serve_waits();
     }
 
-    /// Writes into the log where in which stream the data stands; zeros for none.
+    /// Logs the history ID, offset and database that the data corresponds to. The ID is [`NONE`] if there is no
+    /// history.
     pub(in crate::engine) fn log_position(&mut self, history: HistoryId) {
         if self.persist.log.is_on() {
             let (offset, database) = (self.replication.offset.to_string(), self.replication.database.to_string());
@@ -242,20 +244,21 @@ impl Engine {
         }
     }
 
-    /// Who follows nobody begins a history of its own.
+    /// Called on startup once the role is known. A master must not keep writing under the history ID that it has
+    /// restored.
     pub(in crate::engine) fn settle_history(&mut self) {
         if self.replication.is_replica() || self.replication.id.is_none() {
             return;
         }
         if self.persist.snapshots.saved_position().is_some() {
-            // Who followed it this far goes on with it.
+            // Replicas that have reached this offset can still resynchronize partially.
             self.replication.begin_history(self.keyspace.now_us());
             self.replication.start_writer(self.keyspace.now());
             self.refresh_listeners();
         } else {
             let replication = &mut self.replication;
             (replication.id, replication.backlog, replication.offset) = (None, None, 0);
-            // What is written from here on is in no other's stream.
+            // Later writes are not part of the former master's stream.
             self.log_position(NONE);
         }
     }

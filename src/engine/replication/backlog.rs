@@ -1,19 +1,20 @@
-//! The last bytes of the stream, for replicas that come back: a ring of a fixed size.
+//! The replication backlog: a fixed-size ring buffer with the latest bytes of the stream, for partial
+//! resynchronization.
 
 use crate::memory::{can_allocate_block, is_room_for, RESERVE};
 
-/// A ring of bytes whose last one stands at an offset of the stream.
+/// A ring buffer that is addressed by replication offset.
 pub(super) struct Backlog {
     ring: Vec<u8>,
     size: usize,
-    /// Offset of the last byte; the first of all is 1.
+    /// The offset of the last byte. The first byte of a stream has the offset 1.
     end: u64,
-    /// How many bytes before it are there.
+    /// The number of bytes in the buffer.
     held: usize,
 }
 
 impl Backlog {
-    /// An empty ring for `size` bytes that follow the byte at `end`.
+    /// Creates an empty backlog of `size` bytes that continues after the offset `end`.
     pub(super) fn new(size: usize, end: u64) -> Self {
         Backlog { ring: Vec::new(), size: size.max(1), end, held: 0 }
     }
@@ -26,12 +27,12 @@ impl Backlog {
         self.held
     }
 
-    /// Offset of the first byte that is there, or that will be.
+    /// The offset of the oldest byte, or of the next byte if the backlog is empty.
     pub(super) fn first(&self) -> u64 {
         self.end - self.held as u64 + 1
     }
 
-    /// Adds bytes; the oldest make room. Where memory has none for the ring they are only counted. O(bytes).
+    /// Appends bytes, overwriting the oldest. If the buffer cannot be allocated, only the offset advances. O(bytes).
     pub(super) fn push(&mut self, bytes: &[u8]) {
         self.end += bytes.len() as u64;
         if self.ring.is_empty() {
@@ -42,14 +43,14 @@ impl Backlog {
         }
         self.held = (self.held + bytes.len()).min(self.size);
         let kept = &bytes[bytes.len().saturating_sub(self.size)..];
-        // A byte's place follows from its offset.
+        // The offset of a byte determines its index in the ring.
         let from = ((self.end - kept.len() as u64) % self.size as u64) as usize;
         let behind = kept.len().min(self.size - from);
         self.ring[from..from + behind].copy_from_slice(&kept[..behind]);
         self.ring[..kept.len() - behind].copy_from_slice(&kept[behind..]);
     }
 
-    /// The bytes from the one at `offset` on, in two pieces; `None` when they are not all there.
+    /// The bytes from `offset` on, as two slices. Returns `None` if the offset is outside the backlog.
     pub(super) fn since(&self, offset: u64) -> Option<(&[u8], &[u8])> {
         if offset < self.first() || offset > self.end + 1 {
             return None;

@@ -3,7 +3,7 @@
 //! A lost connection is no failure. Connecting again is no progress, and neither is a snapshot after which the stream
 //! fails again at once.
 
-/// Milliseconds until a master that could not be reached is called again.
+/// Milliseconds before the next attempt to connect to an unreachable master.
 pub(super) const RETRY_MS: i64 = 1000;
 
 /// The longest delay. A failed full synchronization costs the master a snapshot.
@@ -18,7 +18,7 @@ const STREAM_ATTEMPTS: u32 = 3;
 /// How long the stream must work after a snapshot before its earlier failures are forgotten.
 const STABLE_MS: i64 = 60_000;
 
-/// What has failed.
+/// The phase of replication that has failed.
 #[derive(Clone, Copy)]
 pub(super) enum Failure {
     Handshake,

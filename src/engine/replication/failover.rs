@@ -1,7 +1,8 @@
-//! FAILOVER: a master hands its part over to a replica that has all it has.
+//! FAILOVER: a master swaps roles with a replica that has caught up.
 //!
 //! ```text
-//! writes are held back -> a replica says that it has all -> PSYNC id offset FAILOVER to it -> +CONTINUE: this is its replica
+//! pause writes -> a replica acknowledges the whole stream -> send it PSYNC id offset FAILOVER
+//!              -> +CONTINUE: this server is now its replica
 //! ```
 
 use super::Replication;
@@ -10,14 +11,14 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, PauseReason, Sessions};
 use crate::resp::Fault;
 
-/// Milliseconds between two looks at how far the replicas are.
+/// Milliseconds between two checks of the replicas' offsets.
 const LOOK: i64 = 100;
 
-/// A hand-over that is under way.
+/// A failover in progress.
 pub(in crate::engine) struct Failover {
-    /// To whom; whoever is first when nobody was named.
+    /// The replica to promote. With `None`, it is the first one that catches up.
     target: Option<(String, u16)>,
-    /// When it is given up, or done by force.
+    /// The time at which the failover is aborted, or forced.
     until: Option<i64>,
     by_force: bool,
     /// The replica was asked to take over.
@@ -25,7 +26,7 @@ pub(in crate::engine) struct Failover {
 }
 
 impl Failover {
-    /// What INFO calls it.
+    /// The value of `master_failover_state` in INFO.
     pub(super) fn state(&self) -> &'static str {
         if self.is_asked {
             "failover-in-progress"
@@ -35,7 +36,7 @@ impl Failover {
     }
 }
 
-/// Reads the arguments: what is to be done, or nothing for ABORT.
+/// Parses the arguments of FAILOVER. Returns `None` for ABORT.
 fn read(call: &Call, now: i64) -> Result<Option<Failover>, Fault> {
     let args = call.args;
     let (mut failover, mut aborts) = (Failover { target: None, until: None, by_force: false, is_asked: false }, false);
@@ -104,7 +105,7 @@ impl Replication {
         }
     }
 
-    /// When [`Engine::tick_failover`] is wanted.
+    /// When [`Engine::tick_failover`] must run next.
     pub(super) fn next_failover_tick(&self, now: i64) -> Option<i64> {
         let waits = self.failover.as_ref().is_some_and(|failover| !failover.is_asked);
         waits.then(|| now + LOOK)
@@ -124,7 +125,7 @@ impl Replication {
 }
 
 impl Engine {
-    /// Gives a hand-over up: this server goes on as a master.
+    /// Aborts the failover. This server remains a master, or becomes one again.
     pub(super) fn abort_failover(&mut self, why: &str) {
         self.config.notice(&format!("Aborting FAILOVER: {why}"));
         if self.replication.failover.take().is_some_and(|failover| failover.is_asked) {
@@ -134,7 +135,7 @@ impl Engine {
         pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
     }
 
-    /// Goes on with a hand-over: asks a replica that has everything, or the one that is to be asked by force.
+    /// Asks a replica to take over once it has caught up. At the timeout, forces the failover or aborts it.
     #[inline(never)]
     pub(super) fn tick_failover(&mut self) {
         let now = self.keyspace.now();

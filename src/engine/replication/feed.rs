@@ -1,6 +1,8 @@
-//! Feeds: a replica that cannot call its master, or is not to stay awake for it, is called. `cachelet feed` connects as any client
-//! does, says `REPLCONF FEED 1`, and is the master from then on. Its host may sleep while nothing comes: the connection's place in the
-//! stream is all that is kept of it.
+//! Feeds: replication over an inbound connection, for a replica that cannot connect to its master or must be able to
+//! hibernate.
+//!
+//! `cachelet feed` connects like any client, sends `REPLCONF FEED 1`, and acts as the master from then on. The host may
+//! hibernate while the stream is idle, because the offset is the only state of the connection that it must save.
 
 use super::Replication;
 use crate::engine::session::{Link, Purpose};
@@ -21,13 +23,13 @@ impl Replication {
         }
     }
 
-    /// The place in the stream of a session that is a feed, when nothing of it is under way.
+    /// The replication offset, if the session is a feed with no transaction or held-back input pending.
     pub(in crate::engine) fn feed_place(&self, id: SessionId) -> Option<u64> {
         let master = self.master.as_ref()?;
         (master.is_fed && master.link == Some(id) && master.is_idle()).then_some(self.offset)
     }
 
-    /// Goes on with a feed that was at `place`; false where the data is not.
+    /// Resumes a feed that was saved at the offset `place`. Returns false if the data is not at that offset.
     pub(in crate::engine) fn resume_feed(
         &mut self,
         sessions: &mut Sessions,

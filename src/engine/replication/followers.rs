@@ -1,4 +1,4 @@
-//! Sends the replication stream to the followers.
+//! Sends the replication stream to the connected replicas (followers), and appends it to the backlog.
 
 use super::{Backlog, Replication, IS_HERE};
 use crate::engine::session::FollowerStage as Stage;
@@ -20,14 +20,14 @@ impl Replication {
 }
 
 impl Engine {
-    /// Closes the connections of all followers: they come back and ask again.
+    /// Disconnects all replicas, so that they reconnect and resynchronize.
     pub(in crate::engine) fn cut_followers(&mut self) {
         for id in self.replication.followers.clone() {
             self.kill(id);
         }
     }
 
-    /// Sends what was written to the stream.
+    /// Sends the commands that have been written to the stream since the last call.
     #[inline]
     pub(in crate::engine) fn feed_followers(&mut self) {
         if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete) {
@@ -59,7 +59,7 @@ impl Engine {
         self.replication.writer = Some(writer);
     }
 
-    /// Sends bytes of the stream to all who follow, and keeps them for who comes back.
+    /// Sends stream bytes to all replicas, and appends them to the backlog.
     pub(super) fn pass_on(&mut self, bytes: &[u8]) {
         self.replication.advance(bytes);
         for at in 0..self.replication.followers.len() {

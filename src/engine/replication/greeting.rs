@@ -1,4 +1,4 @@
-//! What a replica and its master say to each other before the stream.
+//! The replica's side of the replication handshake: the reply to PING, then AUTH, REPLCONF and PSYNC.
 
 use super::errors::printable;
 use super::replica::Stage;
@@ -14,12 +14,12 @@ fn refusal(command: &str, reply: &[u8]) -> String {
 }
 
 impl Replication {
-    /// Says who this is, all at once.
+    /// Sends AUTH and the REPLCONF options in one pipeline.
     pub(super) fn introduce(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId) {
         let settings = &self.settings;
         let is_fed = self.master.as_ref().is_some_and(|master| master.is_fed);
         let (user, password) = (settings.user.clone(), settings.password.clone());
-        // Who calls is no stranger.
+        // A feed has connected to this server, and expects no password.
         let password = if is_fed { Vec::new() } else { password };
         let (host, port) = settings.announced.clone();
         let own = config.advertised_port(settings.is_secured);
@@ -50,7 +50,7 @@ impl Replication {
 
     fn ask_to_continue(&mut self, sessions: &mut Sessions, id: SessionId) {
         let (history, offset) = (self.history(), (self.offset + 1).to_string());
-        // Without a backlog nothing was counted.
+        // Without a backlog, the offset has not been tracked.
         let counts = self.backlog.is_some();
         let wants_snapshot = self.master.as_ref().is_some_and(|master| master.backoff.wants_snapshot());
         let hands_over = self.failover.is_some();
@@ -83,7 +83,7 @@ impl Replication {
             return Ok(false);
         }
         match &mut master.stage {
-            // Who wants a password says so, and is given one next.
+            // An authentication error is acceptable, because AUTH is sent next.
             Stage::Greeting => {
                 let is_greeted = [&b"+"[..], b"-NOAUTH", b"-NOPERM"].iter().any(|start| line.starts_with(start));
                 if !is_greeted {
@@ -96,7 +96,7 @@ impl Replication {
                 if std::mem::take(to_password) && line.starts_with(b"-") {
                     return Err(format!("Unable to AUTH to MASTER: {}", printable(line)));
                 }
-                // What it does not know of the rest it need not.
+                // Other errors are ignored, because the master need not support every option.
                 *left -= 1;
                 if *left == 0 {
                     self.ask_to_continue(sessions, id);
@@ -122,7 +122,7 @@ impl Engine {
         let words: Vec<&[u8]> = line.split(|&byte| byte == b' ').collect();
         let history = words.get(1).and_then(|&word| HistoryId::try_from(word).ok());
         if words[0] == b"+FULLRESYNC" {
-            // It took over by force, without all that was here.
+            // After a forced failover, the new master lacks some of this server's writes.
             if self.replication.failover.take().is_some() {
                 let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
                 pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
@@ -144,7 +144,7 @@ impl Engine {
             if let Some(history) = history.filter(|&history| history != self.replication.history()) {
                 let before = (self.replication.history(), self.replication.offset + 1);
                 (self.replication.before, self.replication.id) = (Some(before), Some(history));
-                // Own followers learn of the new name when they come back.
+                // This server's replicas learn the new history ID when they reconnect.
                 self.cut_followers();
             }
             self.config.notice("Successful partial resynchronization with master");
@@ -158,7 +158,7 @@ impl Engine {
         if !line.starts_with(b"-ERR unknown command") {
             return Err(refusal("PSYNC", line));
         }
-        // It knows no PSYNC.
+        // The master does not support PSYNC.
         self.sessions.send_command(id, &[b"SYNC"]);
         if let Some(master) = &mut self.replication.master {
             (master.promised, master.stage, master.is_old) = (None, Stage::Sizing, true);

@@ -1,4 +1,4 @@
-//! What is told of replication: INFO's section, ROLE.
+//! Reports the state of replication: the replication section of INFO, and ROLE.
 
 use super::replica::Stage;
 use super::HistoryId;
@@ -91,7 +91,7 @@ fn host(address: &str) -> &str {
 }
 
 pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
-    // What the commands before it in a pipeline wrote counts.
+    // The offset must include earlier writes of the same pipeline.
     engine.feed_followers();
     let replication = &engine.replication;
     let mut reply = call.reply();
@@ -129,7 +129,7 @@ pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl Replication {
-    /// Where each follower serves clients itself, what it has applied, and whether it gets the stream.
+    /// For each replica: the address at which it serves clients, its acknowledged offset, and whether it is online.
     pub(super) fn follower_addresses<'a>(
         &'a self,
         sessions: &'a Sessions,

@@ -1,4 +1,6 @@
-//! The master's snapshot. It is read into a keyspace of its own: the old data is served until the new one takes its place whole.
+//! Loads the master's snapshot during a full synchronization. The snapshot goes into a separate keyspace, so the old
+//! data can be served until the new data replaces it atomically. If both do not fit in memory, the old data is dropped
+//! early.
 
 use super::apply::NONE;
 use super::errors::printable;
@@ -13,7 +15,7 @@ use crate::memory::{Mover, Relocate};
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind};
 
-/// Bytes of the mark behind a snapshot whose length was not known.
+/// The length of the EOF mark that follows a snapshot of unknown length.
 const MARK: usize = 40;
 
 /// How often the heap is compacted for one step of loading.
@@ -23,12 +25,12 @@ const MAX_COMPACTIONS: usize = 3;
 pub(super) struct Loading {
     reader: FileReader,
     space: Keyspace,
-    /// Its length, where that is known.
+    /// The length of the snapshot, if the master has announced it.
     pub(super) length: Option<u64>,
     pub(super) read: u64,
-    /// Its end was read; so many bytes of the mark behind it are to come.
+    /// The bytes of the EOF mark that remain to be skipped. `None` until the end of the snapshot has been read.
     mark: Option<usize>,
-    /// What the data will be called, and its offset.
+    /// The history ID and offset of the snapshot, from FULLRESYNC.
     history: Option<HistoryId>,
     offset: u64,
 }
@@ -187,7 +189,7 @@ impl Engine {
         Ok(rest)
     }
 
-    /// Puts what was loaded in the place of what was there.
+    /// Replaces the data with the loaded snapshot, and starts applying the stream.
     fn take_over(&mut self) {
         let Some(master) = &mut self.replication.master else { return };
         let Stage::Snapshot(mut loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };

@@ -1,4 +1,5 @@
-//! The master's side: who follows, what they get, and what they have said that they have.
+//! The master's side of replication: SYNC, PSYNC and REPLCONF, the list of replicas and their acknowledged offsets,
+//! heartbeats and timeouts.
 
 use super::apply::POSITION;
 use super::snapshot::confirm_snapshot;
@@ -56,7 +57,7 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
                 follower.takes_ids |= value.eq_ignore_ascii_case(b"psync2");
                 follower.takes_marks |= value.eq_ignore_ascii_case(b"eof");
             }
-            // What a replica asks of its master alone, and what newer ones say of themselves.
+            // GETACK has an effect only when a replica receives it from its master.
             b"getack" => {}
             b"version" => {
                 let major = value.split(|&byte| byte == b'.').next().and_then(crate::bytes::number::parse_i64);
@@ -119,7 +120,8 @@ impl Replication {
         }
     }
 
-    /// Goes on with the stream from `offset`, where its history is known and the bytes are there.
+    /// Attempts a partial resynchronization from `offset`. The history ID must match, and the backlog must cover the
+    /// offset.
     fn continue_stream(
         &mut self,
         sessions: &mut Sessions,
@@ -217,14 +219,14 @@ impl Replication {
         config.notice(&format!("{in_sync} of {all} replicas are in sync when shutting down."));
     }
 
-    /// Writes a command into the stream that is no effect.
+    /// Writes a command that is not an effect, such as PING, to the stream.
     pub(in crate::engine) fn tell_followers(&mut self, words: &[&[u8]]) {
         if let Some(writer) = self.writer() {
             writer.say(words);
         }
     }
 
-    /// How many followers have what stands before `offset`; in their logs where that is asked for.
+    /// The number of replicas that have acknowledged `offset`. With `in_logs`, it must be durable in their logs.
     pub(in crate::engine) fn count_acknowledged(&self, sessions: &Sessions, offset: u64, in_logs: bool) -> i64 {
         let has = |follower: &Follower| {
             let place = if in_logs { follower.durable } else { Some(follower.applied) };
@@ -233,7 +235,7 @@ impl Replication {
         self.followers(sessions).filter(|follower| has(follower)).count() as i64
     }
 
-    /// All who follow and are not closed.
+    /// The replicas whose connections are open.
     pub(super) fn followers<'a>(&'a self, sessions: &'a Sessions) -> impl Iterator<Item = &'a Follower> {
         let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
         sessions.filter(|session| !session.killed).filter_map(|session| session.follower.as_deref())
@@ -244,7 +246,7 @@ impl Replication {
         self.followers.get(index).copied().filter(|_| IS_HERE)
     }
 
-    /// Memory for what followers have not taken, and for what is not sent to them yet.
+    /// The memory of the replicas' output buffers and of the unsent part of the stream.
     pub(in crate::engine) fn follower_bytes(&self, sessions: &Sessions) -> usize {
         let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
         let waiting = sessions.map(|session| {
@@ -253,7 +255,7 @@ impl Replication {
         waiting.sum::<usize>() + self.writer.as_ref().map_or(0, |writer| writer.capacity())
     }
 
-    /// Followers that were heard of lately enough for `min-replicas-to-write`.
+    /// The number of online replicas whose lag is within `min-replicas-max-lag`.
     pub(super) fn good_followers(&self, sessions: &Sessions, now: i64) -> i64 {
         let most = self.settings.max_lag;
         let good = |follower: &&Follower| follower.stage == Stage::Online && (now - follower.heard) / 1000 <= most;
@@ -269,7 +271,7 @@ impl Replication {
         }
     }
 
-    /// Nobody follows any more: what comes next is not counted, so it is another history.
+    /// Frees the backlog. The offset no longer tracks writes after this, so the history ID must change.
     pub(super) fn drop_backlog(&mut self, now_us: i64) {
         let id = self.draw_history(now_us);
         (self.backlog, self.writer) = (None, None);
@@ -312,7 +314,7 @@ impl Engine {
         let is_at_zero = self.keyspace.is_clustered && self.replication.written() == 0;
         if now >= self.replication.next_ping() || is_at_zero {
             self.replication.last_ping = now;
-            // While it hands over its part, or ends, nothing new is to be caught up with.
+            // During a failover or shutdown, the offset must stand still so that replicas can catch up.
             if !self.pauses.is_stepping_down() {
                 self.replication.tell_followers(&[b"PING"]);
             }

@@ -1,14 +1,16 @@
-//! Replication: a master's stream of effects, and a replica that follows one. The protocol is PSYNC, as Redis servers speak it,
-//! so that either side may be one.
+//! Master-replica replication. The protocol is Redis's PSYNC, so either side may be a Redis server.
 //!
 //! ```text
-//! effects -> StreamWriter -> Backlog (the last bytes, for who comes back)
-//!                         -> each follower's session, behind its snapshot              master.rs
-//! link to a master -> greeting -> snapshot or continuation -> commands applied         replica.rs, apply.rs
-//!                                                          -> Backlog and own followers, byte for byte
+//! master:   effects -> StreamWriter -> Backlog (for partial resynchronization)     stream.rs, backlog.rs
+//!                                   -> each replica, after its snapshot            followers.rs, snapshot.rs
+//! replica:  handshake -> snapshot, unless the master continues the stream          greeting.rs, loading.rs
+//!                     -> apply commands                                            apply.rs
+//!                     -> Backlog and its own replicas, byte for byte
 //! ```
 //!
-//! Bytes of the stream are counted. Two servers that name the same id and the same offset hold the same data.
+//! A *follower* is a replica that is connected to this server. A *history* is the sequence of writes that a replication
+//! ID identifies, and the *offset* counts the bytes of its stream. Two servers with the same ID and offset hold the
+//! same data.
 
 mod apply;
 mod backlog;
@@ -106,10 +108,10 @@ crate::commands! {
     }
 }
 
-/// Names a history of data.
+/// A replication ID: 40 hexadecimal digits that identify a history of writes.
 pub(super) type HistoryId = [u8; 40];
 
-/// What CONFIG says of replication.
+/// The configuration parameters of replication.
 pub(crate) struct Settings {
     pub(in crate::engine) backlog_size: usize,
     pub(crate) backlog_ttl: i64,
@@ -127,12 +129,12 @@ pub(crate) struct Settings {
     pub(crate) serves_stale: bool,
     /// `replica-skip-unsupported-keys`.
     pub(crate) skips_unsupported: bool,
-    /// A replica has no `maxmemory`, and evicts nothing by itself.
+    /// `replica-ignore-maxmemory`: a replica evicts no keys by itself.
     pub(crate) ignores_limit: bool,
     pub(crate) priority: i64,
     min_replicas: i64,
     pub(crate) max_lag: i64,
-    /// Masters, and what a sentinel watches, are spoken to by TLS.
+    /// `tls-replication`: connections to masters, and those of a sentinel, use TLS.
     pub(crate) is_secured: bool,
 }
 
@@ -161,7 +163,8 @@ impl Default for Settings {
     }
 }
 
-/// Whether this build replicates. Where it does not, what follows from having a master or followers is never asked for, and so left out.
+/// Whether this build supports replication. Checking it lets the compiler remove the replication code from other
+/// builds.
 const IS_HERE: bool = cfg!(feature = "replication");
 
 /// Whether a replica still has its data. One that has none must not be promoted.
@@ -175,29 +178,29 @@ enum Contents {
     Lost,
 }
 
-/// Where a server stands in replication.
+/// The replication state of a server, as a master and as a replica.
 #[derive(Default)]
 pub struct Replication {
     pub(crate) settings: Settings,
-    /// The history that the data follows; drawn when it is first asked for.
+    /// The current history ID. While it is `None`, [`Replication::history`] derives one from `origin`.
     id: Option<HistoryId>,
-    /// The one before the last change of masters, and the first offset at which that says nothing any more.
+    /// The history ID before the last change of master, and the first offset that is not part of that history.
     before: Option<(HistoryId, u64)>,
     /// Offset of the last byte of the stream.
     offset: u64,
-    /// The database that a reader of the stream has selected there, while another server writes it.
+    /// On a replica, the database that the master's stream has selected.
     database: usize,
     backlog: Option<Backlog>,
-    /// Writes the stream; there on a master that has, or had, followers.
+    /// Writes the stream. Only a master that has, or has had, replicas has one.
     writer: Option<StreamWriter>,
     followers: Vec<SessionId>,
-    /// The server that this one follows.
+    /// The master, if this server is a replica.
     master: Option<Box<Master>>,
-    /// Milliseconds between two turns of catching up with it; 0 for a link that stays.
+    /// Milliseconds between two connections to the master when polling (see `turns.rs`), or 0 for a permanent link.
     pause: i64,
-    /// The snapshot of the store behind which the place in the master's stream was noted.
+    /// The number of the store's last snapshot after which the position in the master's stream was logged.
     noted: u64,
-    /// Full synchronisations, partial ones, and those that were asked for in vain.
+    /// The numbers of full synchronizations, accepted partial ones and rejected partial ones.
     syncs: [u64; 3],
     /// Consecutive snapshots for replicas that were lost because memory ran out for concurrent writes.
     lost_snapshots: u8,
@@ -227,22 +230,22 @@ impl Replication {
         self.origin = (seed, started_us);
     }
 
-    /// The stream's writer, where effects are written for followers.
+    /// The writer that turns effects into the stream, if this server produces one.
     pub(super) fn writer(&mut self) -> Option<&mut StreamWriter> {
         self.writer.as_mut().filter(|_| IS_HERE)
     }
 
-    /// Makes room in the stream for so many bytes of effects; false where memory has none.
+    /// Reserves buffer space for `bytes` of effects. Returns false if memory is short.
     pub(super) fn is_room_in_stream(&mut self, bytes: usize) -> bool {
         self.writer().is_none_or(|writer| writer.reserve(bytes))
     }
 
-    /// The bytes of the stream that were not passed on yet.
+    /// The number of stream bytes that have not been sent yet.
     pub(super) fn stream_length(&self) -> usize {
         self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.len())
     }
 
-    /// Frees the room that [`Replication::is_room_in_stream`] has made.
+    /// Frees the space that [`Replication::is_room_in_stream`] has reserved.
     pub(super) fn release_room_in_stream(&mut self) {
         self.writer().into_iter().for_each(|writer| writer.release_room());
     }
@@ -258,12 +261,12 @@ impl Replication {
         IS_HERE && self.writer.is_some()
     }
 
-    /// Bytes of the stream that are kept for replicas that come back.
+    /// The number of bytes in the backlog.
     pub(super) fn backlog_len(&self) -> usize {
         self.backlog.as_ref().map_or(0, Backlog::held)
     }
 
-    /// How many synchronisations were full, how many partial, and how many were to be partial in vain.
+    /// The numbers of full synchronizations, accepted partial ones and rejected partial ones.
     pub(super) fn syncs(&self) -> [u64; 3] {
         self.syncs
     }
@@ -277,17 +280,17 @@ impl Replication {
         self.master.is_some()
     }
 
-    /// Whether eviction is left to the master, whose removals come with the stream.
+    /// Whether eviction is left to the master, whose deletions arrive in the stream.
     pub(super) fn leaves_eviction(&self) -> bool {
         self.is_replica() && self.settings.ignores_limit
     }
 
-    /// The stream's offset behind all that was written so far.
+    /// The replication offset, including bytes that have not been sent yet.
     pub(super) fn written(&self) -> u64 {
         self.offset + self.stream_length() as u64
     }
 
-    /// Takes in bytes of the stream that are sent now.
+    /// Advances the offset past bytes that are being sent, and appends them to the backlog.
     fn advance(&mut self, bytes: &[u8]) {
         self.offset += bytes.len() as u64;
         if let Some(backlog) = &mut self.backlog {
@@ -313,7 +316,7 @@ impl Replication {
         self.set_min_replicas(self.settings.min_replicas);
     }
 
-    /// Says that the data is not the master's, until the next synchronization.
+    /// Records that the data is not the master's until the next synchronization.
     pub(super) fn mark_unsynchronized(&mut self) {
         self.is_unsynchronized = true;
     }
@@ -327,13 +330,13 @@ impl Replication {
         }
     }
 
-    /// What a cluster has to know of the data.
+    /// The replication state that the cluster's state machine needs.
     pub(super) fn facts(&self, now: i64) -> HostState {
         // Other nodes take the offset 0 to mean that a replica cannot serve reads yet.
         let offset = if self.is_unsynchronized { 0 } else { self.offset };
         let Some(master) = &self.master else { return HostState { now, offset, ..HostState::default() } };
         let is_connected = master.is_connected();
-        // Who has never had the master's data is as far behind as can be.
+        // A replica that has never had the master's data counts as infinitely stale.
         let silence = match (master.told, is_connected) {
             (None, _) => i64::MAX / 2,
             (_, true) => now - master.heard,
@@ -342,7 +345,7 @@ impl Replication {
         HostState { now, offset, silence, follows: true, is_connected }
     }
 
-    /// A new name for a history, which no other server draws.
+    /// Derives a history ID from the engine's seed, its start time and `salt`, so that it is unique among servers.
     fn draw_history(&self, salt: i64) -> HistoryId {
         let (seed, started_us) = self.origin;
         let times = [started_us.to_le_bytes(), salt.to_le_bytes()].concat();
@@ -350,25 +353,26 @@ impl Replication {
         std::array::from_fn(|_| b"0123456789abcdef"[rng.below(16)])
     }
 
-    /// The history that the data follows.
+    /// The current history ID.
     fn history(&self) -> HistoryId {
         self.id.unwrap_or_else(|| self.draw_history(0))
     }
 
-    /// Begins a history of its own from here on; who followed the old one this far may go on with the new one.
+    /// Switches to a new history ID. Replicas of the old history can still resynchronize partially, up to the current
+    /// offset.
     fn begin_history(&mut self, now_us: i64) {
         let before = Some((self.history(), self.offset + 1));
         let id = self.draw_history(now_us.max(1));
         (self.id, self.before) = (Some(id), before);
     }
 
-    /// Begins a new history that nobody who followed the old one can go on with.
+    /// Switches to a new history ID and forgets the old one, so that replicas need a full synchronization.
     pub(super) fn renew_history(&mut self, now_us: i64) {
         self.begin_history(now_us);
         self.before = None;
     }
 
-    /// What this server says behind AUTH where it calls another: nothing where it has no password for that.
+    /// The arguments of AUTH for connecting to another server. Empty if no password is configured.
     pub(super) fn login(&self) -> Vec<Vec<u8>> {
         let Settings { user, password, .. } = &self.settings;
         let words = [user, password].into_iter().filter(|word| !word.is_empty() && !password.is_empty());
@@ -410,7 +414,7 @@ impl Replication {
         Ok(())
     }
 
-    /// When [`Engine::tick_replication`] is wanted.
+    /// When [`Engine::tick_replication`] must run next.
     pub(super) fn next_tick(&self, now: i64) -> Option<i64> {
         if !IS_HERE {
             return None;

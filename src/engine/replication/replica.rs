@@ -1,10 +1,10 @@
-//! The replica's side: the link to the master, and what becomes of it. What is said before the stream stands in `greeting.rs`, how a snapshot
-//! is read in `loading.rs`.
+//! The replica's link to its master: connecting, reading input, acknowledging offsets, timeouts and retries. The
+//! handshake is in `greeting.rs`, snapshot loading in `loading.rs`, and the command stream in `apply.rs`.
 //!
 //! ```text
 //! Away -> Greeting -> Introducing -> Asking -> Sizing -> Snapshot -> Stream
 //!   ^                                   | +CONTINUE -----------------^ |
-//!   +-----------------------------------+------------------------------+   whenever the link ends; tried again later
+//!   +-----------------------------------+------------------------------+   the link closes; retried later
 //! ```
 
 use super::apply::NO_BUFFER;
@@ -19,67 +19,68 @@ use crate::keyspace::Keyspace;
 use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 
-/// Milliseconds between two reports of what was applied.
+/// Milliseconds between two reports of the applied offset (REPLCONF ACK).
 pub(super) const REPORT: i64 = 1000;
 
 /// Milliseconds until the second report after a full synchronization. The interval then doubles up to [`REPORT`].
 const FIRST_REPORT_INTERVAL: i64 = 10;
 
-/// Host and port of a master that is not called: it calls, see [`Replication::take_feed`].
+/// The host and port that stand for a master that connects to this replica. See [`Replication::take_feed`].
 const FEED: (&str, u16) = ("feed", 0);
 
-/// How far the link is.
+/// The state of the link to the master.
 pub(super) enum Stage {
-    /// There is none.
+    /// Not connected.
     Away,
-    /// The master was greeted.
+    /// PING has been sent.
     Greeting,
-    /// It was told who this is: so many replies are to come, the first one perhaps to a password.
+    /// AUTH and REPLCONF have been sent, and `left` replies are outstanding. With `to_password`, the next is the reply
+    /// to AUTH.
     Introducing { left: usize, to_password: bool },
-    /// It was asked to continue.
+    /// PSYNC has been sent.
     Asking,
-    /// The snapshot's size is to come.
+    /// Waiting for the length of the snapshot, or its EOF mark.
     Sizing,
-    /// The snapshot comes.
+    /// Receiving the snapshot.
     Snapshot(Box<Loading>),
-    /// Commands come.
+    /// Receiving the command stream.
     Stream,
 }
 
-/// The server that this one follows.
+/// A replica's state about its master.
 pub(super) struct Master {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) link: Option<SessionId>,
     pub(super) stage: Stage,
-    /// When it is called next, while there is no link.
+    /// The time of the next connection attempt, while there is no link.
     pub(super) retry_at: i64,
     pub(super) backoff: Backoff,
     durable: DurableOffset,
     next_report: i64,
     report_interval: i64,
-    /// When it is next looked whether it is silent, before its stream is there.
+    /// The time of the next timeout check, until the stream has started.
     next_look: i64,
-    /// When something last came from it.
+    /// When any input last arrived from the master.
     pub(super) heard: i64,
     pub(super) down_since: i64,
-    /// When a part of its stream last came.
+    /// When stream data last arrived. `None` if this replica does not have the master's data.
     pub(super) told: Option<i64>,
-    /// What FULLRESYNC said.
+    /// The history ID and offset from the FULLRESYNC reply.
     pub(super) promised: Option<(HistoryId, u64)>,
-    /// Bytes at the start of the link's input that were looked through: a transaction whose end has not come.
+    /// The bytes at the start of the link's input that have been parsed already: a transaction that awaits its EXEC.
     pub(super) scanned: usize,
-    /// It takes no reports: it was asked by SYNC.
+    /// The master supports only SYNC, and therefore takes no acknowledgements.
     pub(super) is_old: bool,
-    /// What it sent while a script ran, which is read when that has ended.
+    /// Input that arrived while a script was running. It is processed when the script ends.
     held: Vec<u8>,
-    /// How far its stream was when this turn began, where it said so.
+    /// When polling, the offset that the master reported at the start of this connection.
     pub(super) goal: Option<u64>,
-    /// Until then the link stays, though there is nothing left to catch up with.
+    /// When polling, the link stays open until this time, even if the replica has caught up.
     pub(super) wanted_until: i64,
-    /// It is waited for, and not called.
+    /// The master is a feed, so this replica waits for its connection instead of connecting.
     pub(super) calls: bool,
-    /// It called.
+    /// The current link is a feed's connection.
     pub(super) is_fed: bool,
 }
 
@@ -111,12 +112,12 @@ impl Master {
         }
     }
 
-    /// Whether its commands are being applied.
+    /// Whether the master's command stream is being applied.
     pub(super) fn is_connected(&self) -> bool {
         matches!(self.stage, Stage::Stream)
     }
 
-    /// There is no link from now on, until it is called again.
+    /// Resets the state of the link, and sets the time of the next connection attempt.
     pub(super) fn leave(&mut self, retry_at: i64) {
         (self.link, self.stage, self.retry_at, self.is_fed) = (None, Stage::Away, retry_at, false);
         (self.scanned, self.held) = (0, Vec::new());
@@ -139,12 +140,12 @@ impl Master {
         self.stage = Stage::Greeting;
     }
 
-    /// Whether all that came of its stream was applied, but for what the link's session holds.
+    /// Whether all received input has been applied, apart from an incomplete command in the session's buffer.
     pub(super) fn is_idle(&self) -> bool {
         self.is_connected() && self.scanned == 0 && self.held.is_empty()
     }
 
-    /// Its commands go on where they were.
+    /// Resumes the command stream without a handshake.
     pub(super) fn go_on(&mut self) {
         self.stage = Stage::Stream;
     }
@@ -152,7 +153,7 @@ impl Master {
     pub(super) fn next_tick(&self) -> Option<i64> {
         let at = match self.stage {
             Stage::Away => self.retry_at,
-            // Nothing but the master's words wakes who is fed.
+            // A feed needs no timer, so that the host can hibernate until input arrives.
             Stage::Stream if self.is_fed => i64::MAX,
             Stage::Stream => self.next_report,
             _ => self.next_look,
@@ -161,7 +162,7 @@ impl Master {
     }
 }
 
-/// Takes a line out of `input`, without its end.
+/// Removes the first line from `input`, and returns it without its line ending.
 fn line(input: &mut Vec<u8>) -> Option<Vec<u8>> {
     let end = input.iter().position(|&byte| byte == b'\n')?;
     let mut line: Vec<u8> = input.drain(..=end).collect();
@@ -173,7 +174,8 @@ fn line(input: &mut Vec<u8>) -> Option<Vec<u8>> {
 }
 
 impl Replication {
-    /// Milliseconds since the master's stream was last heard; 0 for who follows nobody, none before there was any.
+    /// Milliseconds since stream data last arrived from the master. It is 0 on a master, and `None` on a replica that
+    /// has not synchronized.
     pub fn lag(&self, now: i64) -> Option<i64> {
         let Some(master) = &self.master else { return Some(0) };
         master.told.map(|told| (now - told).max(0))
@@ -185,7 +187,7 @@ impl Replication {
         self.alone_since = now;
     }
 
-    /// The link to the master ended.
+    /// Handles a closed session if it was the link to the master, and schedules the next connection attempt.
     pub(in crate::engine) fn lose_master(&mut self, config: &Config, id: SessionId, now: i64) {
         let Some(master) = self.master.as_mut().filter(|master| IS_HERE && master.link == Some(id)) else { return };
         let was_connected = master.is_connected();
@@ -202,7 +204,7 @@ impl Replication {
         let retry_at = match was_connected {
             _ if master.calls => i64::MAX,
             _ if pause > 0 && now >= master.wanted_until => now + pause,
-            // One that was there is called at once.
+            // A link that was working is reconnected at once.
             true => now + 1,
             false => now + RETRY_MS,
         };
@@ -236,7 +238,7 @@ impl Replication {
         }
     }
 
-    /// Tells the master what was applied, and what is durable where there is a log.
+    /// Sends REPLCONF ACK with the applied offset and, if the log is on, the durable offset.
     pub(super) fn report(&mut self, sessions: &mut Sessions, persist: &Persistence, now: i64) {
         let offset = self.offset.to_string();
         let Some(master) = &mut self.master else { return };
@@ -271,7 +273,7 @@ impl Replication {
             }
         }
         (self.is_unsynchronized, self.contents) = (false, Contents::Intact);
-        // As in Redis: a database that is not here is not selected.
+        // As in Redis, a database that is out of range is not selected.
         if self.database >= keyspace.databases() {
             config.notice(&format!(
                 "The master writes to database {}, which is out of range. Increase 'databases'",
@@ -319,7 +321,8 @@ impl Replication {
         self.drop_link(sessions, config, id, now);
     }
 
-    /// Keeps what the master sends while a script runs: between two of its slices nothing may change.
+    /// Buffers the master's input while a script runs, because the data must not change between the script's time
+    /// slices.
     fn hold_back(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId, input: &[u8], now: i64) {
         let Some(master) = self.master.as_mut().filter(|master| master.link == Some(id)) else { return };
         master.heard = now;
@@ -366,7 +369,7 @@ impl Replication {
                 }
                 match self.pause {
                     0 => sessions.send_command(id, &[b"PING"]),
-                    // What PING would tell is not worth the time that its reply takes.
+                    // Skipping PING saves a round trip on every poll.
                     _ => self.introduce(sessions, config, id),
                 }
             }
@@ -376,7 +379,7 @@ impl Replication {
                 self.drop_link(sessions, config, id, now);
             }
             (Some(_), Stage::Stream) if now >= master.next_report => self.report(sessions, persist, now),
-            // Keeps the master from taking a long snapshot for silence.
+            // A newline keeps the master from timing out while a long snapshot loads.
             (Some(id), Stage::Snapshot(_)) => {
                 if let Some(session) = sessions.get_mut(id).filter(|session| session.out.is_empty()) {
                     session.out.push(b'\n');
@@ -425,7 +428,7 @@ impl Engine {
             }
             let Some(session) = self.sessions.get_mut(id) else { return };
             session.pending.extend_from_slice(std::mem::take(&mut input));
-            // Nothing that is read by lines is long.
+            // Handshake lines are short, so a long one is a protocol error.
             let Some(line) = line(&mut session.pending) else {
                 if session.pending.len() > 1 << 16 {
                     self.replication.give_up_link(
@@ -462,7 +465,8 @@ impl Engine {
         }
     }
 
-    /// Does what had to wait for a script's end.
+    /// Resumes the work that a running script has delayed: the master's input, the cluster bus and snapshots for
+    /// replicas.
     pub(in crate::engine) fn go_on_with_replication(&mut self) {
         if !IS_HERE {
             return;

@@ -7,7 +7,7 @@ use crate::engine::Engine;
 use crate::resp::Fault;
 
 impl Engine {
-    /// Follows another server from now on; false when it did already.
+    /// Makes this server a replica of the given master. Returns false if it already is.
     pub(in crate::engine) fn follow(&mut self, host: &[u8], port: u16) -> bool {
         let host = String::from_utf8_lossy(host).into_owned();
         let now = self.keyspace.now();
@@ -16,11 +16,11 @@ impl Engine {
                 return false;
             }
         }
-        // Own replicas stay connected, unless the new master turns out to have another history.
+        // This server's replicas stay connected, unless the new master turns out to have another history.
         self.feed_followers();
         self.replication.hang_up(&mut self.sessions);
         self.replication.set_master(Some(Master::new(host, port, now)));
-        // What this server writes is no part of the master's stream.
+        // Local writes are not part of the master's stream.
         if let Some(writer) = self.replication.writer.take() {
             self.replication.database = writer.database().unwrap_or(0);
         }
@@ -28,7 +28,7 @@ impl Engine {
         true
     }
 
-    /// Follows nobody from now on: what is there is a history of its own.
+    /// Promotes this server to master. It keeps its data, under a new history ID.
     pub(in crate::engine) fn follow_nobody(&mut self) {
         if self.replication.master.is_none() {
             return;
@@ -50,11 +50,11 @@ impl Engine {
         self.change_role();
     }
 
-    /// What follows from being another's replica, or from being nobody's any more.
+    /// Updates the configuration, the host, the keyspace and blocked clients after a change of role.
     fn change_role(&mut self) {
         let master = self.replication.master.as_ref();
         let address = master.map_or(String::new(), |master| format!("{} {}", master.host, master.port));
-        // Whom a cluster's node follows stands in a file of its own.
+        // A cluster node records its master in `nodes.conf` instead.
         if !self.keyspace.is_clustered {
             self.config.note_parameter("replicaof", address.into());
         }

@@ -1,9 +1,10 @@
-//! Snapshots for followers. Each is a cut of the keyspace at one offset of the stream, read a piece at a time as the follower takes it,
-//! while others write. What is written meanwhile waits behind it.
+//! Sends snapshots to replicas for a full synchronization. Each is a cut (a point-in-time view) of the keyspace at one
+//! replication offset. It is serialized in pieces as the replica reads it, while clients keep writing. Their writes are
+//! buffered and sent after the snapshot.
 //!
 //! ```text
-//! +FULLRESYNC id offset | $EOF:mark | RDB | mark     the stream follows when the replica has confirmed
-//! +FULLRESYNC id offset | \n ... | $length | RDB      for who does not know the first form: written once before, to be measured
+//! +FULLRESYNC id offset | $EOF:mark | RDB | mark     the stream follows once the replica has acknowledged
+//! +FULLRESYNC id offset | \n ... | $length | RDB     without `capa eof`: a first pass measures the length
 //! ```
 
 use super::Replication;
@@ -14,7 +15,7 @@ use crate::keyspace::{Keyspace, Lost};
 use crate::memory::grow_buffer;
 use crate::rdb::file::FileWriter;
 
-/// Bytes of a snapshot that are read at once, and that a session is given at once.
+/// The bytes of a snapshot that are serialized and handed to the session at a time.
 const PIECE: usize = 32 << 10;
 
 /// The same if memory is too fragmented for the buffer of such a piece.
@@ -30,7 +31,7 @@ impl Replication {
             && self.followers(sessions).any(|follower| follower.snapshot.as_ref().is_some_and(|one| one.is_exclusive))
     }
 
-    /// The database that readers of the stream have selected at its end; -1 when the next command says.
+    /// The database that is selected at the end of the stream, or -1 if the next command is a SELECT.
     fn stream_database(&self) -> i64 {
         match &self.writer {
             Some(writer) => writer.database().map_or(-1, |db| db as i64),
@@ -66,7 +67,7 @@ impl Replication {
                         let (writer, length) = writer.measured();
                         (format!("${length}\r\n"), writer, End::Length)
                     }
-                    // Until its length is known it hears that there is somebody.
+                    // Newlines serve as heartbeats until the length is known.
                     false => ("\n".into(), writer, End::Unmeasured),
                 }
             }
@@ -107,9 +108,9 @@ impl Sessions {
 }
 
 impl Engine {
-    /// Begins the snapshots of followers that wait for one, as far as there may be more at a time.
+    /// Starts the snapshots of waiting replicas, up to the limit on concurrent snapshots.
     pub(in crate::engine) fn begin_snapshots(&mut self) {
-        // Half of what a script does is no state to begin with: they begin when it has ended.
+        // A snapshot must not contain part of a script's writes, so it starts when the script has ended.
         if !IS_HERE || self.scripts.is_running() {
             return;
         }
@@ -135,7 +136,8 @@ impl Engine {
         }
     }
 
-    /// Gives a follower the next piece of its snapshot when it has taken the last, and the stream behind it.
+    /// Gives a replica the next piece of its snapshot once its output buffer is empty, and handles the end of the
+    /// snapshot.
     pub(in crate::engine) fn feed_snapshot(&mut self, id: SessionId) {
         let is_sending = |follower: &Follower| IS_HERE && follower.snapshot.is_some();
         if self.sessions.get(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
@@ -149,7 +151,7 @@ impl Engine {
         }
         let Some(Sending { cut, writer, end, .. }) = snapshot else { return };
         let cut = *cut;
-        // It is not of one instant any more: the replica asks again.
+        // The snapshot is no longer consistent, so the replica must request a new one.
         if let Some(lost) = self.keyspace.tracker.lost(cut) {
             if lost == Lost::Memory {
                 self.config.notice("Disconnecting a replica: out of memory for the keys written during its snapshot");
@@ -195,7 +197,7 @@ impl Engine {
     }
 }
 
-/// A follower has read its snapshot: the stream goes on.
+/// Starts sending the stream to a replica that has acknowledged its snapshot.
 pub(super) fn confirm_snapshot(sessions: &mut Sessions, id: SessionId) {
     let Some(session) = sessions.get_mut(id) else { return };
     let Some(follower) = session.follower.as_mut().filter(|one| one.stage == Stage::Confirming) else { return };

@@ -1,5 +1,5 @@
-//! Effects as the commands that replicas read: RESP, with SELECT where the database changes and MULTI around what belongs
-//! together.
+//! Encodes effects as the replication stream: RESP commands, with a SELECT when the database changes, and MULTI and
+//! EXEC around a unit (an atomic group of effects) that has several commands.
 
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::{buffer_growth, grow_buffer};
@@ -8,16 +8,16 @@ use crate::resp::{lost, lost_bytes, Reply};
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
-/// Bytes of SELECT, MULTI and EXEC around a command, and of its own head.
+/// An allowance for the bytes that SELECT, MULTI, EXEC and the array header add to a command.
 const AROUND: usize = 96;
 
-/// The stream's end: what was written and not sent yet.
+/// Buffers the part of the stream that has been written but not sent yet.
 #[derive(Default)]
 pub(in crate::engine) struct StreamWriter {
     bytes: Vec<u8>,
-    /// Where the unit that is open begins, and how many commands it has.
+    /// The start of the open unit in `bytes`, and its number of commands.
     open: Option<(usize, usize)>,
-    /// The database that readers have selected; none after a snapshot.
+    /// The database that the stream has selected. `None` after a snapshot.
     db: Option<usize>,
     /// Bytes are missing for lack of memory, so no replica may receive these or later ones.
     pub(super) is_incomplete: bool,
@@ -31,17 +31,17 @@ pub(super) fn command<'a>(out: &mut Vec<u8>, words: impl ExactSizeIterator<Item 
 }
 
 impl StreamWriter {
-    /// Bytes that wait, those of an open unit included.
+    /// The number of unsent bytes, including those of an open unit.
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Makes room for `bytes` more of effects, and for what stands around them; false where memory has none.
+    /// Reserves space for `bytes` of effects and their framing. Returns false if memory is short.
     pub(super) fn reserve(&mut self, bytes: usize) -> bool {
         grow_buffer(&mut self.bytes, bytes.saturating_add(AROUND))
     }
 
-    /// Frees the room that [`StreamWriter::reserve`] has made.
+    /// Frees the space that [`StreamWriter::reserve`] has reserved.
     pub(super) fn release_room(&mut self) {
         self.bytes.shrink_to_fit();
     }
@@ -51,22 +51,21 @@ impl StreamWriter {
         buffer_growth(&self.bytes, bytes.saturating_add(AROUND))
     }
 
-    /// Bytes that it has for what waits.
     pub(super) fn capacity(&self) -> usize {
         self.bytes.capacity()
     }
 
-    /// The next command says which database it is for.
+    /// Forces a SELECT before the next effect.
     pub(super) fn forget_database(&mut self) {
         self.db = None;
     }
 
-    /// The database that readers have selected.
+    /// The database that the stream has selected.
     pub(super) fn database(&self) -> Option<usize> {
         self.db
     }
 
-    /// Writes a command that is about no database, within the unit that is open if there is one.
+    /// Writes a command that needs no SELECT. It becomes part of the open unit, if there is one.
     pub(super) fn say(&mut self, words: &[&[u8]]) {
         self.count();
         self.append(|out| command(out, words.iter().copied()));
@@ -83,7 +82,7 @@ impl StreamWriter {
         }
     }
 
-    /// Counts a command of the open unit; the second one shows that it needs brackets.
+    /// Counts a command of the open unit. At the second one, inserts MULTI at the start of the unit.
     fn count(&mut self) {
         if let Some((start, count)) = &mut self.open {
             *count += 1;
@@ -102,7 +101,7 @@ impl StreamWriter {
         self.open.map_or(self.bytes.len(), |(start, _)| start)
     }
 
-    /// Hands all whole units to `take`.
+    /// Passes all complete units to `take`, and removes them from the buffer.
     pub(super) fn take_whole(&mut self, take: impl FnOnce(&[u8])) {
         let end = self.whole_len();
         if end == 0 {

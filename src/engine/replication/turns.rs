@@ -1,18 +1,20 @@
-//! Turns: a replica that may not keep a connection open calls its master now and then, takes what is new, and hangs up.
+//! Replication by polling, for a replica that cannot keep a connection open. In each *turn* it connects to its master,
+//! catches up and disconnects.
 //!
-//! What there is to take is known before it is asked for: INFO tells how far the master is.
+//! The replica reads the master's offset from INFO during the handshake, so it knows when it has caught up.
 
 use super::replica::REPORT;
 use super::Replication;
 use crate::engine::Sessions;
 
 impl Replication {
-    /// Follows masters in turns from now on, with so many milliseconds in between; 0 is for a link that stays.
+    /// Sets the milliseconds between two turns. With 0, the link to the master stays open.
     pub fn follow_in_turns(&mut self, millis: i64) {
         self.pause = millis.max(0);
     }
 
-    /// Has the link to the master there for so many milliseconds: somebody waits for what is to come.
+    /// Connects to the master if necessary and keeps the link open for `millis`, because a client is waiting for new
+    /// data.
     pub fn keep_link(&mut self, millis: i64, now: i64) {
         let Some(master) = &mut self.master else { return };
         master.wanted_until = now + millis;

@@ -1,4 +1,4 @@
-//! What clients say of moves: CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS.
+//! The client commands for slot migration: CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS.
 
 use super::{id_of, Move, Stage, HOLD};
 use crate::bytes::number::parse_i64;
@@ -125,7 +125,7 @@ pub(in crate::engine::cluster) fn cancelslotmigrations(engine: &mut Engine, mut 
         return Err(Fault::Text("ERR No migrations ongoing"));
     }
     for at in 0..engine.cluster.moves.len() {
-        // One that may be committed is over in a moment, one way or the other.
+        // A move that may already be committed cannot be cancelled. It will soon succeed or fail.
         if is_open(&engine.cluster.moves[at]) && engine.cluster.moves[at].stage != Stage::Committing {
             engine.end_move(at, Stage::Cancelled, "");
         }
