@@ -30,13 +30,13 @@ pub(super) fn countkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
 
 pub(super) fn getkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
-    let (slot, most) = (parse_i64(call.args.at(2)), parse_i64(call.args.at(3)));
-    let (slot, most) = slot.zip(most).ok_or(Fault::NotInteger)?;
-    let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).zip(usize::try_from(most).ok());
-    let (slot, most) = slot.ok_or(Fault::Text("ERR Invalid slot or number of keys"))?;
+    let (slot, limit) = (parse_i64(call.args.at(2)), parse_i64(call.args.at(3)));
+    let (slot, limit) = slot.zip(limit).ok_or(Fault::NotInteger)?;
+    let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).zip(usize::try_from(limit).ok());
+    let (slot, limit) = slot.ok_or(Fault::Text("ERR Invalid slot or number of keys"))?;
     let mut reply = call.reply();
     let (mark, mut count) = (reply.defer(), 0);
-    for entry in engine.cluster.entries_of_slot(&engine.keyspace, slot).take(most) {
+    for entry in engine.cluster.entries_of_slot(&engine.keyspace, slot).take(limit) {
         reply.bulk(entry.key());
         count += 1;
     }
@@ -116,20 +116,20 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     let slots = |flags: u16| -> usize {
         cluster.nodes().iter().filter(|node| flags == 0 || node.is(flags)).map(|node| node.count).sum()
     };
-    let (all, doubted, failed) = (slots(0), slots(flag::PFAIL), slots(flag::FAIL));
+    let (all, suspected, failed) = (slots(0), slots(flag::PFAIL), slots(flag::FAIL));
     let epoch = cluster.node(cluster.me().master).unwrap_or(cluster.me()).epoch;
     let mut text = format!("cluster_state:{}\r\n", if cluster.is_ok() { "ok" } else { "fail" });
-    for (name, figure) in [
+    for (name, value) in [
         ("slots_assigned", all as u64),
-        ("slots_ok", (all - doubted - failed) as u64),
-        ("slots_pfail", doubted as u64),
+        ("slots_ok", (all - suspected - failed) as u64),
+        ("slots_pfail", suspected as u64),
         ("slots_fail", failed as u64),
         ("known_nodes", cluster.nodes().len() as u64),
         ("size", cluster.size() as u64),
         ("current_epoch", cluster.epoch()),
         ("my_epoch", epoch),
     ] {
-        let _ = write!(text, "cluster_{name}:{figure}\r\n");
+        let _ = write!(text, "cluster_{name}:{value}\r\n");
     }
     for (at, way) in ["sent", "received"].iter().enumerate() {
         let counts: Vec<_> =

@@ -23,7 +23,7 @@ impl ClusterNode {
     /// Whether [`Engine::join_cluster`] has been called. Until then the node's identity is unknown, and `nodes.conf`
     /// must not be written.
     fn has_joined(&self) -> bool {
-        super::IS_HERE && self.state.as_ref().is_some_and(|cluster| cluster.me().port > 0 && !cluster.is_hosted())
+        super::IS_SUPPORTED && self.state.as_ref().is_some_and(|cluster| cluster.me().port > 0 && !cluster.is_hosted())
     }
 
     /// Whether this node has yet to learn its identity and its role from `nodes.conf`.
@@ -43,7 +43,7 @@ impl ClusterNode {
 
     /// Tells the state machine that a bus link has closed.
     pub(in crate::engine) fn lose_node(&mut self, id: SessionId) {
-        if let Some(cluster) = self.state.as_mut().filter(|_| super::IS_HERE) {
+        if let Some(cluster) = self.state.as_mut().filter(|_| super::IS_SUPPORTED) {
             cluster.unlinked(id);
         }
     }
@@ -77,7 +77,7 @@ impl ClusterNode {
         metrics: &Metrics,
         wanted: bool,
     ) {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return;
         }
         self.set_enabled(keyspace, wanted, metrics.started_us());
@@ -118,7 +118,7 @@ impl Engine {
         let bus = if own > 0 { own } else { port.wrapping_add(10_000) };
         let text = match &self.cluster.state {
             None => return Ok(()),
-            Some(cluster) if !super::IS_HERE || cluster.is_hosted() => return Ok(()),
+            Some(cluster) if !super::IS_SUPPORTED || cluster.is_hosted() => return Ok(()),
             Some(_) => match self.config.host().load_cluster() {
                 Err(HostError::Failed(why)) => return Err(why),
                 loaded => loaded.unwrap_or_default(),

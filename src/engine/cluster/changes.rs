@@ -86,7 +86,7 @@ pub(super) fn setslot(engine: &mut Engine, call: Call) -> Handled {
         return Err(Fault::Text("ERR Please use SETSLOT only with masters."));
     }
     let (slot, args) = (read_slot(call.args.at(2))?, call.args);
-    if engine.cluster.is_on_the_move(slot) {
+    if engine.cluster.is_slot_moving(slot) {
         return Err(Fault::made(format!("ERR Slot {slot} is being migrated. See CLUSTER GETSLOTMIGRATIONS")));
     }
     engine.inform_cluster();

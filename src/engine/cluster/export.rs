@@ -43,8 +43,8 @@ use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
-const LOOKS: usize = 10_000;
-const DELETED: usize = 500;
+const MAX_SCANNED_KEYS: usize = 10_000;
+const MAX_DELETED_KEYS: usize = 500;
 
 /// A batch of up to this size may use the allocator's reserve, so that a full node can still export.
 const SMALL_BATCH: usize = 1 << 10;
@@ -113,7 +113,7 @@ impl Handover {
 impl ClusterNode {
     /// Starts an export of the keys of `slots`.
     pub fn begin_export(&mut self, keyspace: &mut Keyspace, slots: SlotSet) -> Result<ExportId, Fault> {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return Err(NO_CLUSTER);
         }
         let id = keyspace.begin_export(slots);
@@ -156,7 +156,7 @@ impl ClusterNode {
     }
 
     pub(super) fn set_held(&mut self, sessions: &mut Sessions, slots: &SlotSet, holds: bool) {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return;
         }
         let held = self.handover.held.get_or_insert_default();
@@ -173,7 +173,7 @@ impl ClusterNode {
 
     /// Whether commands on some slots must wait.
     pub(in crate::engine) fn holds_slots(&self) -> bool {
-        super::IS_HERE && self.handover.held.is_some()
+        super::IS_SUPPORTED && self.handover.held.is_some()
     }
 
     /// Whether a key's slot is held.
@@ -183,7 +183,7 @@ impl ClusterNode {
 
     /// Deletes all keys of `slots`, some on each tick. Fails if this node owns any of the slots.
     pub fn drop_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return Err(NO_CLUSTER);
         }
         let is_mine =
@@ -198,7 +198,7 @@ impl ClusterNode {
     /// Drops those of `slots` that another node owns, unless they are being imported key by key (SETSLOT IMPORTING).
     pub(super) fn drop_foreign(&mut self, slots: &SlotSet) {
         // A replica leaves deletions to its master.
-        let is_master = |cluster: &&crate::cluster::Cluster| super::IS_HERE && cluster.me().is(flag::MASTER);
+        let is_master = |cluster: &&crate::cluster::Cluster| super::IS_SUPPORTED && cluster.me().is(flag::MASTER);
         let Some(cluster) = self.state.as_deref().filter(is_master) else { return };
         let is_foreign =
             |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key != ME) && cluster.moves(*slot).1.is_none();
@@ -238,7 +238,7 @@ impl ClusterNode {
 impl Engine {
     /// Sets the slot map from the host. This makes the engine a cluster node without a bus.
     pub fn set_slots(&mut self, map: &SlotMap) -> Result<(), Fault> {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return Err(NO_CLUSTER);
         }
         if self.cluster.state.is_none() {
@@ -262,11 +262,16 @@ impl Engine {
         Ok(())
     }
 
-    /// Appends the next batch, about `most` bytes of commands, to `out`. `arrived` is the number of batches that the
+    /// Appends the next batch, about `limit` bytes of commands, to `out`. `arrived` is the number of batches that the
     /// target has received. [`ClusterNode::left_to_export`] then reports how much remains.
-    pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
-        let index =
-            self.cluster.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
+    pub fn export_keys(&mut self, id: ExportId, arrived: u32, limit: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
+        let index = self
+            .cluster
+            .handover
+            .exports
+            .iter()
+            .position(|export| super::IS_SUPPORTED && export.id == id)
+            .ok_or(GONE)?;
         let made = self.cluster.handover.exports[index].batches;
         if arrived != made && arrived.wrapping_add(1) != made || self.keyspace.exported_slots(id).is_none() {
             return Err(GONE);
@@ -279,10 +284,10 @@ impl Engine {
             false => export.wasted_batches += std::mem::take(&mut export.inner_batches),
         }
         // The target may end up as full as this node, and must then hold a batch and its copy in the log.
-        let most = self.memory.usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
-        let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
+        let limit = self.memory.usage().map_or(limit, |usage| limit.min(usage.free() / 16).max(1));
+        let (start, mut budget, mut has_compacted) = (out.len(), MAX_SCANNED_KEYS, false);
         // A script's writes are consistent only once it has ended.
-        while out.len() - start < most && !self.scripts.is_running() {
+        while out.len() - start < limit && !self.scripts.is_running() {
             let key = match self.keyspace.next_to_export(id, &mut budget) {
                 None => break,
                 Some(Next::Emptied) => {
@@ -319,8 +324,8 @@ impl Engine {
 
     /// Deletes some keys of dropped slots. Returns true if it should be called again.
     pub(in crate::engine) fn drop_some(&mut self) -> bool {
-        let mut left = DELETED;
-        while let Some(dropped) = self.cluster.handover.dropped.as_ref().filter(|_| super::IS_HERE && left > 0) {
+        let mut left = MAX_DELETED_KEYS;
+        while let Some(dropped) = self.cluster.handover.dropped.as_ref().filter(|_| super::IS_SUPPORTED && left > 0) {
             let segment = self.cluster.handover.next;
             if !dropped.has_some(segment, SEGMENTS) {
                 self.cluster.handover.next = (segment + 1) % SEGMENTS;
@@ -346,12 +351,12 @@ impl Engine {
         self.cluster.is_dropping()
     }
 
-    /// Deletes up to `most` keys of dropped slots from a segment, and returns their number.
-    fn drop_from(&mut self, segment: usize, most: usize) -> usize {
+    /// Deletes up to `limit` keys of dropped slots from a segment, and returns their number.
+    fn drop_from(&mut self, segment: usize, limit: usize) -> usize {
         let is_loaded = self.load_segment(segment).is_ok();
         let Some(dropped) = self.cluster.handover.dropped.as_mut().filter(|_| is_loaded) else { return 0 };
-        let count = self.keyspace.delete_without_events(segment, dropped, most);
-        if count < most {
+        let count = self.keyspace.delete_without_events(segment, dropped, limit);
+        if count < limit {
             (segment..crate::bytes::crc16::SLOTS as usize)
                 .step_by(SEGMENTS)
                 .for_each(|slot| dropped.set(slot as u16, false));

@@ -50,12 +50,12 @@ impl Keys {
 }
 
 /// Whether a command's key arguments are shard channels instead of keys.
-fn is_of_channels(spec: &Spec) -> bool {
+fn uses_channels(spec: &Spec) -> bool {
     spec.has(flags::PUBSUB)
 }
 
 /// Builds a MOVED or ASK redirection to `node`.
-fn elsewhere(cluster: &Cluster, word: &str, slot: u16, node: &Node) -> Fault {
+fn redirection(cluster: &Cluster, word: &str, slot: u16, node: &Node) -> Fault {
     let port = if node.key == ME { cluster.announced_port() } else { node.port };
     let name = cluster.endpoint(node).unwrap_or_default();
     // A host that manages the slots may identify nodes by a name without a port.
@@ -74,16 +74,16 @@ fn route(
 ) -> Result<Option<u16>, Fault> {
     let mut keys = Keys::default();
     for (spec, args) in requests {
-        spec.visit_keys(*args, &mut |at, _| keys.see(cluster, keyspace, args.at(at), is_of_channels(spec)));
+        spec.visit_keys(*args, &mut |at, _| keys.see(cluster, keyspace, args.at(at), uses_channels(spec)));
     }
     if let Some(fault) = keys.fault {
         return Err(fault);
     }
     let Some(slot) = keys.slot else { return Ok(None) };
     let some = |flag: u32| requests.iter().any(|(spec, _)| spec.has(flag));
-    let is_of_channels = requests.iter().any(|(spec, _)| is_of_channels(spec));
+    let uses_channels = requests.iter().any(|(spec, _)| uses_channels(spec));
     if !cluster.is_ok() {
-        match (is_of_channels, cluster.settings.reads_when_down) {
+        match (uses_channels, cluster.settings.reads_when_down) {
             (true, _) if !cluster.settings.shard_channels_when_down => return Err(DOWN),
             (true, _) => {}
             (_, false) => return Err(DOWN),
@@ -97,7 +97,7 @@ fn route(
     }
     let owner = cluster.owner(slot).ok_or(UNSERVED)?;
     if let Some(to) = to.filter(|to| keys.missing > 0 && (to.key != ME || keys.missing < keys.count)) {
-        return Err(if keys.missing < keys.count { TRY_AGAIN } else { elsewhere(cluster, "ASK", slot, to) });
+        return Err(if keys.missing < keys.count { TRY_AGAIN } else { redirection(cluster, "ASK", slot, to) });
     }
     if from.is_some() && (said.asking || some(flags::ASKING)) {
         return if keys.count > 1 && keys.missing > 0 { Err(TRY_AGAIN) } else { Ok(Some(slot)) };
@@ -105,12 +105,12 @@ fn route(
     let serves = owner.key == ME
         || cluster.me().is(flag::REPLICA)
             && cluster.me().master == owner.key
-            && (said.read_only || is_of_channels)
+            && (said.read_only || uses_channels)
             && !writes;
     if serves {
         Ok(Some(slot))
     } else {
-        Err(elsewhere(cluster, "MOVED", slot, owner))
+        Err(redirection(cluster, "MOVED", slot, owner))
     }
 }
 
@@ -118,7 +118,7 @@ impl ClusterNode {
     /// The fast path of routing: whether this node can certainly serve a data command. If not, the full check decides.
     #[inline(never)]
     pub(in crate::engine) fn serves_locally(&self, session: &Session, command: &Command, args: Args) -> bool {
-        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return false };
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return false };
         if session.said.asking || self.holds_slots() || self.has_migrations() {
             return false;
         }
@@ -139,7 +139,7 @@ impl ClusterNode {
         args: Args,
         writes: bool,
     ) -> Result<(), Fault> {
-        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return Ok(()) };
 
         let said = session.said;
         let (is_exec, is_inside) = (command.spec.name == "exec", session.transaction.is_some());
@@ -167,7 +167,7 @@ impl ClusterNode {
         args: Args,
         is_read_only: bool,
     ) -> Result<Option<u16>, Fault> {
-        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return Ok(None) };
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return Ok(None) };
         let said = Said { asking: said.asked, ..said };
         let writes = spec.has(flags::WRITE);
         let found = route(cluster, keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
@@ -217,7 +217,7 @@ impl Engine {
                 Some(owner) if owner.key == ME || from.is_some() || reads && cluster.me().master == owner.key => {
                     continue
                 }
-                Some(owner) => elsewhere(cluster, "MOVED", slot, owner),
+                Some(owner) => redirection(cluster, "MOVED", slot, owner),
             };
             self.unblock_with(id, |reply| reply.error(&fault));
         }

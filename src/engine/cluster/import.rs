@@ -28,7 +28,7 @@ struct Batch<'b> {
 impl ClusterNode {
     /// Starts an import of slots that another node still owns, and returns its ID.
     pub fn begin_import(&mut self, keyspace: &Keyspace, slots: SlotSet) -> Result<u32, Fault> {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return Err(NO_CLUSTER);
         }
         let imports = &mut self.handover.imports;
@@ -46,7 +46,7 @@ impl ClusterNode {
 impl Engine {
     /// Applies a batch. After an error, part of it may have been applied, so the migration must start again.
     pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
-        let import = self.cluster.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
+        let import = self.cluster.handover.imports.iter().find(|import| super::IS_SUPPORTED && import.0 == id);
         // A flush since the start of the import has deleted keys that the source will not send again.
         let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
         let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();

@@ -42,7 +42,7 @@ pub(super) struct Migration {
     arrived: Vec<(Box<[u8]>, u32)>,
     /// A command such as AUTH or SELECT failed, so later keys may be in the wrong database and do not count as
     /// migrated.
-    is_astray: bool,
+    has_setup_failed: bool,
     copies: bool,
     fault: Option<Fault>,
 }
@@ -124,7 +124,7 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         read: 0,
         ending: ReplyScanner::default(),
         arrived: Vec::new(),
-        is_astray: false,
+        has_setup_failed: false,
         copies: options.copies,
         fault: None,
     };
@@ -242,19 +242,19 @@ impl ClusterNode {
         sessions: &mut Sessions,
         id: SessionId,
     ) -> bool {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return false;
         }
         let Some(session) = sessions.get_mut(id) else { return false };
         let mut pending = std::mem::take(&mut session.pending);
         let Some(migration) = self.migrations.iter_mut().find(|migration| migration.link == id) else { return false };
-        let mut is_sound = true;
+        let mut is_valid = true;
         while migration.read < migration.awaited.len() {
             let length = match migration.ending.find(&pending) {
                 Ok(Some(length)) => length,
                 Ok(None) => break,
                 Err(_) => {
-                    is_sound = false;
+                    is_valid = false;
                     break;
                 }
             };
@@ -266,8 +266,8 @@ impl ClusterNode {
                 let text = reply[1..].trim_ascii_end();
                 let fault = || Fault::made([b"ERR Target instance replied with error: ", text].concat());
                 migration.fault.get_or_insert_with(fault);
-                migration.is_astray |= awaited.is_none();
-            } else if let Some(key) = awaited.filter(|_| !migration.is_astray) {
+                migration.has_setup_failed |= awaited.is_none();
+            } else if let Some(key) = awaited.filter(|_| !migration.has_setup_failed) {
                 migration.arrived.push(key);
             }
             if migration.read == migration.awaited.len() && !migration.copies {
@@ -287,14 +287,14 @@ impl ClusterNode {
         if let Some(session) = sessions.get_mut(id) {
             session.pending = pending;
         }
-        is_done || !is_sound
+        is_done || !is_valid
     }
 }
 
 impl Engine {
     /// Deletes the keys that the target has acknowledged, and replies to the client that sent MIGRATE.
     pub(in crate::engine) fn end_migration(&mut self, id: SessionId, client: ClientRef) {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return;
         }
         let Some(migration) = self.cluster.take_migration(id) else { return };

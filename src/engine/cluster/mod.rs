@@ -34,7 +34,7 @@ use migrate::Migration;
 use moves::Move;
 
 /// Whether this build supports cluster mode. Checking it lets the compiler remove the cluster code from other builds.
-const IS_HERE: bool = cfg!(feature = "cluster");
+const IS_SUPPORTED: bool = cfg!(feature = "cluster");
 
 crate::commands! {
     /// The cluster's commands.
@@ -402,13 +402,13 @@ pub struct ClusterNode {
 impl ClusterNode {
     /// Whether cluster mode is enabled.
     pub(super) fn is_enabled(&self) -> bool {
-        IS_HERE && self.state.is_some()
+        IS_SUPPORTED && self.state.is_some()
     }
 
     /// Whether a command may be redirected to another node, or may have to wait for keys in transit.
     #[inline(always)]
     pub(super) fn routes_commands(&self) -> bool {
-        IS_HERE && self.routes_commands
+        IS_SUPPORTED && self.routes_commands
     }
 
     /// Changes the settings, and passes them on to the state machine.

@@ -21,7 +21,7 @@ mod ending;
 
 pub(super) use commands::{cancelslotmigrations, getslotmigrations, migrateslots};
 
-use super::migrate::write_command as tell;
+use super::migrate::write_command;
 use super::ClusterNode;
 use super::{require, require_mut, DISABLED};
 use crate::bytes::number::parse_i64;
@@ -37,21 +37,21 @@ use crate::resp::{lost, Fault, ReplyScanner};
 const BATCH: usize = 1 << 20;
 
 /// Commands on the slots are paused once no more than this many keys remain.
-const FEW: usize = 100;
+const MAX_KEYS_AT_HOLD: usize = 100;
 
 /// After this many batches without progress, commands are paused anyway, because clients write faster than keys are
 /// sent.
-const PATIENCE: u32 = 50;
+const MAX_STALLED_BATCHES: u32 = 50;
 
 /// Milliseconds for which paused commands wait for a silent target. They then resume, and the move tries again later.
 /// This is also the timeout for starting and committing a move.
-const HOLD: i64 = 5000;
+const HOLD_TIMEOUT_MS: i64 = 5000;
 
 /// Milliseconds between two queries for the outcome of a commit.
-const AGAIN: i64 = 500;
+const QUERY_INTERVAL_MS: i64 = 500;
 
 /// Finished moves are forgotten, oldest first, while there are more moves than this.
-const KEPT: usize = 100;
+const MAX_KEPT_MOVES: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::engine) enum Stage {
@@ -109,7 +109,7 @@ pub(super) struct Move {
     least: usize,
     stalled: u32,
     /// The next reply is the reply to AUTH.
-    logs_in: bool,
+    awaits_auth: bool,
     /// The client that requested it, until it has started.
     asker: Option<ClientRef>,
 }
@@ -192,7 +192,7 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
 
 impl ClusterNode {
     /// Whether a slot is part of an unfinished move, in either direction.
-    pub(super) fn is_on_the_move(&self, slot: u16) -> bool {
+    pub(super) fn is_slot_moving(&self, slot: u16) -> bool {
         self.moves.iter().any(|one| !one.stage.is_over() && one.slots.has(slot))
     }
 
@@ -229,7 +229,7 @@ impl ClusterNode {
             arrived: 0,
             least: 0,
             stalled: 0,
-            logs_in: false,
+            awaits_auth: false,
             asker: None,
         });
         Ok(())
@@ -247,7 +247,7 @@ impl ClusterNode {
     ) -> Option<ClientRef> {
         let now = keyspace.now();
         let one = &mut self.moves[at];
-        if !super::IS_HERE || one.stage.is_over() {
+        if !super::IS_SUPPORTED || one.stage.is_over() {
             return None;
         }
         (one.stage, one.updated, one.message) = (stage, now, message.into());
@@ -296,7 +296,7 @@ impl ClusterNode {
     }
 
     /// Connects to the target, to begin the move or to query the outcome of its commit.
-    fn call_target(
+    fn connect_to_target(
         &mut self,
         sessions: &mut Sessions,
         metrics: &mut Metrics,
@@ -309,14 +309,14 @@ impl ClusterNode {
         let node = self.state.as_ref().and_then(|cluster| cluster.find(&one.target));
         let (host, port) =
             node.map(|node| (node.ip.clone(), node.port)).ok_or("The target is no longer in the cluster")?;
-        one.logs_in = !login.is_empty();
-        if one.logs_in {
+        one.awaits_auth = !login.is_empty();
+        if one.awaits_auth {
             let words: Vec<&[u8]> = std::iter::once(&b"AUTH"[..]).chain(login.iter().map(|word| &**word)).collect();
-            tell(&mut out, &words);
+            write_command(&mut out, &words);
         }
         let word: &[u8] = if one.stage == Stage::Committing { b"STATE" } else { b"BEGIN" };
         let slots = one.slots.to_string();
-        tell(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
+        write_command(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
         one.updated = now;
         let id = sessions.open_link(metrics, host, port, Purpose::Slots(ReplyScanner::default()), now);
         self.moves[at].link = Some(id);
@@ -326,12 +326,12 @@ impl ClusterNode {
         Ok(())
     }
 
-    fn tell_target(&self, sessions: &mut Sessions, at: usize, words: &[&[u8]]) -> Result<(), String> {
+    fn send_to_target(&self, sessions: &mut Sessions, at: usize, words: &[&[u8]]) -> Result<(), String> {
         let one = &self.moves[at];
         let (Some(id), name) = (one.link, one.name) else { return Ok(()) };
         let words = [&[&b"CLUSTER"[..], b"SYNCSLOTS", words[0], &name], &words[1..]].concat();
         if let Some(session) = sessions.get_mut(id) {
-            tell(&mut session.out, &words);
+            write_command(&mut session.out, &words);
         }
         if lost() {
             return Err("Not enough memory to send a batch of keys".into());
@@ -341,7 +341,7 @@ impl ClusterNode {
     }
 
     /// Takes one reply of the target. An error ends the move.
-    fn take_answer(
+    fn handle_reply(
         &mut self,
         keyspace: &mut Keyspace,
         sessions: &mut Sessions,
@@ -351,11 +351,11 @@ impl ClusterNode {
         let now = keyspace.now();
         let one = &mut self.moves[at];
         one.heard = now;
-        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.logs_in));
+        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.awaits_auth));
         if let Some(text) = reply.strip_prefix(b"-") {
             let text = String::from_utf8_lossy(text).into_owned();
-            let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
-            if stage == Stage::Committing && !is_told {
+            let is_definite = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
+            if stage == Stage::Committing && !is_definite {
                 // The outcome is still unknown: the target is loading its data, or its slot map is changing.
                 let link = self.moves[at].link;
                 link.into_iter().for_each(|id| sessions.disconnect(id));
@@ -411,7 +411,7 @@ impl ClusterNode {
 impl Engine {
     /// Processes the replies from the target of a move.
     pub(in crate::engine) fn receive_from_new_owner(&mut self, id: SessionId) {
-        if !super::IS_HERE {
+        if !super::IS_SUPPORTED {
             return;
         }
         while let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) {
@@ -428,7 +428,7 @@ impl Engine {
                 return self.kill(id);
             };
             let result =
-                match self.cluster.take_answer(&mut self.keyspace, &mut self.sessions, at, reply.trim_ascii_end()) {
+                match self.cluster.handle_reply(&mut self.keyspace, &mut self.sessions, at, reply.trim_ascii_end()) {
                     Ok(Progress::None) => Ok(()),
                     Ok(Progress::Ready(asker)) => {
                         if let Some(asker) = asker.filter(|&asker| self.sessions.waits_for_link(asker)) {
@@ -465,7 +465,8 @@ impl Engine {
             one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
             one.least = one.least.min(left);
             // Only the first batch shows whether the few keys are large.
-            if stage == Stage::Copying && (left <= FEW && arrived > 0 || one.stalled > PATIENCE) {
+            if stage == Stage::Copying && (left <= MAX_KEYS_AT_HOLD && arrived > 0 || one.stalled > MAX_STALLED_BATCHES)
+            {
                 (one.stage, one.updated) = (Stage::Holding, self.keyspace.now());
                 let slots = one.slots.clone();
                 self.cluster.set_held(&mut self.sessions, &slots, true);
@@ -475,7 +476,7 @@ impl Engine {
                 return Err(fault.text().into());
             }
             if !batch.is_empty() {
-                return self.cluster.tell_target(&mut self.sessions, at, &[b"KEYS", &batch]);
+                return self.cluster.send_to_target(&mut self.sessions, at, &[b"KEYS", &batch]);
             }
             // An empty batch need not be sent.
             self.cluster.moves[at].arrived += 1;
@@ -491,36 +492,36 @@ impl Engine {
         let epoch = self.cluster.state.as_ref().map_or(0, |cluster| cluster.epoch()).to_string();
         let one = &mut self.cluster.moves[at];
         (one.stage, one.updated) = (Stage::Committing, self.keyspace.now());
-        self.cluster.tell_target(&mut self.sessions, at, &[b"COMMIT", epoch.as_bytes()])
+        self.cluster.send_to_target(&mut self.sessions, at, &[b"COMMIT", epoch.as_bytes()])
     }
 
     pub(in crate::engine) fn tick_moves(&mut self) {
-        if self.cluster.moves.is_empty() || !super::IS_HERE {
+        if self.cluster.moves.is_empty() || !super::IS_SUPPORTED {
             return;
         }
-        let (now, patience) = (self.keyspace.now(), self.replication.settings.timeout * 1000);
+        let (now, timeout) = (self.keyspace.now(), self.replication.settings.timeout * 1000);
         for at in 0..self.cluster.moves.len() {
             let one = &self.cluster.moves[at];
-            let is_silent = now - one.heard > patience;
+            let is_silent = now - one.heard > timeout;
             match one.stage {
                 Stage::Connecting | Stage::Copying | Stage::Receiving if is_silent => {
                     self.end_move(at, Stage::Failed, "The other node timed out");
                 }
-                Stage::Holding if now - one.updated.max(one.heard) > HOLD => {
+                Stage::Holding if now - one.updated.max(one.heard) > HOLD_TIMEOUT_MS => {
                     let slots = one.slots.clone();
                     let one = &mut self.cluster.moves[at];
                     (one.stage, one.updated, one.least, one.stalled) = (Stage::Copying, now, usize::MAX, 0);
                     self.cluster.set_held(&mut self.sessions, &slots, false);
                 }
                 Stage::Committing => match one.link {
-                    None if now - one.updated >= AGAIN => self.ask_for_outcome(at),
-                    Some(id) if now - one.heard.max(one.updated) > HOLD => self.kill(id),
+                    None if now - one.updated >= QUERY_INTERVAL_MS => self.ask_for_outcome(at),
+                    Some(id) if now - one.heard.max(one.updated) > HOLD_TIMEOUT_MS => self.kill(id),
                     _ => {}
                 },
                 _ => {}
             }
         }
-        while self.cluster.moves.len() > KEPT {
+        while self.cluster.moves.len() > MAX_KEPT_MOVES {
             let Some(oldest) = self.cluster.moves.iter().position(|one| one.stage.is_over()) else { break };
             self.cluster.moves.remove(oldest);
         }
@@ -536,9 +537,13 @@ impl Engine {
             self.settle_cluster();
             return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");
         }
-        if let Err(reason) =
-            self.cluster.call_target(&mut self.sessions, &mut self.metrics, &self.replication, at, self.keyspace.now())
-        {
+        if let Err(reason) = self.cluster.connect_to_target(
+            &mut self.sessions,
+            &mut self.metrics,
+            &self.replication,
+            at,
+            self.keyspace.now(),
+        ) {
             self.end_move(at, Stage::Failed, reason);
         }
     }
@@ -547,7 +552,7 @@ impl Engine {
     fn commit_move(&mut self, at: usize, above: u64) -> Result<u64, Fault> {
         let one = &self.cluster.moves[at];
         let (source, slots, transfer) = (one.source, one.slots.clone(), one.transfer);
-        if self.keyspace.now() - one.heard > HOLD {
+        if self.keyspace.now() - one.heard > HOLD_TIMEOUT_MS {
             // This node has stalled, so the source may have reclaimed the slots.
             self.end_move(at, Stage::Failed, "The commit request arrived too late");
             return Err(UNCOMMITTED);

@@ -13,7 +13,7 @@ impl Rebuild {
     /// missing or too small to be split. The next call then starts a new key.
     pub fn write(&mut self, keyspace: &Keyspace, db: usize, key: &[u8], limit: usize, out: &mut Vec<u8>) {
         let cursor = self.0.take();
-        let Some(entry) = (super::IS_HERE && db < keyspace.databases()).then(|| keyspace.find(db, key)).flatten()
+        let Some(entry) = (super::IS_SUPPORTED && db < keyspace.databases()).then(|| keyspace.find(db, key)).flatten()
         else {
             return;
         };

@@ -10,7 +10,7 @@
 
 use super::errors::printable;
 use super::slots::parse_slot_command;
-use super::{Backlog, HistoryId, Replication, IS_HERE};
+use super::{Backlog, HistoryId, Replication, IS_SUPPORTED};
 use crate::bytes::number::parse_i64;
 use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
@@ -20,13 +20,13 @@ use crate::persist::Persistence;
 use crate::resp::{Args, Parsed, Parser};
 
 /// The maximum length of an argument, because argument offsets have 32 bits.
-const LONGEST: usize = (1 << 31) - 1;
+const MAX_ARGUMENT_LEN: usize = (1 << 31) - 1;
 
 /// Bytes of input that are taken at a time while memory is short.
 const SLICE: usize = 16 << 10;
 
 /// An empty input buffer that is larger than this is freed.
-const KEPT_BUFFER: usize = 256 << 10;
+const MAX_IDLE_BUFFER: usize = 256 << 10;
 
 pub(super) const NO_BUFFER: &str = "Out of memory for the replication stream";
 
@@ -40,7 +40,7 @@ fn no_memory_for(name: &[u8]) -> String {
 pub(super) const POSITION: &[u8] = b"position";
 
 /// The replication ID that stands for no history.
-pub(super) const NONE: HistoryId = [b'0'; 40];
+pub(super) const NO_HISTORY: HistoryId = [b'0'; 40];
 
 /// Splits a saved position into its history ID, offset and database.
 fn words(text: &str) -> Option<[&str; 3]> {
@@ -55,19 +55,19 @@ impl Replication {
     }
 
     fn take_position(&mut self, history: &[u8], offset: u64, database: usize, now: i64) {
-        let history = HistoryId::try_from(history).ok().filter(|history| *history != NONE);
+        let history = HistoryId::try_from(history).ok().filter(|history| *history != NO_HISTORY);
         (self.id, self.before) = (history, None);
         (self.offset, self.database) = (offset, database);
         let size = self.settings.backlog_size;
         self.backlog = history.map(|_| Backlog::new(size, self.offset));
         if let Some(master) = self.master.as_mut().filter(|_| history.is_some()) {
-            master.told = Some(now);
+            master.stream_heard = Some(now);
         }
     }
 
     /// The position that a snapshot would record now. A log has its own entries for that.
     fn snapshot_position(&self, persist: &Persistence) -> Option<Vec<u8>> {
-        (IS_HERE && self.backlog.is_some() && !persist.log.is_on()).then(|| {
+        (IS_SUPPORTED && self.backlog.is_some() && !persist.log.is_on()).then(|| {
             let (history, offset) = (self.history(), self.written());
             format!("{} {offset} {}", String::from_utf8_lossy(&history), self.database).into()
         })
@@ -95,7 +95,7 @@ impl Replication {
         is_joining: bool,
         now: i64,
     ) {
-        self.noted = persist.snapshots.number;
+        self.logged_snapshot = persist.snapshots.number;
         let saved = persist.snapshots.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
         if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
             let number = |text: &str| text.parse().unwrap_or_default();
@@ -127,8 +127,8 @@ impl Replication {
     /// position in the master's stream must be logged again.
     pub(in crate::engine) fn take_unlogged_history(&mut self, persist: &Persistence) -> Option<HistoryId> {
         let number = persist.snapshots.number;
-        (self.noted != number && self.is_replica() && self.backlog.is_some()).then(|| {
-            self.noted = number;
+        (self.logged_snapshot != number && self.is_replica() && self.backlog.is_some()).then(|| {
+            self.logged_snapshot = number;
             self.history()
         })
     }
@@ -170,7 +170,7 @@ impl Engine {
         self.keyspace.suspends_expiry = true;
         self.effects.begin_unit();
         while self.sessions.get(id).is_some_and(|session| !session.killed) {
-            match parser.next(&pending[at..], LONGEST, true) {
+            match parser.next(&pending[at..], MAX_ARGUMENT_LEN, true) {
                 Ok(Parsed::Incomplete) => break,
                 Ok(Parsed::Nothing(length)) => {
                     let is_inside = at > done;
@@ -210,11 +210,11 @@ impl Engine {
         }
         self.keyspace.suspends_expiry = false;
         pending.drain(..done);
-        if pending.is_empty() && pending.capacity() > KEPT_BUFFER {
+        if pending.is_empty() && pending.capacity() > MAX_IDLE_BUFFER {
             pending = Vec::new();
         }
         if let Some(master) = &mut self.replication.master {
-            (master.scanned, master.told) = (at - done, Some(master.heard));
+            (master.scanned, master.stream_heard) = (at - done, Some(master.heard));
             if done > 0 {
                 master.backoff.advance(self.keyspace.now());
             }
@@ -233,7 +233,7 @@ impl Engine {
         self.serve_waits();
     }
 
-    /// Logs the history ID, offset and database that the data corresponds to. The ID is [`NONE`] if there is no
+    /// Logs the history ID, offset and database that the data corresponds to. The ID is [`NO_HISTORY`] if there is no
     /// history.
     pub(in crate::engine) fn log_position(&mut self, history: HistoryId) {
         if self.persist.log.is_on() {
@@ -259,7 +259,7 @@ impl Engine {
             let replication = &mut self.replication;
             (replication.id, replication.backlog, replication.offset) = (None, None, 0);
             // Later writes are not part of the former master's stream.
-            self.log_position(NONE);
+            self.log_position(NO_HISTORY);
         }
     }
 
@@ -268,7 +268,8 @@ impl Engine {
         let (mut parser, changes) = (Parser::default(), self.persist.changes);
         while !bytes.is_empty() {
             // These bytes have been parsed before, so only memory can be lacking.
-            let Ok(parsed @ (Parsed::Request(length) | Parsed::Nothing(length))) = parser.next(bytes, LONGEST, true)
+            let Ok(parsed @ (Parsed::Request(length) | Parsed::Nothing(length))) =
+                parser.next(bytes, MAX_ARGUMENT_LEN, true)
             else {
                 return Err(NO_BUFFER.into());
             };
@@ -290,7 +291,7 @@ impl Engine {
             self.run_here(&[b"FUNCTION", b"FLUSH"]);
         }
         self.forget_history();
-        self.log_position(NONE);
+        self.log_position(NO_HISTORY);
     }
 
     /// Applies one command. An error says why it must be received again. `must_finish` says that its transaction has

@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_bytes_are_there_wherever_the_ring_turns() {
+    fn keeps_the_latest_bytes_across_wraparound() {
         let all: Vec<u8> = (0..=255).cycle().take(1000).collect();
         for step in [1, 3, 7, 10, 11, 40] {
             let mut backlog = Backlog::new(10, 5);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_for_which_there_is_no_memory_is_left_out() {
+    fn only_the_offset_advances_if_allocation_fails() {
         let mut backlog = Backlog::new(isize::MAX as usize, 5);
         backlog.push(b"abc");
         assert_eq!((backlog.held(), backlog.first()), (0, 9));

@@ -12,7 +12,7 @@ use crate::engine::{Call, Engine, PauseReason, Sessions};
 use crate::resp::Fault;
 
 /// Milliseconds between two checks of the replicas' offsets.
-const LOOK: i64 = 100;
+const POLL_INTERVAL_MS: i64 = 100;
 
 /// A failover in progress.
 pub(in crate::engine) struct Failover {
@@ -108,7 +108,7 @@ impl Replication {
     /// When [`Engine::tick_failover`] must run next.
     pub(super) fn next_failover_tick(&self, now: i64) -> Option<i64> {
         let waits = self.failover.as_ref().is_some_and(|failover| !failover.is_asked);
-        waits.then(|| now + LOOK)
+        waits.then(|| now + POLL_INTERVAL_MS)
     }
 
     /// Validates PSYNC FAILOVER, with which a master asks this replica to take over.

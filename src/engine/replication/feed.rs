@@ -46,7 +46,7 @@ impl Replication {
             session.db = database;
         }
         if let Some(master) = &mut self.master {
-            master.go_on();
+            master.resume_stream();
         }
         true
     }
@@ -59,13 +59,13 @@ impl Replication {
         id: SessionId,
         now: i64,
     ) -> Result<bool, Fault> {
-        if !self.master.as_ref().is_some_and(|master| master.calls) {
+        if !self.master.as_ref().is_some_and(|master| master.expects_feed) {
             return Err(Fault::Text("ERR This server does not accept a feed. Run REPLICAOF feed 0 first"));
         }
         if self.master.as_ref().is_some_and(|master| master.backoff.until > now) {
             return Ok(false);
         }
-        self.hang_up(sessions);
+        self.disconnect_master(sessions);
         self.become_link(sessions, id, now);
         self.introduce(sessions, config, id);
         Ok(true)

@@ -1,6 +1,6 @@
 //! Sends the replication stream to the connected replicas (followers), and appends it to the backlog.
 
-use super::{Backlog, Replication, IS_HERE};
+use super::{Backlog, Replication, IS_SUPPORTED};
 use crate::engine::session::FollowerStage as Stage;
 use crate::engine::Engine;
 use crate::memory::{leaving, Need, RESERVE};
@@ -30,7 +30,9 @@ impl Engine {
     /// Sends the commands that have been written to the stream since the last call.
     #[inline]
     pub(in crate::engine) fn feed_followers(&mut self) {
-        if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete) {
+        if IS_SUPPORTED
+            && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete)
+        {
             self.send_written();
         }
     }
@@ -46,7 +48,7 @@ impl Engine {
             return self.refresh_listeners();
         }
         // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
-        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.whole_len());
+        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.complete_len());
         if whole > RESERVE {
             let mut need = Need::default();
             for session in self.replication.followers.iter().filter_map(|&id| self.sessions.get(id)) {
@@ -55,7 +57,7 @@ impl Engine {
             self.compact_for(&need);
         }
         let Some(mut writer) = self.replication.writer.take() else { return };
-        writer.take_whole(|bytes| self.pass_on(bytes));
+        writer.take_complete(|bytes| self.pass_on(bytes));
         self.replication.writer = Some(writer);
     }
 

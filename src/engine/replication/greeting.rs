@@ -37,7 +37,7 @@ impl Replication {
             sessions.send_command(id, &[b"REPLCONF", b"ip-address", &host]);
             count += 1;
         }
-        if self.pause > 0 {
+        if self.turn_interval > 0 {
             sessions.send_command(id, &[b"INFO", b"replication"]);
             count += 1;
         }
@@ -60,11 +60,12 @@ impl Replication {
             false => sessions.send_command(id, &[b"PSYNC", b"?", b"-1"]),
         }
         if let Some(master) = &mut self.master {
-            (master.stage, master.is_old) = (Stage::Asking, false);
+            (master.stage, master.is_sync_only) = (Stage::Asking, false);
         }
     }
 
-    /// Takes a line of the handshake. Returns true if it is the reply to PSYNC, which [`Engine::read_answer`] must take.
+    /// Takes a line of the handshake. Returns true if it is the reply to PSYNC, which [`Engine::read_psync_reply`]
+    /// must handle.
     /// An error says why the handshake cannot continue.
     pub(super) fn read_line(
         &mut self,
@@ -113,7 +114,7 @@ impl Replication {
 }
 
 impl Engine {
-    pub(super) fn read_answer(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
+    pub(super) fn read_psync_reply(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
         let takes_over = line.starts_with(b"+CONTINUE") || line.starts_with(b"+FULLRESYNC");
         if self.replication.failover.is_some() && !takes_over {
             self.abort_failover("Failover target rejected psync request");
@@ -128,15 +129,15 @@ impl Engine {
                 pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);
             }
             let offset = words.get(2).and_then(|word| parse_i64(word)).and_then(|offset| u64::try_from(offset).ok());
-            let promised = history.zip(offset).ok_or_else(|| refusal("PSYNC", line))?;
+            let full_resync = history.zip(offset).ok_or_else(|| refusal("PSYNC", line))?;
             self.config.notice(&format!(
                 "Full resync from master: {}:{}",
-                String::from_utf8_lossy(&promised.0),
-                promised.1
+                String::from_utf8_lossy(&full_resync.0),
+                full_resync.1
             ));
             if let Some(master) = &mut self.replication.master {
-                (master.promised, master.stage) = (Some(promised), Stage::Sizing);
-                self.replication.is_unsynchronized |= master.told.is_none();
+                (master.full_resync, master.stage) = (Some(full_resync), Stage::Sizing);
+                self.replication.is_unsynchronized |= master.stream_heard.is_none();
             }
             return Ok(());
         }
@@ -161,7 +162,7 @@ impl Engine {
         // The master does not support PSYNC.
         self.sessions.send_command(id, &[b"SYNC"]);
         if let Some(master) = &mut self.replication.master {
-            (master.promised, master.stage, master.is_old) = (None, Stage::Sizing, true);
+            (master.full_resync, master.stage, master.is_sync_only) = (None, Stage::Sizing, true);
         }
         Ok(())
     }

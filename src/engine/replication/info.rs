@@ -2,7 +2,7 @@
 
 use super::replica::Stage;
 use super::HistoryId;
-use super::{Contents, Replication, IS_HERE};
+use super::{Contents, Replication, IS_SUPPORTED};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
 use crate::engine::metrics::Section;
@@ -25,7 +25,7 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
     let (replication, now) = (&engine.replication, engine.keyspace.now());
     let settings = &replication.settings;
     out.line("role", if replication.is_replica() { "slave" } else { "master" });
-    if let Some(master) = replication.master.as_ref().filter(|_| IS_HERE) {
+    if let Some(master) = replication.master.as_ref().filter(|_| IS_SUPPORTED) {
         let is_up = master.is_connected();
         out.line("master_host", &master.host);
         out.line("master_port", master.port);
@@ -65,7 +65,7 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
     if replication.required_replicas() > 0 {
         out.line("min_slaves_good_slaves", engine.replication.good_followers(&engine.sessions, engine.keyspace.now()));
     }
-    for (number, id) in replication.followers.iter().filter(|_| IS_HERE).enumerate() {
+    for (number, id) in replication.followers.iter().filter(|_| IS_SUPPORTED).enumerate() {
         let Some(session) = engine.sessions.get(*id).filter(|session| !session.killed) else { continue };
         let Some(follower) = &session.follower else { continue };
         let host = follower.host.as_deref().unwrap_or(host(&session.address));
@@ -101,7 +101,7 @@ pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
         reply.bulk(master.host.as_bytes());
         reply.int(master.port as i64);
         let (state, offset) = match master.stage {
-            Stage::Away => ("connect", -1),
+            Stage::Disconnected => ("connect", -1),
             Stage::Greeting => ("connecting", -1),
             Stage::Introducing { .. } | Stage::Asking => ("handshake", -1),
             Stage::Sizing | Stage::Snapshot(_) => ("sync", -1),

@@ -2,7 +2,7 @@
 //! data can be served until the new data replaces it atomically. If both do not fit in memory, the old data is dropped
 //! early.
 
-use super::apply::NONE;
+use super::apply::NO_HISTORY;
 use super::errors::printable;
 use super::replica::Stage;
 use super::Replication;
@@ -68,7 +68,7 @@ impl Replication {
         };
         let space = keyspace.beside();
         let Some(master) = &mut self.master else { return false };
-        let (history, offset) = master.promised.take().map_or((None, 0), |(id, offset)| (Some(id), offset));
+        let (history, offset) = master.full_resync.take().map_or((None, 0), |(id, offset)| (Some(id), offset));
         let mut reader = FileReader::for_replicas();
         reader.skips_unsupported = self.settings.skips_unsupported;
         master.stage =
@@ -139,7 +139,7 @@ impl Engine {
             replication.contents = Contents::Discarded;
         }
         if let Some(master) = &mut replication.master {
-            master.told = None;
+            master.stream_heard = None;
         }
     }
 
@@ -207,7 +207,7 @@ impl Engine {
         self.settle_changes();
         self.cut_followers();
         let replication = &mut self.replication;
-        replication.id = Some(loading.history.unwrap_or(NONE));
+        replication.id = Some(loading.history.unwrap_or(NO_HISTORY));
         (replication.before, replication.offset) = (None, loading.offset);
         replication.database = loading.reader.report.stream_database.unwrap_or(0);
         replication.backlog = Some(Backlog::new(replication.settings.backlog_size, loading.offset));

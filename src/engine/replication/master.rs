@@ -3,7 +3,7 @@
 
 use super::apply::POSITION;
 use super::snapshot::confirm_snapshot;
-use super::{Replication, IS_HERE};
+use super::{Replication, IS_SUPPORTED};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::session::{Follower, FollowerStage as Stage};
@@ -195,7 +195,7 @@ impl Replication {
     }
 
     pub(in crate::engine) fn has_followers(&self) -> bool {
-        IS_HERE && !self.followers.is_empty()
+        IS_SUPPORTED && !self.followers.is_empty()
     }
 
     /// Whether a replica has yet to acknowledge the whole stream. One that used SYNC never reports its offset.
@@ -222,7 +222,7 @@ impl Replication {
     /// Writes a command that is not an effect, such as PING, to the stream.
     pub(in crate::engine) fn tell_followers(&mut self, words: &[&[u8]]) {
         if let Some(writer) = self.writer() {
-            writer.say(words);
+            writer.write_command(words);
         }
     }
 
@@ -243,7 +243,7 @@ impl Replication {
 
     /// The session of the follower with this index, if there are that many.
     pub(in crate::engine) fn follower_at(&self, index: usize) -> Option<SessionId> {
-        self.followers.get(index).copied().filter(|_| IS_HERE)
+        self.followers.get(index).copied().filter(|_| IS_SUPPORTED)
     }
 
     /// The memory of the replicas' output buffers and of the unsent part of the stream.
@@ -257,8 +257,8 @@ impl Replication {
 
     /// The number of online replicas whose lag is within `min-replicas-max-lag`.
     pub(super) fn good_followers(&self, sessions: &Sessions, now: i64) -> i64 {
-        let most = self.settings.max_lag;
-        let good = |follower: &&Follower| follower.stage == Stage::Online && (now - follower.heard) / 1000 <= most;
+        let max_lag = self.settings.max_lag;
+        let good = |follower: &&Follower| follower.stage == Stage::Online && (now - follower.heard) / 1000 <= max_lag;
         self.followers(sessions).filter(good).count() as i64
     }
 
@@ -273,7 +273,7 @@ impl Replication {
 
     /// Frees the backlog. The offset no longer tracks writes after this, so the history ID must change.
     pub(super) fn drop_backlog(&mut self, now_us: i64) {
-        let id = self.draw_history(now_us);
+        let id = self.derive_history(now_us);
         (self.backlog, self.writer) = (None, None);
         (self.id, self.before) = (Some(id), None);
     }
@@ -291,7 +291,7 @@ impl Replication {
         let is_connected = |&id: &SessionId| sessions.get(id).is_some_and(|session| !session.killed);
         let takes_nothing =
             self.backlog.as_ref().is_some_and(|backlog| backlog.held() > 0 || backlog.size() > free_bytes);
-        IS_HERE && takes_nothing && !self.followers.iter().any(is_connected)
+        IS_SUPPORTED && takes_nothing && !self.followers.iter().any(is_connected)
     }
 }
 

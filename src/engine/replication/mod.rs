@@ -165,7 +165,7 @@ impl Default for Settings {
 
 /// Whether this build supports replication. Checking it lets the compiler remove the replication code from other
 /// builds.
-const IS_HERE: bool = cfg!(feature = "replication");
+const IS_SUPPORTED: bool = cfg!(feature = "replication");
 
 /// Whether a replica still has its data. One that has none must not be promoted.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -197,9 +197,9 @@ pub struct Replication {
     /// The master, if this server is a replica.
     master: Option<Box<Master>>,
     /// Milliseconds between two connections to the master when polling (see `turns.rs`), or 0 for a permanent link.
-    pause: i64,
+    turn_interval: i64,
     /// The number of the store's last snapshot after which the position in the master's stream was logged.
-    noted: u64,
+    logged_snapshot: u64,
     /// The numbers of full synchronizations, accepted partial ones and rejected partial ones.
     syncs: [u64; 3],
     /// Consecutive snapshots for replicas that were lost because memory ran out for concurrent writes.
@@ -232,7 +232,7 @@ impl Replication {
 
     /// The writer that turns effects into the stream, if this server produces one.
     pub(super) fn writer(&mut self) -> Option<&mut StreamWriter> {
-        self.writer.as_mut().filter(|_| IS_HERE)
+        self.writer.as_mut().filter(|_| IS_SUPPORTED)
     }
 
     /// Reserves buffer space for `bytes` of effects. Returns false if memory is short.
@@ -242,7 +242,7 @@ impl Replication {
 
     /// The number of stream bytes that have not been sent yet.
     pub(super) fn stream_length(&self) -> usize {
-        self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.len())
+        self.writer.as_ref().filter(|_| IS_SUPPORTED).map_or(0, |writer| writer.len())
     }
 
     /// Frees the space that [`Replication::is_room_in_stream`] has reserved.
@@ -252,13 +252,13 @@ impl Replication {
 
     /// The allocation that [`Replication::is_room_in_stream`] would make, or 0.
     pub(super) fn stream_growth(&self, bytes: usize) -> usize {
-        self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.growth(bytes))
+        self.writer.as_ref().filter(|_| IS_SUPPORTED).map_or(0, |writer| writer.growth(bytes))
     }
 
     /// Whether effects are written for followers.
     #[inline]
     pub(super) fn writes(&self) -> bool {
-        IS_HERE && self.writer.is_some()
+        IS_SUPPORTED && self.writer.is_some()
     }
 
     /// The number of bytes in the backlog.
@@ -337,7 +337,7 @@ impl Replication {
         let Some(master) = &self.master else { return HostState { now, offset, ..HostState::default() } };
         let is_connected = master.is_connected();
         // A replica that has never had the master's data counts as infinitely stale.
-        let silence = match (master.told, is_connected) {
+        let silence = match (master.stream_heard, is_connected) {
             (None, _) => i64::MAX / 2,
             (_, true) => now - master.heard,
             _ => now - master.down_since,
@@ -346,7 +346,7 @@ impl Replication {
     }
 
     /// Derives a history ID from the engine's seed, its start time and `salt`, so that it is unique among servers.
-    fn draw_history(&self, salt: i64) -> HistoryId {
+    fn derive_history(&self, salt: i64) -> HistoryId {
         let (seed, started_us) = self.origin;
         let times = [started_us.to_le_bytes(), salt.to_le_bytes()].concat();
         let mut rng = Rng::new(hash_bytes(seed ^ 0x7265_706c, &times));
@@ -355,14 +355,14 @@ impl Replication {
 
     /// The current history ID.
     fn history(&self) -> HistoryId {
-        self.id.unwrap_or_else(|| self.draw_history(0))
+        self.id.unwrap_or_else(|| self.derive_history(0))
     }
 
     /// Switches to a new history ID. Replicas of the old history can still resynchronize partially, up to the current
     /// offset.
     fn begin_history(&mut self, now_us: i64) {
         let before = Some((self.history(), self.offset + 1));
-        let id = self.draw_history(now_us.max(1));
+        let id = self.derive_history(now_us.max(1));
         (self.id, self.before) = (Some(id), before);
     }
 
@@ -398,10 +398,10 @@ impl Replication {
     /// Fails on a replica that has lost its master and is configured not to serve stale data, or has no data to serve.
     pub(super) fn check_stale(&self) -> Result<(), Fault> {
         let Replication { master, settings, .. } = self;
-        if IS_HERE && self.contents == Contents::Discarded {
+        if IS_SUPPORTED && self.contents == Contents::Discarded {
             return Err(Fault::LOADING);
         }
-        if IS_HERE && self.contents == Contents::Lost {
+        if IS_SUPPORTED && self.contents == Contents::Lost {
             return Err(Fault::Text(
                 "MASTERDOWN This replica has no data until it has synchronized. See master_sync_last_error in INFO replication",
             ));
@@ -416,7 +416,7 @@ impl Replication {
 
     /// When [`Engine::tick_replication`] must run next.
     pub(super) fn next_tick(&self, now: i64) -> Option<i64> {
-        if !IS_HERE {
+        if !IS_SUPPORTED {
             return None;
         }
         let master = self.master.as_ref().and_then(|master| master.next_tick());
@@ -471,7 +471,7 @@ mod turns_tests;
 
 impl crate::memory::Relocate for Replication {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        if !IS_HERE {
+        if !IS_SUPPORTED {
             return;
         }
         mover.vector(&mut self.followers);
@@ -487,7 +487,7 @@ impl crate::memory::Relocate for Replication {
 impl Engine {
     /// Runs the timers of replication.
     pub(super) fn tick_replication(&mut self) {
-        if !IS_HERE {
+        if !IS_SUPPORTED {
             return;
         }
         if self.replication.master.is_some() {

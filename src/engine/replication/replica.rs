@@ -2,9 +2,9 @@
 //! handshake is in `greeting.rs`, snapshot loading in `loading.rs`, and the command stream in `apply.rs`.
 //!
 //! ```text
-//! Away -> Greeting -> Introducing -> Asking -> Sizing -> Snapshot -> Stream
-//!   ^                                   | +CONTINUE -----------------^ |
-//!   +-----------------------------------+------------------------------+   the link closes; retried later
+//! Disconnected -> Greeting -> Introducing -> Asking -> Sizing -> Snapshot -> Stream
+//!   ^                                           | +CONTINUE -----------------^ |
+//!   +-------------------------------------------+------------------------------+   the link closes; retried later
 //! ```
 
 use super::apply::NO_BUFFER;
@@ -12,7 +12,7 @@ use super::backoff::{Backoff, Failure, RETRY_MS};
 use super::durability::DurableOffset;
 use super::errors::printable;
 use super::loading::Loading;
-use super::{Contents, HistoryId, Replication, StreamWriter, IS_HERE};
+use super::{Contents, HistoryId, Replication, StreamWriter, IS_SUPPORTED};
 use crate::engine::session::Purpose;
 use crate::engine::{Config, Engine, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
@@ -20,9 +20,10 @@ use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 
 /// Milliseconds between two reports of the applied offset (REPLCONF ACK).
-pub(super) const REPORT: i64 = 1000;
+pub(super) const REPORT_INTERVAL_MS: i64 = 1000;
 
-/// Milliseconds until the second report after a full synchronization. The interval then doubles up to [`REPORT`].
+/// Milliseconds until the second report after a full synchronization. The interval then doubles up to
+/// [`REPORT_INTERVAL_MS`].
 const FIRST_REPORT_INTERVAL: i64 = 10;
 
 /// The host and port that stand for a master that connects to this replica. See [`Replication::take_feed`].
@@ -31,7 +32,7 @@ const FEED: (&str, u16) = ("feed", 0);
 /// The state of the link to the master.
 pub(super) enum Stage {
     /// Not connected.
-    Away,
+    Disconnected,
     /// PING has been sent.
     Greeting,
     /// AUTH and REPLCONF have been sent, and `left` replies are outstanding. With `to_password`, the next is the reply
@@ -60,18 +61,18 @@ pub(super) struct Master {
     next_report: i64,
     report_interval: i64,
     /// The time of the next timeout check, until the stream has started.
-    next_look: i64,
+    next_check: i64,
     /// When any input last arrived from the master.
     pub(super) heard: i64,
     pub(super) down_since: i64,
     /// When stream data last arrived. `None` if this replica does not have the master's data.
-    pub(super) told: Option<i64>,
+    pub(super) stream_heard: Option<i64>,
     /// The history ID and offset from the FULLRESYNC reply.
-    pub(super) promised: Option<(HistoryId, u64)>,
+    pub(super) full_resync: Option<(HistoryId, u64)>,
     /// The bytes at the start of the link's input that have been parsed already: a transaction that awaits its EXEC.
     pub(super) scanned: usize,
     /// The master supports only SYNC, and therefore takes no acknowledgements.
-    pub(super) is_old: bool,
+    pub(super) is_sync_only: bool,
     /// Input that arrived while a script was running. It is processed when the script ends.
     held: Vec<u8>,
     /// When polling, the offset that the master reported at the start of this connection.
@@ -79,32 +80,32 @@ pub(super) struct Master {
     /// When polling, the link stays open until this time, even if the replica has caught up.
     pub(super) wanted_until: i64,
     /// The master is a feed, so this replica waits for its connection instead of connecting.
-    pub(super) calls: bool,
+    pub(super) expects_feed: bool,
     /// The current link is a feed's connection.
     pub(super) is_fed: bool,
 }
 
 impl Master {
     pub(super) fn new(host: String, port: u16, now: i64) -> Self {
-        let calls = (host.as_str(), port) == FEED;
+        let expects_feed = (host.as_str(), port) == FEED;
         Master {
-            calls,
+            expects_feed,
             host,
             port,
             link: None,
-            stage: Stage::Away,
-            retry_at: if calls { i64::MAX } else { now },
+            stage: Stage::Disconnected,
+            retry_at: if expects_feed { i64::MAX } else { now },
             backoff: Backoff::default(),
             durable: DurableOffset::default(),
             next_report: i64::MAX,
-            report_interval: REPORT,
-            next_look: now,
+            report_interval: REPORT_INTERVAL_MS,
+            next_check: now,
             heard: now,
             down_since: now,
-            told: None,
-            promised: None,
+            stream_heard: None,
+            full_resync: None,
             scanned: 0,
-            is_old: false,
+            is_sync_only: false,
             held: Vec::new(),
             goal: None,
             wanted_until: 0,
@@ -119,7 +120,7 @@ impl Master {
 
     /// Resets the state of the link, and sets the time of the next connection attempt.
     pub(super) fn leave(&mut self, retry_at: i64) {
-        (self.link, self.stage, self.retry_at, self.is_fed) = (None, Stage::Away, retry_at, false);
+        (self.link, self.stage, self.retry_at, self.is_fed) = (None, Stage::Disconnected, retry_at, false);
         (self.scanned, self.held) = (0, Vec::new());
     }
 
@@ -146,17 +147,17 @@ impl Master {
     }
 
     /// Resumes the command stream without a handshake.
-    pub(super) fn go_on(&mut self) {
+    pub(super) fn resume_stream(&mut self) {
         self.stage = Stage::Stream;
     }
 
     pub(super) fn next_tick(&self) -> Option<i64> {
         let at = match self.stage {
-            Stage::Away => self.retry_at,
+            Stage::Disconnected => self.retry_at,
             // A feed needs no timer, so that the host can hibernate until input arrives.
             Stage::Stream if self.is_fed => i64::MAX,
             Stage::Stream => self.next_report,
-            _ => self.next_look,
+            _ => self.next_check,
         };
         (at < i64::MAX).then_some(at)
     }
@@ -178,7 +179,7 @@ impl Replication {
     /// has not synchronized.
     pub fn lag(&self, now: i64) -> Option<i64> {
         let Some(master) = &self.master else { return Some(0) };
-        master.told.map(|told| (now - told).max(0))
+        master.stream_heard.map(|stream_heard| (now - stream_heard).max(0))
     }
 
     /// Starts writing the stream, so that replicas which reconnect can resynchronize partially.
@@ -189,7 +190,9 @@ impl Replication {
 
     /// Handles a closed session if it was the link to the master, and schedules the next connection attempt.
     pub(in crate::engine) fn lose_master(&mut self, config: &Config, id: SessionId, now: i64) {
-        let Some(master) = self.master.as_mut().filter(|master| IS_HERE && master.link == Some(id)) else { return };
+        let Some(master) = self.master.as_mut().filter(|master| IS_SUPPORTED && master.link == Some(id)) else {
+            return;
+        };
         let was_connected = master.is_connected();
         if was_connected {
             master.down_since = now;
@@ -200,10 +203,10 @@ impl Replication {
         if self.contents == Contents::Discarded {
             self.contents = Contents::Lost;
         }
-        let pause = self.pause;
+        let turn_interval = self.turn_interval;
         let retry_at = match was_connected {
-            _ if master.calls => i64::MAX,
-            _ if pause > 0 && now >= master.wanted_until => now + pause,
+            _ if master.expects_feed => i64::MAX,
+            _ if turn_interval > 0 && now >= master.wanted_until => now + turn_interval,
             // A link that was working is reconnected at once.
             true => now + 1,
             false => now + RETRY_MS,
@@ -216,19 +219,19 @@ impl Replication {
 
     /// Cancels the delay before the next attempt to connect to the master.
     pub(in crate::engine) fn retry_now(&mut self, now: i64) {
-        if let Some(master) = self.master.as_mut().filter(|master| IS_HERE && !master.calls) {
+        if let Some(master) = self.master.as_mut().filter(|master| IS_SUPPORTED && !master.expects_feed) {
             (master.retry_at, master.backoff.until) = (now, 0);
         }
     }
 
     /// The recent failures as a string, for a host whose engine may not live until the next attempt.
     pub fn save_backoff(&self) -> Option<String> {
-        self.master.as_ref().filter(|_| IS_HERE)?.backoff.encode()
+        self.master.as_ref().filter(|_| IS_SUPPORTED)?.backoff.encode()
     }
 
     /// Restores what [`Replication::save_backoff`] returned. Call it after the data has been loaded.
     pub fn restore_backoff(&mut self, keyspace: &Keyspace, text: &str) {
-        let Some(master) = self.master.as_mut().filter(|_| IS_HERE) else {
+        let Some(master) = self.master.as_mut().filter(|_| IS_SUPPORTED) else {
             return;
         };
         master.backoff = Backoff::decode(text, keyspace.now()).unwrap_or_default();
@@ -244,8 +247,8 @@ impl Replication {
         let Some(master) = &mut self.master else { return };
         let durable = master.durable.update(persist, self.offset).map(|offset| offset.to_string());
         master.next_report = now + master.report_interval;
-        master.report_interval = (2 * master.report_interval).min(REPORT);
-        let Some(id) = master.link.filter(|_| !master.is_old) else { return };
+        master.report_interval = (2 * master.report_interval).min(REPORT_INTERVAL_MS);
+        let Some(id) = master.link.filter(|_| !master.is_sync_only) else { return };
         let mut words: Vec<&[u8]> = vec![b"REPLCONF", b"ACK", offset.as_bytes()];
         if let Some(durable) = &durable {
             words.extend([&b"FACK"[..], durable.as_bytes()]);
@@ -265,8 +268,8 @@ impl Replication {
         if let Some(master) = &mut self.master {
             // After a diskless snapshot, Redis starts the stream at the first report that arrives once its child
             // process has exited. The report below is often too early.
-            master.report_interval = if is_after_snapshot { FIRST_REPORT_INTERVAL } else { REPORT };
-            (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
+            master.report_interval = if is_after_snapshot { FIRST_REPORT_INTERVAL } else { REPORT_INTERVAL_MS };
+            (master.stage, master.scanned, master.stream_heard) = (Stage::Stream, 0, Some(now));
             master.backoff.connect(is_after_snapshot, now);
             if is_after_snapshot {
                 master.durable = DurableOffset::default();
@@ -288,7 +291,7 @@ impl Replication {
         self.report(sessions, persist, now);
     }
 
-    pub(super) fn hang_up(&mut self, sessions: &mut Sessions) {
+    pub(super) fn disconnect_master(&mut self, sessions: &mut Sessions) {
         let link = self.master.as_mut().and_then(|master| master.link.take());
         if let Some(id) = link {
             sessions.disconnect(id);
@@ -334,7 +337,7 @@ impl Replication {
 
     /// Disconnects from the master until [`Replication::retry_now`], so that the offset stands still.
     pub(in crate::engine) fn suspend(&mut self, sessions: &mut Sessions, now: i64) {
-        self.hang_up(sessions);
+        self.disconnect_master(sessions);
         if let Some(master) = &mut self.master {
             if master.is_connected() {
                 master.down_since = now;
@@ -355,7 +358,7 @@ impl Replication {
         let timeout = self.settings.timeout * 1000;
         let waits_for_store = self.waits_for_store(config, persist, now);
         let Some(master) = &mut self.master else { return };
-        master.next_look = now + RETRY_MS;
+        master.next_check = now + RETRY_MS;
         match (master.link, &master.stage) {
             (None, _) if now >= master.retry_at && waits_for_store => master.retry_at = now + RETRY_MS,
             (None, _) if now >= master.retry_at => {
@@ -367,7 +370,7 @@ impl Replication {
                 if let Some(master) = &mut self.master {
                     (master.link, master.goal) = (Some(id), None);
                 }
-                match self.pause {
+                match self.turn_interval {
                     0 => sessions.send_command(id, &[b"PING"]),
                     // Skipping PING saves a round trip on every poll.
                     _ => self.introduce(sessions, config, id),
@@ -406,10 +409,12 @@ impl Engine {
             return self.replication.hold_back(&mut self.sessions, &self.config, id, input, self.keyspace.now());
         }
         let now = self.keyspace.now();
-        while let Some(master) = self.replication.master.as_mut().filter(|master| IS_HERE && master.link == Some(id)) {
+        while let Some(master) =
+            self.replication.master.as_mut().filter(|master| IS_SUPPORTED && master.link == Some(id))
+        {
             master.heard = now;
             match &mut master.stage {
-                Stage::Away => return,
+                Stage::Disconnected => return,
                 Stage::Stream => return self.apply_stream(id, input),
                 Stage::Snapshot(_) => match self.load_snapshot(input) {
                     Ok(rest) if rest.is_empty() => return,
@@ -442,7 +447,8 @@ impl Engine {
                 return;
             };
             let read = self.replication.read_line(&self.keyspace, &mut self.sessions, &self.config, id, &line);
-            if let Err(reason) = read.and_then(|is_answer| if is_answer { self.read_answer(id, &line) } else { Ok(()) })
+            if let Err(reason) =
+                read.and_then(|is_answer| if is_answer { self.read_psync_reply(id, &line) } else { Ok(()) })
             {
                 return self.replication.give_up_link(
                     &mut self.sessions,
@@ -468,7 +474,7 @@ impl Engine {
     /// Resumes the work that a running script has delayed: the master's input, the cluster bus and snapshots for
     /// replicas.
     pub(in crate::engine) fn go_on_with_replication(&mut self) {
-        if !IS_HERE {
+        if !IS_SUPPORTED {
             return;
         }
         let held =

@@ -1,6 +1,6 @@
 //! Changes the role of this server between master and replica.
 
-use super::apply::NONE;
+use super::apply::NO_HISTORY;
 use super::replica::Master;
 use super::Contents;
 use crate::engine::Engine;
@@ -18,7 +18,7 @@ impl Engine {
         }
         // This server's replicas stay connected, unless the new master turns out to have another history.
         self.feed_followers();
-        self.replication.hang_up(&mut self.sessions);
+        self.replication.disconnect_master(&mut self.sessions);
         self.replication.set_master(Some(Master::new(host, port, now)));
         // Local writes are not part of the master's stream.
         if let Some(writer) = self.replication.writer.take() {
@@ -34,7 +34,7 @@ impl Engine {
             return;
         }
         self.cut_followers();
-        self.replication.hang_up(&mut self.sessions);
+        self.replication.disconnect_master(&mut self.sessions);
         self.replication.set_master(None);
         self.replication.is_unsynchronized = false;
         if std::mem::take(&mut self.replication.contents) != Contents::Intact {
@@ -42,7 +42,7 @@ impl Engine {
             // The log may still hold the data that was discarded.
             self.restart_log();
         }
-        self.log_position(NONE);
+        self.log_position(NO_HISTORY);
         self.replication.begin_history(self.keyspace.now_us());
         if self.replication.backlog.is_some() {
             self.replication.start_writer(self.keyspace.now());

@@ -8,7 +8,7 @@
 //! ```
 
 use super::Replication;
-use super::IS_HERE;
+use super::IS_SUPPORTED;
 use crate::engine::session::{End, Follower, FollowerStage as Stage, Sending};
 use crate::engine::{Config, Engine, SessionId, Sessions};
 use crate::keyspace::{Keyspace, Lost};
@@ -27,7 +27,7 @@ const SHARED_ATTEMPTS: u8 = 2;
 impl Replication {
     /// Whether a replica is receiving a snapshot that needs writes to be paused.
     pub(in crate::engine) fn sends_exclusive_snapshot(&self, sessions: &Sessions) -> bool {
-        IS_HERE
+        IS_SUPPORTED
             && self.followers(sessions).any(|follower| follower.snapshot.as_ref().is_some_and(|one| one.is_exclusive))
     }
 
@@ -55,7 +55,7 @@ impl Replication {
         let Some(cut) = keyspace.cut() else { return false };
         let (size, writer, end) = match takes_marks {
             true => {
-                let mark = self.draw_history(keyspace.now_us() ^ (id as i64 + 1) << 40);
+                let mark = self.derive_history(keyspace.now_us() ^ (id as i64 + 1) << 40);
                 let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));
                 (size, FileWriter::of_cut(cut, database).for_valkey(reads_valkey), End::Mark(mark))
             }
@@ -111,7 +111,7 @@ impl Engine {
     /// Starts the snapshots of waiting replicas, up to the limit on concurrent snapshots.
     pub(in crate::engine) fn begin_snapshots(&mut self) {
         // A snapshot must not contain part of a script's writes, so it starts when the script has ended.
-        if !IS_HERE || self.scripts.is_running() {
+        if !IS_SUPPORTED || self.scripts.is_running() {
             return;
         }
         let is_waiting = |engine: &Engine, id: SessionId| {
@@ -139,12 +139,12 @@ impl Engine {
     /// Gives a replica the next piece of its snapshot once its output buffer is empty, and handles the end of the
     /// snapshot.
     pub(in crate::engine) fn feed_snapshot(&mut self, id: SessionId) {
-        let is_sending = |follower: &Follower| IS_HERE && follower.snapshot.is_some();
+        let is_sending = |follower: &Follower| IS_SUPPORTED && follower.snapshot.is_some();
         if self.sessions.get(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
             self.make_room_for_part();
         }
         let session = self.sessions.get_mut(id);
-        let Some(session) = session.filter(|_| IS_HERE) else { return };
+        let Some(session) = session.filter(|_| IS_SUPPORTED) else { return };
         let Some(Follower { snapshot, stage, waiting, .. }) = session.follower.as_deref_mut() else { return };
         if !session.out.is_empty() || session.killed {
             return;

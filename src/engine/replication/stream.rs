@@ -9,7 +9,7 @@ const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
 /// An allowance for the bytes that SELECT, MULTI, EXEC and the array header add to a command.
-const AROUND: usize = 96;
+const FRAMING_BYTES: usize = 96;
 
 /// Buffers the part of the stream that has been written but not sent yet.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl StreamWriter {
 
     /// Reserves space for `bytes` of effects and their framing. Returns false if memory is short.
     pub(super) fn reserve(&mut self, bytes: usize) -> bool {
-        grow_buffer(&mut self.bytes, bytes.saturating_add(AROUND))
+        grow_buffer(&mut self.bytes, bytes.saturating_add(FRAMING_BYTES))
     }
 
     /// Frees the space that [`StreamWriter::reserve`] has reserved.
@@ -48,7 +48,7 @@ impl StreamWriter {
 
     /// The allocation that [`StreamWriter::reserve`] would make, or 0.
     pub(super) fn growth(&self, bytes: usize) -> usize {
-        buffer_growth(&self.bytes, bytes.saturating_add(AROUND))
+        buffer_growth(&self.bytes, bytes.saturating_add(FRAMING_BYTES))
     }
 
     pub(super) fn capacity(&self) -> usize {
@@ -66,7 +66,7 @@ impl StreamWriter {
     }
 
     /// Writes a command that needs no SELECT. It becomes part of the open unit, if there is one.
-    pub(super) fn say(&mut self, words: &[&[u8]]) {
+    pub(super) fn write_command(&mut self, words: &[&[u8]]) {
         self.count();
         self.append(|out| command(out, words.iter().copied()));
     }
@@ -97,13 +97,13 @@ impl StreamWriter {
     }
 
     /// Bytes of the units that are complete.
-    pub(super) fn whole_len(&self) -> usize {
+    pub(super) fn complete_len(&self) -> usize {
         self.open.map_or(self.bytes.len(), |(start, _)| start)
     }
 
     /// Passes all complete units to `take`, and removes them from the buffer.
-    pub(super) fn take_whole(&mut self, take: impl FnOnce(&[u8])) {
-        let end = self.whole_len();
+    pub(super) fn take_complete(&mut self, take: impl FnOnce(&[u8])) {
+        let end = self.complete_len();
         if end == 0 {
             return;
         }
@@ -151,7 +151,7 @@ mod tests {
 
     fn text(writer: &mut StreamWriter) -> String {
         let mut text = String::new();
-        writer.take_whole(|bytes| text = String::from_utf8_lossy(bytes).into_owned());
+        writer.take_complete(|bytes| text = String::from_utf8_lossy(bytes).into_owned());
         text.split("\r\n").filter(|word| !word.starts_with(['*', '$'])).collect::<Vec<_>>().join(" ")
     }
 
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_is_sent_whole_and_in_brackets_only_where_it_needs_them() {
+    fn units_are_sent_complete_with_multi_only_around_several_commands() {
         let mut writer = StreamWriter::default();
         writer.begin(1, 0);
         effect(&mut writer, 0, "SET a 1");
@@ -170,18 +170,18 @@ mod tests {
         effect(&mut writer, 2, "SET b 1");
         assert_eq!(text(&mut writer), "SELECT 0 SET a 1 ");
         effect(&mut writer, 2, "SET c 1");
-        writer.say(&[b"PUBLISH", b"d", b"e"]);
+        writer.write_command(&[b"PUBLISH", b"d", b"e"]);
         assert_eq!(text(&mut writer), "");
         writer.end();
         assert_eq!(text(&mut writer), "MULTI SELECT 2 SET b 1 SET c 1 PUBLISH d e EXEC ");
-        writer.say(&[b"PING"]);
+        writer.write_command(&[b"PING"]);
         assert_eq!(text(&mut writer), "PING ");
     }
 
     #[test]
     fn bytes_that_do_not_fit_make_the_stream_incomplete() {
         let mut writer = StreamWriter::default();
-        writer.say(&[b"PING"]);
+        writer.write_command(&[b"PING"]);
         assert!(!writer.is_incomplete);
         writer.append(|out| assert!(Reply::new(out, false).reserve(usize::MAX).is_err()));
         assert!(writer.is_incomplete);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn room_is_asked_for_beforehand() {
+    fn reserve_prevents_later_allocation() {
         let mut writer = StreamWriter::default();
         assert!(writer.reserve(100_000));
         let room = writer.bytes.capacity();

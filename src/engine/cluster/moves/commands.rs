@@ -1,6 +1,6 @@
 //! The client commands for slot migration: CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS.
 
-use super::{id_of, Move, Stage, HOLD};
+use super::{id_of, Move, Stage, HOLD_TIMEOUT_MS};
 use crate::bytes::number::parse_i64;
 use crate::bytes::{sha1_hex, SlotSet};
 use crate::cluster::{flag, NodeId, ME};
@@ -100,11 +100,11 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
             arrived: 0,
             least: usize::MAX,
             stalled: 0,
-            logs_in: false,
+            awaits_auth: false,
             asker: engine.sessions.client(call.session),
         });
         let at = engine.cluster.moves.len() - 1;
-        if let Err(reason) = engine.cluster.call_target(
+        if let Err(reason) = engine.cluster.connect_to_target(
             &mut engine.sessions,
             &mut engine.metrics,
             &engine.replication,
@@ -114,7 +114,7 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
             engine.end_move(at, Stage::Failed, reason);
         }
     }
-    let deadline = Some(engine.keyspace.now() + HOLD);
+    let deadline = Some(engine.keyspace.now() + HOLD_TIMEOUT_MS);
     Ok(Outcome::Wait(Wait::new(ASKED, Vec::new(), deadline, TimeoutReply::Unreachable)))
 }
 
@@ -168,9 +168,9 @@ pub(in crate::engine::cluster) fn getslotmigrations(engine: &mut Engine, call: C
             reply.bulk(name.as_bytes());
             reply.bulk(text.as_bytes());
         }
-        for (name, figure) in [("cow_size", 0), ("remaining_keys", left as i64)] {
+        for (name, value) in [("cow_size", 0), ("remaining_keys", left as i64)] {
             reply.bulk(name.as_bytes());
-            reply.int(figure);
+            reply.int(value);
         }
     }
     Ok(Outcome::Done)

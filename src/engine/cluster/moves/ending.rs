@@ -1,14 +1,14 @@
 //! Ends a slot migration and replies to the client that requested it.
 
 use super::Stage;
-use crate::engine::cluster::IS_HERE;
+use crate::engine::cluster::IS_SUPPORTED;
 use crate::engine::{ClusterNode, Engine, SessionId};
 use crate::resp::Fault;
 
 impl ClusterNode {
     /// Records that a session has closed. If it was the link of a move that must now fail, returns the move and the reason.
     pub(in crate::engine) fn lose_move(&mut self, id: SessionId, now: i64) -> Option<(usize, Stage, &'static str)> {
-        let at = self.moves.iter().position(|one| IS_HERE && one.link == Some(id))?;
+        let at = self.moves.iter().position(|one| IS_SUPPORTED && one.link == Some(id))?;
         let one = &mut self.moves[at];
         one.link = None;
         match one.stage {
