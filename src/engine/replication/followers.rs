@@ -59,6 +59,8 @@ impl Engine {
         let Some(mut writer) = self.replication.writer.take() else { return };
         writer.take_complete(|bytes| self.pass_on(bytes));
         self.replication.writer = Some(writer);
+        // Disconnecting a replica has just turned recording off if it found no other reader of effects than this writer.
+        self.keyspace.changes.record_effects = true;
     }
 
     /// Sends stream bytes to all replicas, and appends them to the backlog.

@@ -26,6 +26,24 @@ fn a_replica_receives_existing_data_and_later_writes() {
 }
 
 #[test]
+fn writes_are_replicated_right_after_another_replica_exceeds_its_output_limit() {
+    let mut net = Net::new(2, 1);
+    net.ask(1, "REPLICAOF host 0");
+    net.pass(1);
+    net.ask(0, "CONFIG SET repl-backlog-size 16kb client-output-buffer-limit \"replica 30000 0 0\"");
+    let stalled = net.at(0).open(false);
+    net.at(0).receive(stalled, b"PSYNC ? -1\r\n");
+    let value = "v".repeat(20_000);
+    net.ask(0, &format!("SET first {value}"));
+    // The host has not closed the stalled replica's session when the last two writes arrive.
+    net.tell(0, &format!("SET second {value}"));
+    assert!(net.at(0).sessions.is_to_close(stalled));
+    net.tell(0, "SET plain 1");
+    net.ask(0, "SET expiring 1 EX 100");
+    assert_eq!(net.ask(1, "EXISTS second plain expiring"), ":3\r\n");
+}
+
+#[test]
 fn a_broken_link_resumes_with_a_partial_resync() {
     let mut net = Net::new(3, 1);
     net.ask(1, "REPLICAOF host 0");
