@@ -57,7 +57,7 @@ export async function openReplica(
   const dial = dialFor(master, options.dial);
   const pool = new Pool(serverEndpoint(dial, master, options));
   const db = await open(settingsFor(master), dial);
-  const arrivals = new Arrivals(db.instance);
+  const arrivals = new ReplicationWaiter(db.instance);
   executors.set(db.instance, () => new ReplicaExecutor(db.instance, new SessionExecutor(pool), arrivals));
   db.instance.arrange();
   await arrivals.first(master, db).catch(async (error: unknown) => {
@@ -68,7 +68,7 @@ export async function openReplica(
 }
 
 /** Waits for the replica to reach offsets in the replication stream. */
-export class Arrivals {
+export class ReplicationWaiter {
   readonly #instance: Instance;
   readonly #session: number;
   readonly #waiting = new Set<() => void>();
@@ -164,7 +164,7 @@ export const isRefused = (error: unknown) =>
 const MASTER_ONLY = /^(publish|spublish|watch|unwatch)$/i;
 
 /** Whether any of the commands must run on the master, although the replica would accept it. */
-export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
+export const mustRunOnMaster = (commands: readonly (readonly Arg[])[]) =>
   commands.some(([name]) => MASTER_ONLY.test(String(name)));
 
 /** Runs reads on the local replica, and everything else on the master. */
@@ -172,7 +172,7 @@ export class ReplicaExecutor extends LocalExecutor {
   override readonly traits: ClientTraits = { reads: "in-process", isServer: true };
   readonly #instance: Instance;
   readonly #master: SessionExecutor;
-  readonly #arrivals: Arrivals;
+  readonly #arrivals: ReplicationWaiter;
   /** Set when WATCH is sent rather than answered, because reads may follow it at once. */
   #watches = false;
   /** The database that the master's session will be in once all requests so far have run, or -1 if unknown. */
@@ -182,7 +182,7 @@ export class ReplicaExecutor extends LocalExecutor {
   #isClosed = false;
   readonly #closeMaster = () => ((this.#isClosed = true), this.#master.close());
 
-  constructor(instance: Instance, master: SessionExecutor, arrivals: Arrivals) {
+  constructor(instance: Instance, master: SessionExecutor, arrivals: ReplicationWaiter) {
     super(instance);
     this.#instance = instance;
     this.#master = master;
@@ -221,7 +221,7 @@ export class ReplicaExecutor extends LocalExecutor {
 
   /** While keys are watched on the master, reads must go there too. */
   #needsMaster(commands: readonly (readonly Arg[])[]): boolean {
-    return this.#watches || concernsMaster(commands);
+    return this.#watches || mustRunOnMaster(commands);
   }
 
   /** A blocking command runs on the master, on a pooled connection. */

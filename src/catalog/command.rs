@@ -6,12 +6,12 @@ use crate::bytes::glob;
 use crate::commands::grammar::{Begin, Find, KeySpec};
 use crate::commands::spec::Spec;
 use crate::commands::{help, Handled, Outcome};
-use crate::engine::{Call, Command, Engine, PowerHandler, Table};
+use crate::engine::{Call, Command, Engine, EngineHandler, Table};
 use crate::resp::{Args, Fault, Reply};
 
 crate::commands! {
     /// The COMMAND commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Describes every command: arity, flags, keys.
     "command" {

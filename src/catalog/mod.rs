@@ -14,16 +14,16 @@ use crate::engine::{sentinel_has, Command, CommandList, Table};
 const SERVER: CommandList = {
     let mut list = CommandList::EMPTY;
     list.add_data(crate::commands::FAMILIES);
-    list.add_power(crate::engine::FAMILIES);
-    list.add_power(&[command::TABLE]);
+    list.add_engine_commands(crate::engine::FAMILIES);
+    list.add_engine_commands(&[command::TABLE]);
     list
 };
 
 /// A Sentinel has its own commands, and a few of the regular ones.
 const SENTINEL: CommandList = {
     let mut list = CommandList::EMPTY;
-    list.add_power(crate::engine::FAMILIES);
-    list.add_power(&[command::TABLE]);
+    list.add_engine_commands(crate::engine::FAMILIES);
+    list.add_engine_commands(&[command::TABLE]);
     let mut index = list.count();
     while index > 0 {
         index -= 1;
@@ -31,7 +31,7 @@ const SENTINEL: CommandList = {
             list.remove(index);
         }
     }
-    list.add_power(&[crate::engine::SENTINEL]);
+    list.add_engine_commands(&[crate::engine::SENTINEL]);
     list
 };
 

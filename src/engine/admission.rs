@@ -238,7 +238,7 @@ impl Engine {
                 |rule| is_settled(rule) || !rule.applies(self, session),
             );
         let is_plain = is_admitted && !session.holds_input() && !session.no_touch;
-        let is_counted = self.metrics.times_everybody() || self.keyspace.counts_uses();
+        let is_counted = self.metrics.times_all_commands() || self.keyspace.counts_uses();
         (is_plain && !is_counted).then_some(session.db)
     }
 }

@@ -9,7 +9,7 @@
 //! The parts form a DUMP payload without its version and checksum. Their state belongs to the keyspace and not to a
 //! session, so a client may reconnect between two parts. Neither command counts as a use of the key.
 
-use super::{Call, Engine, PowerHandler};
+use super::{Call, Engine, EngineHandler};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::ReadError;
@@ -29,7 +29,7 @@ const REPLY_FRAME: usize = 128;
 
 crate::commands! {
     /// The commands for backups.
-    pub static TABLE: PowerHandler, group "generic";
+    pub static TABLE: EngineHandler, group "generic";
 
     /// Serializes the next part of a value, for cachelet export.
     "dumppart" {

@@ -6,7 +6,7 @@
 
 mod serve;
 
-use super::session::{Blocked, KeptArgs, Session, Sessions, ASKED};
+use super::session::{Blocked, OwnedArgs, Session, Sessions, LINK_WAIT};
 use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
 use crate::memory::Need;
@@ -127,8 +127,8 @@ impl Waits {
 
     fn add(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args, mut wait: Box<Wait>) {
         let args = match wait.again.take() {
-            Some(again) => KeptArgs::of(again.iter().map(|arg| &**arg)),
-            None => KeptArgs::new(args),
+            Some(again) => OwnedArgs::of(again.iter().map(|arg| &**arg)),
+            None => OwnedArgs::new(args),
         };
         for key in &wait.keys {
             let queue = self.queues.or_default((session.db, key.clone()));
@@ -286,7 +286,7 @@ impl Engine {
     pub(super) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
         let blocked = self.sessions.get_mut(id)?.blocked.take()?;
         self.waits.remove(id, &blocked);
-        if blocked.wait.kind == ASKED {
+        if blocked.wait.kind == LINK_WAIT {
             self.sessions.disconnect_links_of(id);
             self.cluster.cancel_moves_of(&mut self.keyspace, &mut self.sessions, &self.config, id);
         }

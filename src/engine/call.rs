@@ -17,7 +17,7 @@ pub(crate) enum OnWait {
     Leave,
 }
 
-/// One invocation of a [`super::PowerHandler`], a handler with access to the whole engine.
+/// One invocation of a [`super::EngineHandler`], a handler with access to the whole engine.
 pub struct Call<'a> {
     /// The calling session.
     pub session: SessionId,

@@ -1,6 +1,6 @@
 //! The connection commands: AUTH, ECHO, HELLO, PING, QUIT, RESET and SELECT.
 
-use super::{Call, Engine, PowerHandler, ReplyMode};
+use super::{Call, Engine, EngineHandler, ReplyMode};
 use crate::bytes::{c_text, number::parse_i64};
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Fault, Reply};
@@ -10,7 +10,7 @@ pub const REDIS_VERSION: &str = "7.4.0";
 
 crate::commands! {
     /// The connection commands.
-    pub static TABLE: PowerHandler, group "connection";
+    pub static TABLE: EngineHandler, group "connection";
 
     /// Authenticates with a password and an optional user name.
     "auth" {

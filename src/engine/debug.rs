@@ -186,7 +186,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             protocol(name, &mut call.reply())?;
         }
         (b"replicate", 3..) => {
-            engine.replication.tell_followers(&args.iter_from(2).collect::<Vec<_>>());
+            engine.replication.send_to_followers(&args.iter_from(2).collect::<Vec<_>>());
             call.reply().ok();
         }
         (b"reload", 2..) => {

@@ -3,7 +3,7 @@
 use super::admission::{Admission, Rule};
 use super::call::OnWait;
 use super::client::pause::PauseReason;
-use super::session::{ClientRef, KeptArgs};
+use super::session::{ClientRef, OwnedArgs};
 use super::table::{unknown, Command};
 use super::{Engine, Metrics, ReplyMode, SessionId, Sessions, Table};
 use crate::commands::spec::marks;
@@ -110,8 +110,8 @@ impl Engine {
                 if queues {
                     let transaction = session.transaction.as_mut().expect("checked above");
                     // As in Redis, a transaction that will be aborted takes no more memory.
-                    if !transaction.spoiled {
-                        transaction.push(command, KeptArgs::new(args));
+                    if !transaction.is_aborted {
+                        transaction.push(command, OwnedArgs::new(args));
                     }
                     Reply::new(out, false).raw(b"+QUEUED\r\n");
                     // Queued commands count towards the query buffer limit.
@@ -141,7 +141,7 @@ impl Engine {
             }
             Err(fault) => {
                 if let Some(transaction) = &mut session.transaction {
-                    transaction.spoiled = true;
+                    transaction.is_aborted = true;
                 }
                 if is_web_request(args.at(0)) {
                     // A web page can make a browser send HTTP to this port (cross-protocol scripting). The rest of that

@@ -172,7 +172,7 @@ impl Engine {
                 };
                 handler(&mut context, args)
             }
-            Run::Power(handler) => handler(self, Call { session: id, args, spec: command.spec, out, resp3 }),
+            Run::Engine(handler) => handler(self, Call { session: id, args, spec: command.spec, out, resp3 }),
             Run::Container => Err(Fault::Syntax),
         }
     }

@@ -44,7 +44,7 @@ impl Sessions {
             return None;
         }
         if session.link.is_some() {
-            return replication.feed_place(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
+            return replication.feed_offset(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
         }
         let flag = |is: bool, flag: u8| if is { flag } else { 0 };
         let mut bytes = vec![

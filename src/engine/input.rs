@@ -280,7 +280,7 @@ impl Engine {
     #[cold]
     pub fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
         if let Some(transaction) = self.sessions.get_mut(id).and_then(|session| session.transaction.as_mut()) {
-            transaction.spoiled = true;
+            transaction.is_aborted = true;
         }
         self.refuse(id, &Fault::NO_MEMORY, out);
     }

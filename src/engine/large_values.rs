@@ -1,6 +1,6 @@
 //! Test data: a key of every type that is too large for one frame, one piece or one migration command.
 
-use super::session::KeptArgs;
+use super::session::OwnedArgs;
 use super::Engine;
 use crate::bytes::Rng;
 
@@ -31,7 +31,7 @@ pub(crate) fn noise(rng: &mut Rng, length: usize) -> Vec<u8> {
 pub(crate) fn run(engine: &mut Engine, line: &str, rest: &[&[u8]]) -> Vec<u8> {
     let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).chain(rest.iter().copied()).collect();
     let (session, mut out) = (engine.open(true), Vec::new());
-    engine.call(session, KeptArgs::of(words.into_iter()).args(), &mut out);
+    engine.call(session, OwnedArgs::of(words.into_iter()).args(), &mut out);
     engine.close(session);
     assert!(!out.starts_with(b"-"), "{line}: {}", out.escape_ascii());
     out

@@ -3,7 +3,7 @@
 //! The host connects to the address from [`Sessions::take_address`], and then moves bytes as for any session. The input
 //! is not parsed as client commands, but passed to the part that owns the link.
 
-use super::session::{ClientRef, Purpose, ASKED};
+use super::session::{ClientRef, Purpose, LINK_WAIT};
 use super::{Engine, Metrics, Session, SessionId, Sessions};
 use crate::commands::{Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, ReplyScanner};
@@ -25,7 +25,7 @@ impl Sessions {
         if let Some(session) = self.get_mut(id) {
             command.write_resp(&mut session.out);
         }
-        Outcome::Wait(Wait::new(ASKED, Vec::new(), None, TimeoutReply::Null))
+        Outcome::Wait(Wait::new(LINK_WAIT, Vec::new(), None, TimeoutReply::Null))
     }
 }
 

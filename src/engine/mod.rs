@@ -122,9 +122,9 @@ use tracking::TrackingTable;
 use transactions::Watches;
 
 /// The handler of a command that needs the whole engine, such as its sessions, channels or configuration.
-pub type PowerHandler = fn(&mut Engine, Call) -> Handled;
+pub type EngineHandler = fn(&mut Engine, Call) -> Handled;
 
-crate::families! { PowerHandler;
+crate::families! { EngineHandler;
     transactions::TABLE,
     "scripts" scripts::TABLE,
     "scripts" scripts::function_commands::TABLE,

@@ -1,12 +1,12 @@
 //! The MODULE command, for compatibility only. WebAssembly cannot load native Redis modules.
 
-use super::{Call, Engine, PowerHandler};
+use super::{Call, Engine, EngineHandler};
 use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 
 crate::commands! {
     /// The MODULE subcommands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Exists for compatibility. Modules are not supported.
     "module" {

@@ -1,7 +1,7 @@
 //! MONITOR, which streams commands to a client as they run. Secret arguments, such as passwords, are redacted.
 
 use super::session::{address, Session};
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::{Call, Engine, EngineHandler, SessionId};
 use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Args, Fault};
@@ -9,7 +9,7 @@ use std::fmt::Write;
 
 crate::commands! {
     /// The MONITOR command.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Streams every command that the server runs to this connection.
     "monitor" {

@@ -4,7 +4,7 @@
 
 use super::blocking::StoreWait;
 use super::host::HostError;
-use super::{Call, Engine, Memory, PowerHandler, Replication, SessionId, Sessions};
+use super::{Call, Engine, EngineHandler, Memory, Replication, SessionId, Sessions};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::keyspace::Keyspace;
 use crate::persist::{Erase, Goal, Persistence, Reason};
@@ -12,7 +12,7 @@ use crate::resp::Fault;
 
 crate::commands! {
     /// The persistence commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Compacts the append-only log by replacing it with a snapshot.
     "bgrewriteaof" {
@@ -104,7 +104,7 @@ pub(super) fn load_log(engine: &mut Engine, mut call: Call) -> Handled {
         engine.persist.request_durable(&mut engine.keyspace, false);
         return Ok(wait_for_store(engine, &call, None));
     }
-    engine.read_back()?;
+    engine.reload_from_store()?;
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -224,7 +224,7 @@ impl Engine {
             let done = match wait.snapshot {
                 Some(number) if self.persist.snapshots.has_written(number) => Ok(()),
                 Some(_) => Err(Fault::Text(self.persist.why_unsaved().unwrap_or("ERR"))),
-                None => self.read_back(),
+                None => self.reload_from_store(),
             };
             self.unblock_with(wait.session, |reply| match &done {
                 Ok(()) => reply.ok(),
@@ -261,11 +261,11 @@ impl Engine {
         // The first call frees the data that is waiting to be written, and the second keeps the flush itself from being
         // stored.
         self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
-        self.run_here(&[b"FLUSHALL", b"SYNC"]);
+        self.run_internal(&[b"FLUSHALL", b"SYNC"]);
         if libraries && !self.keyspace.libraries.is_empty() {
-            self.run_here(&[b"FUNCTION", b"FLUSH"]);
+            self.run_internal(&[b"FUNCTION", b"FLUSH"]);
         }
-        self.run_here(&[b"SLOWLOG", b"RESET"]);
+        self.run_internal(&[b"SLOWLOG", b"RESET"]);
         if self.replication.is_replica() {
             // The replica starts again with a full synchronization.
             self.replication.drop_master_link(&mut self.sessions, &self.config, self.keyspace.now());

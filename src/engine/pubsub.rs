@@ -9,7 +9,7 @@ mod delivery;
 mod subkeys;
 
 use super::session::registration_bytes;
-use super::{Call, Engine, PowerHandler, ReplyMode, Session, SessionId};
+use super::{Call, Engine, EngineHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Event};
@@ -19,7 +19,7 @@ use crate::structures::ordered::{OrderedMap, OrderedSet};
 
 crate::commands! {
     /// The publish and subscribe commands.
-    pub static TABLE: PowerHandler, group "pubsub";
+    pub static TABLE: EngineHandler, group "pubsub";
 
     /// Subscribes to channels that match the given patterns.
     "psubscribe" {
@@ -396,7 +396,7 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
             engine.cluster.publish(false, call.args.at(1), call.args.at(2));
             engine.settle_cluster();
         }
-        false => engine.replication.tell_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
+        false => engine.replication.send_to_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
     }
     call.reply().count(receivers);
     Ok(Outcome::Done)
@@ -411,7 +411,7 @@ fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
             engine.cluster.publish(true, channel, message);
             engine.settle_cluster();
         }
-        false => engine.replication.tell_followers(&[b"SPUBLISH", channel, message]),
+        false => engine.replication.send_to_followers(&[b"SPUBLISH", channel, message]),
     }
     call.reply().count(receivers);
     Ok(Outcome::Done)

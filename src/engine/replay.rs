@@ -3,7 +3,7 @@
 //! Nobody reads the reply, but the caller must know whether the data now has the change. Any command can run out of memory.
 
 use super::call::OnWait;
-use super::session::KeptArgs;
+use super::session::OwnedArgs;
 use super::{Command, Engine, SessionId};
 use crate::commands::spec::flags;
 use crate::resp::{lost, Args, Fault};
@@ -56,8 +56,8 @@ impl Engine {
     }
 
     /// Runs an internal command in a temporary session, without admission checks.
-    pub(super) fn run_here(&mut self, words: &[&[u8]]) {
-        let kept = KeptArgs::of(words.iter().copied());
+    pub(super) fn run_internal(&mut self, words: &[&[u8]]) {
+        let kept = OwnedArgs::of(words.iter().copied());
         let Ok(command) = self.table.find_checked(&mut self.metrics, kept.args()) else { return };
         let id = self.open(true);
         self.run_inside(id, command, kept.args(), &mut Vec::new(), OnWait::Refuse);

@@ -1,7 +1,7 @@
 //! Declares the server commands. TIME and LOLWUT are implemented here, and DEBUG, INFO and SHUTDOWN in their own
 //! modules.
 
-use super::{Call, Engine, PowerHandler, REDIS_VERSION};
+use super::{Call, Engine, EngineHandler, REDIS_VERSION};
 use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
 use crate::commands::{Handled, Outcome};
@@ -9,7 +9,7 @@ use crate::resp::Fault;
 
 crate::commands! {
     /// The server commands that need the engine.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Provides testing and debugging tools. See DEBUG HELP.
     "debug" {

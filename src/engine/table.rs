@@ -5,7 +5,7 @@ mod list;
 
 pub use list::List;
 
-use super::PowerHandler;
+use super::EngineHandler;
 use crate::bytes::constant::{find, starts_with};
 use crate::commands::grammar::{Begin, KeySpec};
 use crate::commands::spec::{flags, marks, Spec};
@@ -20,7 +20,7 @@ pub(crate) enum Run {
     /// Needs only the keyspace.
     Data(DataHandler),
     /// Needs the whole engine, such as its sessions, channels or configuration.
-    Power(PowerHandler),
+    Engine(EngineHandler),
     /// Has no handler of its own, only subcommands.
     Container,
 }

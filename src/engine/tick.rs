@@ -11,7 +11,7 @@ impl Engine {
             return Some(self.keyspace.now() + self.expiry.interval());
         }
         if self.scripts.is_running() {
-            self.go_on_with_script();
+            self.resume_script();
             self.finish();
             return self.next_tick();
         }

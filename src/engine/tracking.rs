@@ -13,7 +13,7 @@
 use super::memory::Memory;
 use super::session::{ClientRef, Sessions, Tracks};
 use super::table::Command;
-use super::{Call, Engine, PowerHandler, Session, SessionId};
+use super::{Call, Engine, EngineHandler, Session, SessionId};
 use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
 use crate::commands::spec::flags;
@@ -25,7 +25,7 @@ use crate::structures::ordered::{OrderedMap, OrderedSet};
 
 crate::commands! {
     /// The CLIENT commands about tracking.
-    pub static TABLE: PowerHandler, group "connection";
+    pub static TABLE: EngineHandler, group "connection";
 
     /// Sets whether the keys read by the next command are tracked.
     "client|caching" {

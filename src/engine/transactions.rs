@@ -3,7 +3,7 @@
 use super::call::OnWait;
 use super::memory::has_room_for_reply;
 use super::session::{registration_bytes, Session, Sessions, Transaction};
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::{Call, Engine, EngineHandler, SessionId};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::memory::{is_room_for, Mover, Relocate};
@@ -13,7 +13,7 @@ use crate::structures::ordered::OrderedMap;
 
 crate::commands! {
     /// The transaction commands.
-    pub static TABLE: PowerHandler, group "transactions";
+    pub static TABLE: EngineHandler, group "transactions";
 
     /// Opens a transaction: the commands that follow are queued until EXEC.
     "multi" {
@@ -121,7 +121,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     engine.settle_changes();
     let broken = engine.sessions.caller(call.session).watch_broken;
     engine.unwatch_all(call.session);
-    if transaction.spoiled {
+    if transaction.is_aborted {
         return Err(Fault::Text("EXECABORT Transaction discarded because of previous errors."));
     }
     if broken {

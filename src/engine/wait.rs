@@ -2,7 +2,7 @@
 //! durable.
 
 use super::blocking::AckWait;
-use super::{Call, Engine, PowerHandler, Replication, Sessions};
+use super::{Call, Engine, EngineHandler, Replication, Sessions};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::persist::{Erase, Persistence};
@@ -10,7 +10,7 @@ use crate::resp::{Fault, Reply};
 
 crate::commands! {
     /// The commands that wait for acknowledgements.
-    pub static TABLE: PowerHandler, group "generic";
+    pub static TABLE: EngineHandler, group "generic";
 
     /// Blocks until enough replicas acknowledge the connection's writes or the timeout expires. Returns their number.
     "wait" {

@@ -140,7 +140,7 @@ impl Door {
             fast_path,
         }));
         inner.engine.memory.set_source(&mut inner.engine.keyspace, &mut inner.engine.persist, Some(allocator::usage));
-        inner.engine.memory.set_ground(allocator::ground());
+        inner.engine.memory.set_heap(allocator::ground());
         inner.engine.memory.set_spill(&spill::HostMemory);
         Door { inner }
     }

@@ -62,7 +62,7 @@ impl Host {
         arena::set_ceiling(ceiling);
         let mut engine = Engine::new(cachelet::catalog::table(), Setup { seed, now_us: NOW, databases: 16 });
         engine.memory.set_source(&mut engine.keyspace, &mut engine.persist, Some(arena::usage));
-        engine.memory.set_ground(arena::ground());
+        engine.memory.set_heap(arena::ground());
         if keeps {
             engine.expect_store();
         }

@@ -7,12 +7,12 @@ use crate::bytes::sha256::write_hex;
 use crate::commands::spec::CATEGORIES;
 use crate::commands::{Handled, Outcome};
 use crate::engine::table::Run;
-use crate::engine::{Call, Engine, PowerHandler};
+use crate::engine::{Call, Engine, EngineHandler};
 use crate::resp::{quoted, Fault, Reply};
 
 crate::commands! {
     /// The ACL commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Manages users and permissions.
     "acl" {

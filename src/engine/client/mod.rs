@@ -8,14 +8,14 @@ mod list;
 pub(super) mod pause;
 
 use super::connection::{is_printable, BAD_CLIENT_NAME};
-use super::{Call, Engine, PowerHandler, ReplyMode};
+use super::{Call, Engine, EngineHandler, ReplyMode};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 
 crate::commands! {
     /// The CLIENT commands.
-    pub static TABLE: PowerHandler, group "connection";
+    pub static TABLE: EngineHandler, group "connection";
 
     /// Inspects and manages client connections.
     "client" {

@@ -233,12 +233,12 @@ impl Engine {
                     self.follow(host.as_bytes(), port);
                 }
                 Action::Lead => {
-                    self.follow_nobody();
+                    self.promote_to_master();
                     // Delete the keys of any import that the former master had not finished.
                     self.cluster.drop_foreign(&all_slots());
                 }
                 Action::Lost(slot) => self.cluster.drop_foreign(&SlotSet::from_iter([(slot, slot)])),
-                Action::Clear => self.run_here(&[b"FLUSHALL"]),
+                Action::Clear => self.run_internal(&[b"FLUSHALL"]),
                 Action::Publish(false, channel, message) => drop(self.publish(&channel, &message)),
                 Action::Publish(true, channel, message) => drop(self.publish_to_shard(&channel, &message)),
                 Action::Pause(0) => {

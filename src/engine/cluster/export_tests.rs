@@ -124,7 +124,7 @@ fn commands_wait_for_the_new_owner() {
     assert_eq!(ask(&mut here, other, "GET bar"), "$1\r\n1\r\n");
     assert_eq!(ask(&mut here, other, "FLUSHALL"), "");
     // A synchronous call cannot wait, so it gets an error.
-    let kept = crate::engine::session::KeptArgs::of([&b"GET"[..], b"foo"].into_iter());
+    let kept = crate::engine::session::OwnedArgs::of([&b"GET"[..], b"foo"].into_iter());
     let mut out = Vec::new();
     here.call(own, kept.args(), &mut out);
     assert!(out.starts_with(b"-TRYAGAIN "));

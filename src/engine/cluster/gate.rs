@@ -5,7 +5,7 @@ use super::ClusterNode;
 use crate::bytes::key_slot;
 use crate::cluster::{flag, Cluster, Node, ME};
 use crate::commands::spec::{flags, Spec};
-use crate::engine::session::Said;
+use crate::engine::session::ClusterFlags;
 use crate::engine::{Command, Engine, Session};
 use crate::keyspace::Keyspace;
 use crate::resp::{Args, Fault};
@@ -69,7 +69,7 @@ fn route(
     cluster: &Cluster,
     keyspace: &mut Keyspace,
     requests: &[(&Spec, Args)],
-    said: Said,
+    said: ClusterFlags,
     writes: bool,
 ) -> Result<Option<u16>, Fault> {
     let mut keys = Keys::default();
@@ -162,13 +162,13 @@ impl ClusterNode {
     pub(in crate::engine) fn route_for_script(
         &self,
         keyspace: &mut Keyspace,
-        said: Said,
+        said: ClusterFlags,
         spec: &'static Spec,
         args: Args,
         is_read_only: bool,
     ) -> Result<Option<u16>, Fault> {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return Ok(None) };
-        let said = Said { asking: said.asked, ..said };
+        let said = ClusterFlags { asking: said.asked, ..said };
         let writes = spec.has(flags::WRITE);
         let found = route(cluster, keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
             CROSS_SLOT => {

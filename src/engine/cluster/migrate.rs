@@ -11,8 +11,8 @@ use super::ClusterNode;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::call::OnWait;
-use crate::engine::session::KeptArgs;
-use crate::engine::session::{ClientRef, Purpose, ASKED};
+use crate::engine::session::OwnedArgs;
+use crate::engine::session::{ClientRef, Purpose, LINK_WAIT};
 use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
@@ -152,7 +152,7 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     }
     engine.cluster.add_migration(migration);
     let deadline = Some(now.saturating_add(timeout));
-    Ok(Outcome::Wait(Wait::new(ASKED, Vec::new(), deadline, TimeoutReply::Unreachable)))
+    Ok(Outcome::Wait(Wait::new(LINK_WAIT, Vec::new(), deadline, TimeoutReply::Unreachable)))
 }
 
 pub(super) fn write_command(out: &mut Vec<u8>, words: &[&[u8]]) {
@@ -304,7 +304,7 @@ impl Engine {
         let (asker, waits) = (client.session, self.sessions.waits_for_link(client));
         if !arrived.is_empty() && !migration.copies {
             let words = std::iter::once(&b"DEL"[..]).chain(arrived.iter().map(|(key, _)| &**key));
-            let kept = KeptArgs::of(words.collect::<Vec<_>>().into_iter());
+            let kept = OwnedArgs::of(words.collect::<Vec<_>>().into_iter());
             let own = if waits { asker } else { self.sessions.open_internal(&mut self.metrics, self.keyspace.now()) };
             let db = self.sessions.get_mut(own).map(|session| std::mem::replace(&mut session.db, migration.db));
             if let Ok(command) = self.table.find_checked(&mut self.metrics, kept.args()) {

@@ -21,7 +21,7 @@ mod rebuild;
 pub(super) use export::HELD;
 pub use rebuild::Rebuild;
 
-use super::{Call, Engine, PowerHandler};
+use super::{Call, Engine, EngineHandler};
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::hash_bytes;
 use crate::bytes::number::parse_i64;
@@ -38,7 +38,7 @@ const IS_SUPPORTED: bool = cfg!(feature = "cluster");
 
 crate::commands! {
     /// The cluster's commands.
-    pub static TABLE: PowerHandler, group "cluster";
+    pub static TABLE: EngineHandler, group "cluster";
 
     /// Allows the next command to access a slot that this node is importing.
     "asking" {
@@ -365,7 +365,7 @@ crate::commands! {
 
 crate::commands! {
     /// What moves keys between servers.
-    pub static GENERIC: PowerHandler, group "generic";
+    pub static GENERIC: EngineHandler, group "generic";
 
     /// Moves keys to another server.
     "migrate" {

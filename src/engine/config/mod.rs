@@ -18,7 +18,7 @@ pub(super) use store::SettingChange;
 use store::{SettingKind, SettingsStore};
 
 use super::host::{Host, HostError, NoHost, Setting};
-use super::{Call, Engine, PowerHandler};
+use super::{Call, Engine, EngineHandler};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::resp::{split_inline, Fault};
@@ -32,7 +32,7 @@ const MAX_CLEANED_LOG_LINE: usize = 1024;
 
 crate::commands! {
     /// The CONFIG commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Shows and changes the configuration.
     "config" {

@@ -467,7 +467,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     #[cfg(feature = "replication")]
     parameter("replicaof", Kind::Address, "", |engine, value| match parse_address(&value.bytes()) {
         Some((host, port)) => drop(engine.follow(host, port)),
-        None => engine.follow_nobody(),
+        None => engine.promote_to_master(),
     })
     .alias("slaveof")
     .at_start(),

@@ -3,7 +3,7 @@
 use crate::bytes::Rng;
 use crate::engine::large_values::{contents, noise, run};
 use crate::engine::recovery_tests::{Disk, SMALL_OBJECTS};
-use crate::engine::session::KeptArgs;
+use crate::engine::session::OwnedArgs;
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 use crate::persist::{Damaged, Mode, Recovery, Report, CHUNKS};
@@ -176,7 +176,7 @@ fn other_commands_wait_for_the_end_and_keep_their_order() {
     });
     ask(&mut opening.engine, sessions[0], "GET new");
     let (direct, mut reply) = (opening.engine.open(true), Vec::new());
-    opening.engine.call(direct, KeptArgs::of([&b"DBSIZE"[..]].into_iter()).args(), &mut reply);
+    opening.engine.call(direct, OwnedArgs::of([&b"DBSIZE"[..]].into_iter()).args(), &mut reply);
     assert!(reply.starts_with(b"-LOADING"));
     while opening.step().unwrap() {}
     assert!(sessions.iter().all(|&id| text(&mut opening.engine, id).is_empty()));

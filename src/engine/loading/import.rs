@@ -54,7 +54,7 @@ impl Engine {
             self.suspend_log_for_import();
             if self.replication.writes() {
                 self.replication.renew_history(self.keyspace.now_us());
-                self.cut_followers();
+                self.disconnect_followers();
             }
         }
         for code in libraries {

@@ -72,7 +72,7 @@ impl Engine {
 
     /// Replaces the data in memory with the contents of the store, as for DEBUG LOADAOF. If the store is corrupt, the
     /// data in memory is unchanged.
-    pub(in crate::engine) fn read_back(&mut self) -> Result<(), Fault> {
+    pub(in crate::engine) fn reload_from_store(&mut self) -> Result<(), Fault> {
         let listed = self.config.host().list_objects();
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
             return Err(LOAD_FAILED);

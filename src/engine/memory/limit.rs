@@ -409,7 +409,7 @@ impl Engine {
     fn admit_command(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
         let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
-        if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.eviction().is_enabled() {
+        if is_queued && queue.is_some_and(|queue| queue.is_aborted) && self.eviction().is_enabled() {
             // The command is not stored, so nothing is evicted for it.
             return true;
         }

@@ -23,14 +23,14 @@ pub use policy::EvictionRules;
 pub(super) use room::reply_bounds;
 pub(super) use supply::{Eviction, Supply};
 
-use super::{Call, Engine, PowerHandler};
+use super::{Call, Engine, EngineHandler};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 
 crate::commands! {
     /// The MEMORY commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Inspects memory usage.
     "memory" {

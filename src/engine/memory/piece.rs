@@ -108,7 +108,7 @@ pub(super) fn needs_compaction(need: &Need) -> bool {
 
 impl Memory {
     /// Gives the engine access to the heap that holds its data, which enables compaction.
-    pub fn set_ground(&mut self, ground: &'static dyn CompactableHeap) {
+    pub fn set_heap(&mut self, ground: &'static dyn CompactableHeap) {
         self.ground = Some(ground);
     }
 

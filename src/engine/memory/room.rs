@@ -85,7 +85,7 @@ fn loads_library(command: Command) -> bool {
 fn takes_text(Command { spec, run, needs, .. }: Command) -> bool {
     let is_administrative = matches!(spec.group, "server" | "connection" | "cluster" | "sentinel")
         || spec.group == "scripting" && !needs.keeps;
-    matches!(run, Run::Power(_)) && is_administrative && !spec.is_marked(marks::HARMLESS) && !spec.has(flags::READONLY)
+    matches!(run, Run::Engine(_)) && is_administrative && !spec.is_marked(marks::HARMLESS) && !spec.has(flags::READONLY)
 }
 
 /// Whether a command names a key whose copies need a check, which no handler makes.
@@ -290,7 +290,7 @@ impl Memory {
     pub(super) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, Size)> {
         // A transaction that is about to be discarded needs nothing.
         let session = session.filter(|session| !session.watch_broken);
-        let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.spoiled);
+        let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.is_aborted);
         let (Some(usage), Some(queue)) = (self.usage(), queue) else { return None };
         let (mut stored, mut written) = (Size::default(), Size::default());
         let mut need = Need::default();

@@ -7,7 +7,7 @@ use super::{Metrics, Section};
 use crate::bytes::decimal::{parse_decimal, Fixed};
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Command, Engine, PowerHandler};
+use crate::engine::{Call, Command, Engine, EngineHandler};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 use std::collections::VecDeque;
@@ -15,7 +15,7 @@ use std::fmt::Write;
 
 crate::commands! {
     /// The LATENCY commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Inspects latency spikes.
     "latency" {

@@ -16,13 +16,13 @@ use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
 use crate::engine::monitor::REDACTED;
 use crate::engine::session::{address, Session};
-use crate::engine::{Call, Command, Engine, PowerHandler};
+use crate::engine::{Call, Command, Engine, EngineHandler};
 use crate::resp::{Args, Fault};
 use std::collections::VecDeque;
 
 crate::commands! {
     /// The SLOWLOG commands.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Inspects the log of slow commands.
     "slowlog" {
@@ -208,7 +208,7 @@ impl Metrics {
     }
 
     /// Whether fast commands are timed individually too.
-    pub(crate) fn times_everybody(&self) -> bool {
+    pub(crate) fn times_all_commands(&self) -> bool {
         self.slowlog.timed == Timed::All
     }
 

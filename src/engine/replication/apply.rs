@@ -286,9 +286,9 @@ impl Engine {
     fn discard_torn_data(&mut self) {
         self.config.warn("MASTER <-> REPLICA: Discarding all data, because a transaction was applied only in part");
         self.keyspace.give_up_cuts();
-        self.run_here(&[b"FLUSHALL", b"SYNC"]);
+        self.run_internal(&[b"FLUSHALL", b"SYNC"]);
         if !self.keyspace.libraries.is_empty() {
-            self.run_here(&[b"FUNCTION", b"FLUSH"]);
+            self.run_internal(&[b"FUNCTION", b"FLUSH"]);
         }
         self.forget_history();
         self.log_position(NO_HISTORY);

@@ -129,7 +129,7 @@ impl Engine {
     pub(super) fn abort_failover(&mut self, why: &str) {
         self.config.notice(&format!("Aborting FAILOVER: {why}"));
         if self.replication.failover.take().is_some_and(|failover| failover.is_asked) {
-            self.follow_nobody();
+            self.promote_to_master();
         }
         let Engine { pauses, keyspace, sessions, waits, replication, .. } = self;
         pauses.end(PauseReason::Failover, keyspace, sessions, waits, replication);

@@ -24,7 +24,7 @@ impl Replication {
     }
 
     /// The replication offset, if the session is a feed with no transaction or held-back input pending.
-    pub(in crate::engine) fn feed_place(&self, id: SessionId) -> Option<u64> {
+    pub(in crate::engine) fn feed_offset(&self, id: SessionId) -> Option<u64> {
         let master = self.master.as_ref()?;
         (master.is_fed && master.link == Some(id) && master.is_idle()).then_some(self.offset)
     }

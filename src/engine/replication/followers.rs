@@ -21,7 +21,7 @@ impl Replication {
 
 impl Engine {
     /// Disconnects all replicas, so that they reconnect and resynchronize.
-    pub(in crate::engine) fn cut_followers(&mut self) {
+    pub(in crate::engine) fn disconnect_followers(&mut self) {
         for id in self.replication.followers.clone() {
             self.kill(id);
         }
@@ -44,7 +44,7 @@ impl Engine {
             // WAIT may be waiting for this offset.
             self.replication.offset = self.replication.written();
             self.replication.drop_backlog(self.keyspace.now_us());
-            self.cut_followers();
+            self.disconnect_followers();
             return self.refresh_listeners();
         }
         // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.

@@ -146,7 +146,7 @@ impl Engine {
                 let before = (self.replication.history(), self.replication.offset + 1);
                 (self.replication.before, self.replication.id) = (Some(before), Some(history));
                 // This server's replicas learn the new history ID when they reconnect.
-                self.cut_followers();
+                self.disconnect_followers();
             }
             self.config.notice("Successful partial resynchronization with master");
             self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, false);

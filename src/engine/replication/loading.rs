@@ -130,7 +130,7 @@ impl Engine {
 
     /// Must follow when the data has been discarded. Only a full synchronization can continue from here.
     pub(in crate::engine) fn forget_history(&mut self) {
-        self.cut_followers();
+        self.disconnect_followers();
         let replication = &mut self.replication;
         (replication.backlog, replication.id, replication.before) = (None, None, None);
         // An empty replica must neither be advertised nor promoted.
@@ -205,7 +205,7 @@ impl Engine {
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         self.restart_log();
         self.settle_changes();
-        self.cut_followers();
+        self.disconnect_followers();
         let replication = &mut self.replication;
         replication.id = Some(loading.history.unwrap_or(NO_HISTORY));
         (replication.before, replication.offset) = (None, loading.offset);

@@ -54,8 +54,8 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
             b"listening-port" => follower.port = number.ok_or(Fault::NotInteger)?,
             b"ip-address" => follower.host = Some(String::from_utf8_lossy(value).into_owned()),
             b"capa" => {
-                follower.takes_ids |= value.eq_ignore_ascii_case(b"psync2");
-                follower.takes_marks |= value.eq_ignore_ascii_case(b"eof");
+                follower.supports_psync2 |= value.eq_ignore_ascii_case(b"psync2");
+                follower.supports_eof |= value.eq_ignore_ascii_case(b"eof");
             }
             // GETACK has an effect only when a replica receives it from its master.
             b"getack" => {}
@@ -91,7 +91,7 @@ pub(super) fn psync(engine: &mut Engine, mut call: Call) -> Handled {
     }
     if args.is(3, "failover") {
         engine.replication.check_promotion(args.at(1))?;
-        engine.follow_nobody();
+        engine.promote_to_master();
     }
     engine.replication.check_source(engine.cluster.is_joining())?;
     let offset = parse_i64(args.at(2)).ok_or(Fault::NotInteger)?;
@@ -146,10 +146,10 @@ impl Replication {
         ) {
             return false;
         }
-        let takes_ids = sessions.get(call.session).and_then(|session| session.follower.as_ref());
-        let takes_ids = takes_ids.is_some_and(|follower| follower.takes_ids);
+        let supports_psync2 = sessions.get(call.session).and_then(|session| session.follower.as_ref());
+        let supports_psync2 = supports_psync2.is_some_and(|follower| follower.supports_psync2);
         let mut reply = Reply::new(call.out, false);
-        match takes_ids {
+        match supports_psync2 {
             true => reply.simple(&format!("CONTINUE {}", String::from_utf8_lossy(&current))),
             false => reply.simple("CONTINUE"),
         }
@@ -190,7 +190,7 @@ impl Replication {
     /// Asks all replicas for their offsets. This moves the offset, so it must wait for the end of a pause.
     pub(in crate::engine) fn request_acks(&mut self) {
         if !self.followers.is_empty() {
-            self.tell_followers(&[b"REPLCONF", b"GETACK", b"*"]);
+            self.send_to_followers(&[b"REPLCONF", b"GETACK", b"*"]);
         }
     }
 
@@ -220,7 +220,7 @@ impl Replication {
     }
 
     /// Writes a command that is not an effect, such as PING, to the stream.
-    pub(in crate::engine) fn tell_followers(&mut self, words: &[&[u8]]) {
+    pub(in crate::engine) fn send_to_followers(&mut self, words: &[&[u8]]) {
         if let Some(writer) = self.writer() {
             writer.write_command(words);
         }
@@ -316,7 +316,7 @@ impl Engine {
             self.replication.last_ping = now;
             // During a failover or shutdown, the offset must stand still so that replicas can catch up.
             if !self.pauses.is_stepping_down() {
-                self.replication.tell_followers(&[b"PING"]);
+                self.replication.send_to_followers(&[b"PING"]);
             }
         }
         if now >= self.replication.last_check + CHECK_INTERVAL_MS {

@@ -36,7 +36,7 @@ pub(super) use info::info;
 
 use super::may_write::RequestFlags;
 use super::session::{Purpose, Session};
-use super::{Call, Engine, PowerHandler, SessionId, Sessions};
+use super::{Call, Engine, EngineHandler, SessionId, Sessions};
 use crate::bytes::{hash_bytes, Rng};
 use crate::cluster::HostState;
 use crate::commands::{Handled, Outcome};
@@ -48,7 +48,7 @@ use stream::StreamWriter;
 
 crate::commands! {
     /// The commands of replication.
-    pub static TABLE: PowerHandler, group "server";
+    pub static TABLE: EngineHandler, group "server";
 
     /// Swaps roles with a replica once it has caught up.
     "failover" {
@@ -444,7 +444,7 @@ fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Text("ERR REPLICAOF not allowed while failing over."));
     }
     if args.is(1, "no") && args.is(2, "one") {
-        engine.follow_nobody();
+        engine.promote_to_master();
         call.reply().ok();
         return Ok(Outcome::Done);
     }

@@ -473,7 +473,7 @@ impl Engine {
 
     /// Resumes the work that a running script has delayed: the master's input, the cluster bus and snapshots for
     /// replicas.
-    pub(in crate::engine) fn go_on_with_replication(&mut self) {
+    pub(in crate::engine) fn resume_replication(&mut self) {
         if !IS_SUPPORTED {
             return;
         }

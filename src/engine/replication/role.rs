@@ -29,11 +29,11 @@ impl Engine {
     }
 
     /// Promotes this server to master. It keeps its data, under a new history ID.
-    pub(in crate::engine) fn follow_nobody(&mut self) {
+    pub(in crate::engine) fn promote_to_master(&mut self) {
         if self.replication.master.is_none() {
             return;
         }
-        self.cut_followers();
+        self.disconnect_followers();
         self.replication.disconnect_master(&mut self.sessions);
         self.replication.set_master(None);
         self.replication.is_unsynchronized = false;

@@ -48,12 +48,12 @@ impl Replication {
         id: SessionId,
     ) -> bool {
         let Some(follower) = sessions.get(id).and_then(|session| session.follower.as_ref()) else { return true };
-        let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
+        let (supports_eof, is_silent) = (follower.supports_eof, follower.is_silent);
         let reads_valkey = follower.reads_valkey;
 
         let database = self.stream_database();
         let Some(cut) = keyspace.cut() else { return false };
-        let (size, writer, end) = match takes_marks {
+        let (size, writer, end) = match supports_eof {
             true => {
                 let mark = self.derive_history(keyspace.now_us() ^ (id as i64 + 1) << 40);
                 let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));

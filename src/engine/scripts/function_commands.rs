@@ -6,13 +6,13 @@ use super::Interpreter;
 use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, PowerHandler};
+use crate::engine::{Call, Engine, EngineHandler};
 use crate::rdb::{dump_libraries, open, read_libraries};
 use crate::resp::{Fault, Reply};
 
 crate::commands! {
     /// The commands of functions that the server keeps.
-    pub static TABLE: PowerHandler, group "scripting";
+    pub static TABLE: EngineHandler, group "scripting";
 
     /// Calls a function.
     "fcall" {

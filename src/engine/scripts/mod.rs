@@ -14,7 +14,7 @@ mod outcome;
 mod recent;
 mod slices;
 
-use super::{Call, Engine, Memory, PowerHandler, Session, SessionId};
+use super::{Call, Engine, EngineHandler, Memory, Session, SessionId};
 use crate::bytes::number::parse_i64;
 use crate::commands::spec::{flags, Spec};
 use crate::commands::{Handled, Outcome};
@@ -32,7 +32,7 @@ use std::rc::Rc;
 
 crate::commands! {
     /// The commands that run programs on the server.
-    pub static TABLE: PowerHandler, group "scripting";
+    pub static TABLE: EngineHandler, group "scripting";
 
     /// Runs a Lua script.
     "eval" {

@@ -134,7 +134,7 @@ impl Scripts {
 impl Engine {
     /// Runs the next slice of the suspended script, and replies to its client if it ends.
     #[inline(never)]
-    pub(in crate::engine) fn go_on_with_script(&mut self) {
+    pub(in crate::engine) fn resume_script(&mut self) {
         let Some(mut scripts) = self.scripts.interpreter.take().filter(|_| cfg!(feature = "scripts")) else { return };
         let Some(mut paused) = scripts.paused.take() else {
             self.scripts.interpreter = Some(scripts);
@@ -198,7 +198,7 @@ impl Engine {
         self.sessions.resume_paused();
         self.sessions.next_epoch();
         self.serve_waits();
-        self.go_on_with_replication();
+        self.resume_replication();
     }
 }
 

@@ -1,6 +1,6 @@
 //! The SENTINEL command, and the Sentinel versions of INFO, PUBLISH and ROLE.
 
-use super::super::{Call, Engine, PowerHandler};
+use super::super::{Call, Engine, EngineHandler};
 use super::{shown, write_map};
 use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
@@ -10,7 +10,7 @@ use crate::sentinel::{Instance, Kind, Master, Node, Refusal, Sentinel, GLOBAL, H
 
 crate::commands! {
     /// The commands of a sentinel.
-    pub static TABLE: PowerHandler, group "sentinel";
+    pub static TABLE: EngineHandler, group "sentinel";
 
     /// Returns Sentinel status and metrics, by section.
     "info" {

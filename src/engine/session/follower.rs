@@ -29,9 +29,9 @@ pub(crate) struct Follower {
     /// The replica connected with SYNC, so it sends no acknowledgements.
     pub(crate) is_silent: bool,
     /// It accepts `+CONTINUE` with a replication ID (`capa psync2`).
-    pub(crate) takes_ids: bool,
+    pub(crate) supports_psync2: bool,
     /// It accepts snapshots that end with a marker instead of starting with a length (`capa eof`).
-    pub(crate) takes_marks: bool,
+    pub(crate) supports_eof: bool,
     /// It has announced Valkey 9 or later with `REPLCONF version`.
     pub(crate) reads_valkey: bool,
     pub(crate) snapshot: Option<Sending>,

@@ -4,7 +4,7 @@ use super::ClientRef;
 use crate::resp::ReplyScanner;
 
 /// The `kind` of a blocking command that waits for a link.
-pub(crate) const ASKED: &str = "link";
+pub(crate) const LINK_WAIT: &str = "link";
 
 /// Marks a session whose input comes from another server, and is not a client's commands.
 pub(crate) struct Link {

@@ -14,10 +14,10 @@ mod state;
 pub(super) use describe::address;
 pub(super) use follower::{End, Follower, FollowerStage, Sending};
 pub use limits::{OutputLimit, SessionLimits};
-pub(super) use link::{Link, Purpose, ASKED};
+pub(super) use link::{Link, Purpose, LINK_WAIT};
 pub(super) use memory::registration_bytes;
 pub use registry::Sessions;
-pub(super) use state::{Blocked, ClientRef, KeptArgs, Said, Tracks, Transaction};
+pub(super) use state::{Blocked, ClientRef, ClusterFlags, OwnedArgs, Tracks, Transaction};
 
 use super::table::Command;
 use crate::commands::spec::flags::LOADING;
@@ -142,7 +142,7 @@ pub struct Session {
     /// The session is in the queue of those that the host must write to, connect or close.
     pub(crate) listed: bool,
     /// ASKING and READONLY.
-    pub(super) said: Said,
+    pub(super) said: ClusterFlags,
     /// Its commands wait until the host has taken its output.
     pub(crate) stalled: bool,
     /// Its commands wait until other sessions have had their turn.
@@ -216,7 +216,7 @@ impl Session {
             closing: false,
             killed: false,
             listed: false,
-            said: Said::default(),
+            said: ClusterFlags::default(),
             stalled: false,
             yields: false,
             paused: false,

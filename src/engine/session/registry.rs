@@ -1,6 +1,6 @@
 //! All open sessions, and the queues that decide which of them is served next.
 
-use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, ASKED, NOBODY};
+use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, LINK_WAIT, NOBODY};
 use crate::memory::{is_room_for, list_growth};
 use crate::resp::Reply;
 use crate::structures::order::sort_by_key;
@@ -344,7 +344,7 @@ impl Sessions {
 
     /// Whether a client is still blocked on a request to another server.
     pub(in crate::engine) fn waits_for_link(&self, client: ClientRef) -> bool {
-        self.of_client(client).is_some_and(|session| session.is_blocked_on(ASKED))
+        self.of_client(client).is_some_and(|session| session.is_blocked_on(LINK_WAIT))
     }
 
     /// Returns the session with the largest `size` if the total exceeds `limit`.

@@ -17,19 +17,19 @@ pub(crate) struct ClientRef {
 
 /// An owned copy of a command's name and arguments, which outlives the input buffer.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct KeptArgs {
+pub(crate) struct OwnedArgs {
     bytes: Vec<u8>,
     spans: Vec<Span>,
 }
 
-impl KeptArgs {
+impl OwnedArgs {
     pub(crate) fn new(args: Args) -> Self {
         Self::of(args.iter_from(0))
     }
 
     pub(crate) fn of<'a>(args: impl ExactSizeIterator<Item = &'a [u8]> + Clone) -> Self {
         let bytes = Vec::with_capacity(args.clone().map(<[u8]>::len).sum());
-        let mut kept = KeptArgs { bytes, spans: Vec::with_capacity(args.len()) };
+        let mut kept = OwnedArgs { bytes, spans: Vec::with_capacity(args.len()) };
         for arg in args {
             kept.spans.push(Span { start: kept.bytes.len() as u32, len: arg.len() as u32 });
             kept.bytes.extend_from_slice(arg);
@@ -46,7 +46,7 @@ impl KeptArgs {
     }
 }
 
-impl crate::memory::Relocate for KeptArgs {
+impl crate::memory::Relocate for OwnedArgs {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         mover.vector(&mut self.bytes);
         mover.vector(&mut self.spans);
@@ -57,7 +57,7 @@ impl crate::memory::Relocate for KeptArgs {
 #[derive(Clone)]
 pub(crate) struct Blocked {
     pub(crate) command: Command,
-    pub(crate) args: KeptArgs,
+    pub(crate) args: OwnedArgs,
     pub(crate) wait: Box<Wait>,
     pub(crate) db: usize,
 }
@@ -65,11 +65,11 @@ pub(crate) struct Blocked {
 /// Commands queued since MULTI.
 #[derive(Clone, Default)]
 pub(crate) struct Transaction {
-    pub(crate) queue: Vec<(Command, KeptArgs)>,
+    pub(crate) queue: Vec<(Command, OwnedArgs)>,
     bytes: usize,
     arguments: usize,
     /// A command could not be queued, so EXEC will fail with EXECABORT.
-    pub(crate) spoiled: bool,
+    pub(crate) is_aborted: bool,
     /// The number of commands that EXEC is running. They see the transaction as still open.
     pub(crate) running: usize,
 }
@@ -82,10 +82,10 @@ impl Transaction {
 
     /// An empty transaction that EXEC refuses.
     pub(crate) fn aborted() -> Self {
-        Transaction { spoiled: true, ..Transaction::default() }
+        Transaction { is_aborted: true, ..Transaction::default() }
     }
 
-    pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
+    pub(crate) fn push(&mut self, command: Command, args: OwnedArgs) {
         self.bytes += args.size();
         self.arguments += args.spans.len();
         self.queue.push((command, args));
@@ -103,13 +103,13 @@ impl Transaction {
 
     /// Bytes that the queue takes, including its bookkeeping.
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.bytes + self.arguments * size_of::<Span>() + self.queue.capacity() * size_of::<(Command, KeptArgs)>()
+        self.bytes + self.arguments * size_of::<Span>() + self.queue.capacity() * size_of::<(Command, OwnedArgs)>()
     }
 }
 
 /// The cluster flags that a client sets with ASKING and READONLY.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::engine) struct Said {
+pub(in crate::engine) struct ClusterFlags {
     /// The previous command was ASKING.
     pub asking: bool,
     /// ASKING preceded the running command. It also applies to the commands of a script.

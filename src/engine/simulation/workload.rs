@@ -3,7 +3,7 @@
 //! Every write appends a unique number to one list. Afterwards the list must hold exactly the acknowledged numbers.
 
 use crate::bytes::{sha1_hex, Rng};
-use crate::engine::session::KeptArgs;
+use crate::engine::session::OwnedArgs;
 use crate::engine::tests::{ask, text};
 use crate::engine::{Engine, SessionId};
 
@@ -14,7 +14,7 @@ const SCRIPT: &str = "return redis.call('RPUSH', KEYS[1], ARGV[1])";
 /// Runs a command as the synchronous in-process client does.
 pub(in crate::engine) fn call(engine: &mut Engine, id: SessionId, words: &[&str]) -> String {
     let mut out = Vec::new();
-    engine.call(id, KeptArgs::of(words.iter().map(|word| word.as_bytes())).args(), &mut out);
+    engine.call(id, OwnedArgs::of(words.iter().map(|word| word.as_bytes())).args(), &mut out);
     String::from_utf8_lossy(&out).into_owned()
 }
 

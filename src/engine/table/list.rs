@@ -1,7 +1,7 @@
 //! Merges the command groups into one sorted list. These functions run at compile time, so an engine starts without
 //! sorting, and a duplicate name or a full index stops the build.
 
-use super::{Command, PowerHandler, Run, SLOTS};
+use super::{Command, EngineHandler, Run, SLOTS};
 use crate::bytes::constant::{compare, find};
 use crate::commands::spec::Declared;
 use crate::commands::DataHandler;
@@ -34,11 +34,11 @@ impl List {
     }
 
     /// Adds groups of commands that need the whole engine.
-    pub const fn add_power(&mut self, mut groups: &[&'static [Declared<PowerHandler>]]) {
+    pub const fn add_engine_commands(&mut self, mut groups: &[&'static [Declared<EngineHandler>]]) {
         while let [first, later @ ..] = groups {
             let mut group = *first;
             while let [Declared { spec, run }, rest @ ..] = group {
-                let run = if let Some(handler) = *run { Run::Power(handler) } else { Run::Container };
+                let run = if let Some(handler) = *run { Run::Engine(handler) } else { Run::Container };
                 self.insert(Command::new(spec, run));
                 group = rest;
             }

@@ -6,7 +6,7 @@ use crate::bytes::{sha1_hex, SlotSet};
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::cluster::{read_slot, require, require_mut};
-use crate::engine::session::ASKED;
+use crate::engine::session::LINK_WAIT;
 use crate::engine::{Call, Engine};
 use crate::resp::{Fault, Reply};
 
@@ -115,7 +115,7 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
         }
     }
     let deadline = Some(engine.keyspace.now() + HOLD_TIMEOUT_MS);
-    Ok(Outcome::Wait(Wait::new(ASKED, Vec::new(), deadline, TimeoutReply::Unreachable)))
+    Ok(Outcome::Wait(Wait::new(LINK_WAIT, Vec::new(), deadline, TimeoutReply::Unreachable)))
 }
 
 pub(in crate::engine::cluster) fn cancelslotmigrations(engine: &mut Engine, mut call: Call) -> Handled {
