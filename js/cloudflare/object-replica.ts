@@ -3,7 +3,7 @@
 // master, and acknowledged once they have been replicated back.
 import {
   settingsFor,
-  Arrivals,
+  ReplicationWaiter,
   concernsMaster,
   dialFor,
   isRefused,
@@ -40,7 +40,7 @@ const ERROR = 0x2d;
  * Stores the replica's recent failures, and restores those from before it woke. The object hibernates between attempts, so the
  * delay would otherwise never grow. Returns whether there were any.
  */
-function persistBackoff(instance: Instance, arrivals: Arrivals, table: SettingsTable): boolean {
+function persistBackoff(instance: Instance, arrivals: ReplicationWaiter, table: SettingsTable): boolean {
   const { door, heard } = instance;
   const restored = table.read("replica")[0]?.value;
   let stored: string | undefined = restored;
@@ -69,7 +69,7 @@ export class Following {
   readonly config: Record<string, string>;
   readonly #master: RedisUrl | undefined;
   readonly #pollIntervalMs: number;
-  #arrivals!: Arrivals;
+  #arrivals!: ReplicationWaiter;
   #executor: ReplicaExecutor | undefined;
   #newExecutor!: () => ReplicaExecutor;
   #instance!: Instance;
@@ -96,7 +96,7 @@ export class Following {
     const { instance } = db;
     const master = this.#master;
     this.#instance = instance;
-    this.#arrivals = new Arrivals(instance, true);
+    this.#arrivals = new ReplicationWaiter(instance, true);
     const hasFailed = persistBackoff(instance, this.#arrivals, table);
     if (!master) return;
     // Idle connections would keep the object awake.
