@@ -318,6 +318,26 @@ test("close() gives up on a server that does not confirm the cancellation", { ti
   await blocked;
 });
 
+test("close() waits for the reply to a write that was sent, or reports that it may have run", async (t) => {
+  const proxy = await Proxy.start(server.port);
+  t.after(() => proxy.close());
+  const [db, frozen] = [
+    await connect(`redis://127.0.0.1:${server.port}`),
+    await connect(`redis://127.0.0.1:${proxy.port}`),
+  ];
+  await db.rpush("sent", ["a", "b"]);
+  const popped = db.lpop("sent");
+  await db.close();
+  assert.equal(await popped, "a");
+  proxy.freeze();
+  const outcomes = Promise.allSettled([frozen.lpop("sent"), frozen.llen("sent")]);
+  await frozen.close();
+  assert.deepEqual(
+    (await outcomes).map(({ reason }) => reason.name),
+    ["InterruptedError", "ClosedError"],
+  );
+});
+
 test("in process, a popped element whose reply waits for the store survives an abort and close()", async () => {
   const inner = memory();
   const openStore = async (...args) => {

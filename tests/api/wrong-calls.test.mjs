@@ -122,7 +122,8 @@ test("WAIT on an in-process async client counts the client's own writes", async 
 test("commands that fail together each get their own caller's stack", async (t) => {
   const db = await openForTest(t);
   const listener = await listen(db, { port: 0 });
-  const client = await connect(`redis://127.0.0.1:${listener.port}`, { connectTimeout: "50ms" });
+  t.after(() => listener.close());
+  const client = await connect(`redis://127.0.0.1:${listener.port}`, { connectTimeout: "1s" });
   t.after(() => client.close());
   await listener.close();
   const firstCaller = async () => void (await client.exists("a"));

@@ -9,11 +9,12 @@ import { transact } from "../chain.js";
 import { isMarked, word } from "../marks.js";
 import type { Args } from "./endpoint.js";
 import { listen } from "./listen.js";
-import type { Pool } from "./pool.js";
+import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
 import { isRepeatable } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
+import { atMost } from "./watchdog.js";
 
 /** Returns a request's only reply, or throws it if it is an error. */
 export function onlyReply(replies: readonly Reply[] | null): Reply {
@@ -211,6 +212,8 @@ export class SessionExecutor implements SessionBackend {
     const cancelled = this.pool.cancelCalls(this.closesEndpoint ? undefined : this);
     if (cancelled) await cancelled;
     this.#isClosed = true;
+    this.pool.flush();
+    if (this.session.awaitsWrite) await atMost(CONFIRM_TIMEOUT_MS, this.session.answered());
     const closed = this.#onClose();
     this.#unregister();
     await closed;

@@ -4,7 +4,7 @@ import type { Reply } from "../../resp/codec.js";
 import type { Endpoint, Role } from "./endpoint.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { after, timeoutError } from "./watchdog.js";
+import { after, atMost, timeoutError } from "./watchdog.js";
 
 const MAX_IDLE = 8;
 
@@ -93,11 +93,8 @@ export class Pool {
     const calls = [...this.#calls].filter((call) => !client || call.client === client);
     if (calls.length === 0) return undefined;
     for (const { controller } of calls) controller.abort(new ClosedError("this client"));
-    return new Promise((resolve) => {
-      // A pipeline whose blocking command has succeeded gets as long again for its remaining commands.
-      const cancel = after(2 * CONFIRM_TIMEOUT_MS, resolve);
-      void Promise.all(calls.map(({ settled }) => settled)).then(() => (cancel(), resolve()));
-    });
+    // A pipeline whose blocking command has succeeded gets as long again for its remaining commands.
+    return atMost(2 * CONFIRM_TIMEOUT_MS, Promise.all(calls.map(({ settled }) => settled)));
   }
 
   /** Lends a session with the database and user of `like`. The result is a promise only if all sessions are in use. */

@@ -130,6 +130,11 @@ export class Session {
     return this.isAwaitingReply || this.#undecided !== undefined;
   }
 
+  /** Whether closing now would lose the reply to a command that may have changed data. */
+  get awaitsWrite(): boolean {
+    return !this.#connector.connection?.canDrain && mayWrite([...this.#inFlight.keys()]);
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }
@@ -214,18 +219,24 @@ export class Session {
     if (this.isIdle && this.isSettled) this.#disconnect(false);
   }
 
-  /** Rejects outstanding requests with `error`, unless the transport can finish them. */
-  close(error: unknown = new ClosedError("this client")): void {
+  /**
+   * Rejects outstanding requests with `error`, unless the transport can finish them. By default that is a ClosedError, or
+   * an InterruptedError for a write that was sent.
+   */
+  close(error?: unknown): void {
     if (this.#isClosed) return;
     this.#endpoint.collector?.flush();
     this.#isClosed = true;
     if (!this.isIdle && this.#connector.connection?.canDrain) return;
-    const requests = [...this.#inFlight.values(), ...(this.#redirected ?? []), ...this.#unsent.splice(0)];
-    for (const [, request] of this.#undecided?.requests ?? []) requests.push(request);
+    const sent = [...this.#inFlight.values(), ...(this.#undecided?.requests ?? []).map(([, request]) => request)];
+    const unsent = [...(this.#redirected ?? []), ...this.#unsent.splice(0)];
     this.#inFlight.clear();
     this.#undecided = this.#redirected = undefined;
     this.#disconnect(false);
-    for (const request of requests) this.#fail(request, error);
+    const closed = error ?? new ClosedError("this client");
+    for (const request of sent)
+      this.#fail(request, error ?? (mayWrite([request]) ? new InterruptedError(nameOf(request), closed) : closed));
+    for (const request of unsent) this.#fail(request, closed);
   }
 
   #disconnect(abort: boolean): void {

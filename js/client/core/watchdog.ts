@@ -11,6 +11,14 @@ export function after(milliseconds: number, work: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
+/** Waits for a promise that never rejects, but no longer than so many milliseconds. */
+export function atMost(milliseconds: number, work: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const cancel = after(milliseconds, resolve);
+    void work.then(() => (cancel(), resolve()));
+  });
+}
+
 const TICKS_PER_TIMEOUT = 8;
 
 /** Setting a timer is expensive in Workers, so requests that follow each other within this time share one. */
