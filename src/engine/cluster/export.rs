@@ -150,6 +150,7 @@ impl ClusterNode {
         self.handover.exports.iter().find(|export| export.id == id).map_or(0, |export| export.wasted_batches)
     }
 
+    /// Ends an export, whether or not it is complete.
     pub fn end_export(&mut self, keyspace: &mut Keyspace, id: ExportId) {
         self.handover.exports.retain(|export| export.id != id);
         keyspace.end_export(id);
