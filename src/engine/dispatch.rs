@@ -2,7 +2,7 @@
 
 use super::admission::{Admission, Rule};
 use super::call::OnWait;
-use super::client::pause::PauseReason;
+use super::pause_reason::PauseReason;
 use super::session::{ClientRef, OwnedArgs};
 use super::table::{unknown, Command};
 use super::{Engine, Metrics, ReplyMode, SessionId, Sessions, Table};

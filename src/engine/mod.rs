@@ -43,6 +43,7 @@ mod blocking;
 mod call;
 mod changes;
 mod client;
+mod client_state;
 mod cluster;
 mod config;
 mod connection;
@@ -67,6 +68,7 @@ mod metrics;
 mod modules;
 mod monitor;
 mod output;
+mod pause_reason;
 mod persistence;
 mod pubsub;
 mod quota;
@@ -113,7 +115,8 @@ use crate::keyspace::Keyspace;
 use crate::persist::Persistence;
 
 use call::help;
-use client::pause::{PauseReason, Pauses};
+use client::pause::Pauses;
+use pause_reason::PauseReason;
 
 use monitor::Monitors;
 use pubsub::Subscriptions;

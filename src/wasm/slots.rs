@@ -4,7 +4,6 @@
 use super::Door;
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;
-use crate::keyspace::SEGMENTS;
 use crate::memory::room_for;
 use crate::resp::Fault;
 use js_sys::Uint8Array;
@@ -92,6 +91,7 @@ impl Door {
 
     /// How many keys are in some slots.
     pub fn keys_in_slots(&mut self, slots: &str) -> Result<f64, JsError> {
+        use crate::keyspace::SEGMENTS;
         let (engine, slots) = (&mut self.inner.engine, read(slots)?);
         let mut segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
         segments.try_for_each(|segment| engine.load_segment(segment)).map_err(to_js_error)?;

@@ -199,13 +199,13 @@ fn pause(engine: &mut Engine, call: Call) -> Handled {
     if all {
         engine.pauses.include_reads();
     }
-    engine.pauses.start(pause::PauseReason::Client, until, &mut engine.keyspace, &mut engine.sessions);
+    engine.pauses.start(super::PauseReason::Client, until, &mut engine.keyspace, &mut engine.sessions);
     ok(call)
 }
 
 fn unpause(engine: &mut Engine, call: Call) -> Handled {
     let Engine { pauses, keyspace, sessions, waits, replication, .. } = engine;
-    pauses.end(pause::PauseReason::Client, keyspace, sessions, waits, replication);
+    pauses.end(super::PauseReason::Client, keyspace, sessions, waits, replication);
     ok(call)
 }
 

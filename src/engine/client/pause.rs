@@ -11,18 +11,9 @@
 //! | Replica | Exempt, except for writes | Exempt, except for writes |
 
 use crate::engine::may_write::RequestFlags;
-use crate::engine::{Command, Replication, Session, Sessions, Waits};
+use crate::engine::{Command, PauseReason, Replication, Session, Sessions, Waits};
 use crate::keyspace::Keyspace;
 use crate::persist::Persistence;
-
-/// Why clients are paused. Each pause ends separately, so that CLIENT UNPAUSE cannot release writes into a failover.
-#[derive(Clone, Copy)]
-pub(crate) enum PauseReason {
-    Client,
-    Failover,
-    Shutdown,
-    Snapshot,
-}
 
 /// The pauses in effect.
 #[derive(Default)]

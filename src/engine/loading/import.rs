@@ -5,7 +5,6 @@
 //! key expired, and the commands before it must still find the key.
 
 use super::Import;
-use crate::engine::memory::Eviction;
 use crate::engine::{Engine, Loading, SessionId, Shared};
 use crate::keyspace::Keyspace;
 use crate::rdb::file::FileReader;
@@ -86,7 +85,7 @@ impl Engine {
             let result = step(&mut import.reader, &mut self.keyspace);
             let needed = import.reader.needed();
             let lacks_memory = result.as_ref().is_err_and(|damage| damage.kind == Kind::NoMemory);
-            if !(lacks_memory && retries.next().is_some() && self.provide_piece(needed, Eviction::None)) {
+            if !(lacks_memory && retries.next().is_some() && self.provide_piece(needed, false)) {
                 return result;
             }
         }

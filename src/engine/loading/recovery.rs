@@ -1,7 +1,6 @@
 //! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
 
 use crate::engine::effects::{LOG, REPLICAS};
-use crate::engine::memory::Eviction;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
@@ -179,7 +178,7 @@ impl Target for Engine {
     fn compact(&mut self, bytes: usize) -> bool {
         // The journal can be larger now than it was when the data was written, and the data matters more.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.provide_piece(bytes, Eviction::None) || is_freed
+        self.provide_piece(bytes, false) || is_freed
     }
 
     fn swap_decoder(&mut self, decoder: &mut Decoder) {

@@ -82,12 +82,13 @@ impl Engine {
     /// Makes `bytes` of contiguous memory available if possible, and returns whether it succeeded.
     #[cold]
     pub fn make_piece(&mut self, bytes: usize) -> bool {
-        self.provide_piece(bytes, Eviction::Any)
+        self.provide_piece(bytes, true)
     }
 
-    /// Like [`Engine::make_piece`], but the caller chooses which keys may be evicted.
+    /// Like [`Engine::make_piece`], but the caller chooses whether keys may be evicted.
     #[cold]
-    pub(in crate::engine) fn provide_piece(&mut self, bytes: usize, eviction: Eviction) -> bool {
+    pub(in crate::engine) fn provide_piece(&mut self, bytes: usize, may_evict: bool) -> bool {
+        let eviction = if may_evict { Eviction::Any } else { Eviction::None };
         // Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
             || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::None)

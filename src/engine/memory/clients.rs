@@ -4,26 +4,21 @@
 //! number of clients can empty the database.
 
 use super::buffers::SHORT_REPLY;
-use super::policy::EvictionRules;
 use super::supply::Eviction;
 use super::Memory;
-use crate::commands::spec::{flags, Spec};
-use crate::engine::{Acl, Engine, Scripts, Session, SessionId, Sessions, Subscriptions, TrackingTable, Waits, Watches};
-use crate::memory::{list_growth, Need, Usage, RESERVE, UNCHECKED};
-use crate::resp::{Fault, Parser};
+use crate::engine::{Engine, Sessions};
+use crate::memory::{Need, Usage, RESERVE, UNCHECKED};
+use crate::resp::Fault;
 
 /// Keys are evicted for the state of clients, or for their messages, up to this part of the memory limit.
-const SHARE: usize = 4;
+pub(in crate::engine) const SHARE: usize = 4;
 
 /// Sessions keep empty buffers of up to this size, while all buffers take less than this part of the memory limit.
 const MAX_IDLE_BUFFER: usize = 64 << 10;
 const IDLE_SHARE: usize = 128;
 
 /// This many clients can connect, or block, however full memory is. They are needed to delete keys.
-const MIN_CLIENTS: usize = 64;
-
-/// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
-const REGISTRATION: usize = 96;
+pub(in crate::engine) const MIN_CLIENTS: usize = 64;
 
 impl Memory {
     /// Whether `bytes` of new replies should leave the engine before more are written.
@@ -44,57 +39,7 @@ impl Memory {
     }
 }
 
-/// The parts of the engine that hold the state of clients.
-pub(super) struct Clients<'e> {
-    pub(super) sessions: &'e Sessions,
-    waits: &'e Waits,
-    watches: &'e Watches,
-    subscriptions: &'e Subscriptions,
-    tracking: &'e TrackingTable,
-    acl: &'e Acl,
-}
-
-impl Clients<'_> {
-    /// The approximate memory of all sessions, their registrations and the users, without buffers. O(1).
-    pub(super) fn bytes(&self) -> usize {
-        let sessions = self.sessions.open_count() * (size_of::<Session>() + size_of::<Parser>());
-        let names = self.waits.count() + self.waits.keys() + self.tracking.counts().2;
-        sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
-    }
-
-    /// Whether clients and their cached scripts have used up their share, and more would displace keys.
-    pub(super) fn is_share_used(&self, usage: Usage, eviction: &EvictionRules, scripts: &Scripts) -> bool {
-        usage.free() < usage.limit / 8
-            && eviction.is_enabled()
-            && self.bytes() + scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
-    }
-
-    /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
-    pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
-        let Some(session) = self.sessions.get(id) else { return };
-        need.blocks(REGISTRATION * count, 0);
-        match spec.group {
-            _ if spec.has(flags::BLOCKING) => {
-                self.waits.add_growth(need, count);
-                need.spare = need.spare.max(if self.waits.count() < MIN_CLIENTS { 0 } else { RESERVE / 2 });
-            }
-            "pubsub" => self.subscriptions.add_growth(need, session, count),
-            "transactions" => _ = need.piece(list_growth(&session.watched, count)),
-            "connection" => self.tracking.add_growth(need, session, count),
-            "server" => self.acl.add_growth(need),
-            _ => {}
-        }
-    }
-}
-
 impl Engine {
-    /// Borrows the parts that hold the state of clients.
-    #[inline]
-    pub(super) fn clients(&self) -> Clients<'_> {
-        let Engine { sessions, waits, watches, subscriptions, tracking, acl, .. } = self;
-        Clients { sessions, waits, watches, subscriptions, tracking, acl }
-    }
-
     /// Makes room for another session, and returns whether it fits.
     pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
         if self.sessions.open_count() < MIN_CLIENTS {

@@ -94,8 +94,9 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
             ("mem_fragmentation_bytes", "fragmentation.bytes", Plain, total - used),
         ]);
     }
-    let Engine { memory, keyspace, persist, replication, effects, scripts, .. } = engine;
-    let not_counted = memory.not_counted(keyspace, persist, replication, effects, scripts, &engine.clients());
+    let Engine { memory, keyspace, persist, replication, effects, sessions, .. } = engine;
+    let held = (engine.scripts.heap_bytes(), engine.clients().bytes());
+    let not_counted = memory.not_counted(keyspace, persist, replication, effects, sessions, held);
     rows.extend([
         ("maxmemory", "", Bytes, number(engine.memory.limit)),
         ("mem_not_counted_for_evict", "", Plain, number(not_counted)),

@@ -13,14 +13,13 @@
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::buffers::pending_effect_bytes;
-use super::clients::Clients;
 use super::piece::Moves;
 use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
 use crate::commands::Room as _;
 use crate::engine::table::Command;
-use crate::engine::{EffectStream, Engine, Metrics, Replication, Scripts, SessionId};
+use crate::engine::{EffectStream, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
@@ -324,20 +323,20 @@ impl Memory {
         persist: &Persistence,
         replication: &Replication,
         effects: &EffectStream,
-        scripts: &Scripts,
-        clients: &Clients,
+        sessions: &Sessions,
+        (script_bytes, client_bytes): (usize, usize),
     ) -> usize {
         let journal = persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + keyspace.eviction.log.heap_bytes() + keyspace.changes.eviction_bytes;
-        let copies = keyspace.tracker.held() + replication.follower_bytes(clients.sessions);
-        let buffers = self.buffers_in_use() + clients.sessions.buffer_bytes();
-        let temporary = [buffers, persist.buffer_bytes(), scripts.heap_bytes(), crate::rdb::compressor_bytes()];
+        let copies = keyspace.tracker.held() + replication.follower_bytes(sessions);
+        let buffers = self.buffers_in_use() + sessions.buffer_bytes();
+        let temporary = [buffers, persist.buffer_bytes(), script_bytes, crate::rdb::compressor_bytes()];
         // After a write, buffers of an ordinary size count, so that `used_memory` stays within the limit.
         // Reads alone never cause eviction through their buffers. Nor does a large request, which may yet be refused.
         let has_written = self.settled_changes != Some(persist.changes);
         let counts_ordinary = has_written && self.input_in_use <= ORDINARY_BUFFERS / 2;
         let temporary: usize = temporary.iter().filter(|&&bytes| !counts_ordinary || bytes > ORDINARY_BUFFERS).sum();
-        effects.bytes() + records + copies + temporary + clients.bytes().saturating_sub(ORDINARY_BUFFERS)
+        effects.bytes() + records + copies + temporary + client_bytes.saturating_sub(ORDINARY_BUFFERS)
     }
 }
 
@@ -362,8 +361,9 @@ impl Engine {
         if self.memory.excess(0, incoming) == 0 || self.replication.leaves_eviction() || self.shared.is_passive() {
             return 0;
         }
-        let Engine { memory, keyspace, persist, replication, effects, scripts, .. } = self;
-        memory.excess(memory.not_counted(keyspace, persist, replication, effects, scripts, &self.clients()), incoming)
+        let Engine { memory, keyspace, persist, replication, effects, sessions, .. } = self;
+        let held = (self.scripts.heap_bytes(), self.clients().bytes());
+        memory.excess(memory.not_counted(keyspace, persist, replication, effects, sessions, held), incoming)
     }
 
     /// Whether `incoming` bytes of data fit below `maxmemory`, now or after eviction.

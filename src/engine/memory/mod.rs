@@ -16,6 +16,7 @@ mod room;
 mod supply;
 
 pub(super) use buffers::has_room_for_reply;
+pub(super) use clients::{MIN_CLIENTS, SHARE};
 pub(super) use figures::info;
 pub use limit::Memory;
 pub(super) use paused_input::Spilled;

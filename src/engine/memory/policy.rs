@@ -1,26 +1,27 @@
 //! Decides whether this engine may evict keys.
 
-use crate::engine::{Engine, Loading, Pauses, Replication, Shared};
+use crate::engine::{Engine, Pauses, Replication};
 use crate::keyspace::Keyspace;
 
-/// The parts of the engine that allow, forbid or suspend eviction.
+/// The state that allows, forbids or suspends eviction.
 pub struct EvictionRules<'e> {
     keyspace: &'e Keyspace,
     replication: &'e Replication,
-    shared: &'e Shared,
     pauses: &'e Pauses,
-    loading: &'e Loading,
+    /// The engine shares a log, and is outside a draft.
+    is_passive: bool,
+    is_recovering: bool,
 }
 
 impl EvictionRules<'_> {
     /// Whether there is an eviction policy, and this engine chooses the keys rather than its master or a shared log.
     pub(in crate::engine) fn is_enabled(&self) -> bool {
-        self.keyspace.policy().order.is_some() && !self.replication.leaves_eviction() && !self.shared.is_passive()
+        self.keyspace.policy().order.is_some() && !self.replication.leaves_eviction() && !self.is_passive
     }
 
     /// Whether keys may be evicted now. Recovery has its own, optional eviction.
     pub(super) fn is_allowed_now(&self) -> bool {
-        self.is_enabled() && !self.pauses.is_active() && !self.loading.is_recovering()
+        self.is_enabled() && !self.pauses.is_active() && !self.is_recovering
     }
 
     /// Whether only a pause that also applies to in-process clients keeps keys from being evicted.
@@ -34,6 +35,12 @@ impl Engine {
     #[inline]
     pub fn eviction(&self) -> EvictionRules<'_> {
         let Engine { keyspace, replication, shared, pauses, loading, .. } = self;
-        EvictionRules { keyspace, replication, shared, pauses, loading }
+        EvictionRules {
+            keyspace,
+            replication,
+            pauses,
+            is_passive: shared.is_passive(),
+            is_recovering: loading.is_recovering(),
+        }
     }
 }

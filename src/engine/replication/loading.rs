@@ -8,7 +8,6 @@ use super::replica::Stage;
 use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
-use crate::engine::memory::Eviction;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
 use crate::memory::{Mover, Relocate};
@@ -105,7 +104,7 @@ impl Engine {
                 loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
             let can_retry = damage.kind == Kind::NoMemory
                 && !is_too_large
-                && (self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, Eviction::None));
+                && (self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, false));
             if !can_retry {
                 return Err(self.replication.loading()?.explain(&damage));
             }
