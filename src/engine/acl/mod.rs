@@ -1,9 +1,7 @@
 //! Access control lists (ACL): authentication, users and their permissions.
 //!
-//!
 //! [`rules`] parses and formats rules, [`check`] checks a command against them, [`log`] records denials, and
 //! [`commands`] implements the ACL command. [`read_only`] adds the limits of the read-only HTTP token.
-//!
 //!
 //! A session whose user has all permissions is flagged as unrestricted, so its commands only test that flag. The flags
 //! are updated whenever a user changes. In-process sessions have no user and are unrestricted until they authenticate.

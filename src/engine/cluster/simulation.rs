@@ -1,9 +1,7 @@
 //! Simulates a cluster in one thread on a manual clock. A seed determines the crashes, stalls and partitions.
 //!
-//!
 //! Two invariants are checked: no node votes twice in an epoch, and once the faults stop, all nodes agree on the owner
 //! of each slot.
-//!
 //!
 //! An epoch also has only one winner, with one exception that is inherent in Redis' protocol. A partition can hide a
 //! failover from one side. The old master then votes there and its successor on the other side, so there are more

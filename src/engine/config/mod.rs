@@ -1,6 +1,5 @@
 //! Configuration: the values of the parameters, the CONFIG command, and the directives that a host applies at startup.
 //!
-//!
 //! [`table`] has a row for every parameter with an effect. [`kept`] and [`later`] list the others, which [`ignored`]
 //! reports. The host adds its own, such as ports and files, with [`Config::set_host_parameter`]. CONFIG SET cannot
 //! change those.

@@ -4,7 +4,7 @@ use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
-use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
+use crate::persist::{EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
 
@@ -16,22 +16,6 @@ impl Loading {
         self.replayer = Some(id);
         sessions.hide(id);
         id
-    }
-}
-
-impl Recovery {
-    /// Feeds a target all remaining objects, from a store whose objects can be read whole and at once.
-    pub fn feed_all<T: Target>(
-        &mut self,
-        target: &mut T,
-        get: &mut dyn FnMut(&mut T, &str) -> Option<Vec<u8>>,
-    ) -> Result<(), Damaged> {
-        while let Some((name, _)) = self.wanted() {
-            let object = get(target, name);
-            let (range, bytes) = (object.as_ref().map(|bytes| 0..bytes.len() as u64), object.unwrap_or_default());
-            self.feed(range, true, &mut |from, window| window.copy_from_slice(&bytes[from..][..window.len()]), target)?;
-        }
-        Ok(())
     }
 }
 

@@ -1,6 +1,5 @@
 //! The LATENCY command: latency spikes by event, and a latency histogram per command.
 //!
-//!
 //! The timings come from the stopwatch in [`super::slowlog`]. Without a stopwatch, nothing is recorded.
 
 use super::{Metrics, Section};

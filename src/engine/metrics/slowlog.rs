@@ -1,11 +1,9 @@
 //! Command timing and the SLOWLOG command.
 //!
-//!
 //! The engine's clock does not advance during a command, so the host provides a stopwatch with
 //! [`Metrics::set_stopwatch`]. Reading it costs tens of nanoseconds, so commands are timed only when necessary. A
 //! command that is declared FAST or O(1) cannot reach a `slowlog-log-slower-than` of a millisecond or more. It is timed
 //! only if the threshold is lower, or if the latency monitor is on.
-//!
 //!
 //! For `latency-tracking`, consecutive untimed commands of a pipeline are timed as one batch, and share its time
 //! evenly.

@@ -1,6 +1,5 @@
 //! Sentinel mode: connects the state machine in [`crate::sentinel`] to the engine.
 //!
-//!
 //! Clients are ordinary sessions. Monitored servers and other Sentinels are reached through outgoing links.
 
 mod commands;

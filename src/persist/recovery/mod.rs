@@ -271,6 +271,20 @@ impl Recovery {
         }
     }
 
+    /// Feeds a target all remaining objects, from a store whose objects can be read whole and at once.
+    pub fn feed_all<T: Target>(
+        &mut self,
+        target: &mut T,
+        get: &mut dyn FnMut(&mut T, &str) -> Option<Vec<u8>>,
+    ) -> Result<(), Damaged> {
+        while let Some((name, _)) = self.wanted() {
+            let object = get(target, name);
+            let (range, bytes) = (object.as_ref().map(|bytes| 0..bytes.len() as u64), object.unwrap_or_default());
+            self.feed(range, true, &mut |from, window| window.copy_from_slice(&bytes[from..][..window.len()]), target)?;
+        }
+        Ok(())
+    }
+
     fn feed_window(
         &mut self,
         length: Option<usize>,
