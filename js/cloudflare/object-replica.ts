@@ -4,7 +4,7 @@
 import {
   settingsFor,
   ReplicationWaiter,
-  concernsMaster,
+  mustRunOnMaster,
   dialFor,
   isRefused,
   masterAt,
@@ -120,7 +120,7 @@ export class Following {
 
   /** Whether these commands must be forwarded to the master. */
   passes(commands: readonly (readonly Arg[])[]): boolean {
-    return this.#executor !== undefined && concernsMaster(commands);
+    return this.#executor !== undefined && mustRunOnMaster(commands);
   }
 
   /** Whether a reply is an error that only a replica returns, so that the master would accept the command. */
