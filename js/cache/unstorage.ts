@@ -75,7 +75,7 @@ export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOp
       ),
     setItemRaw: async (key: string, value: unknown, call?: CallOptions): Promise<void> => {
       const raw = rawValueOf(value);
-      // Without a pause, the write stays ahead of later calls.
+      // Awaiting only when necessary keeps this write ahead of later calls.
       await setItem(key, raw instanceof Promise ? await raw : raw, call);
     },
     removeItem: async (key: string): Promise<void> => void (await client.unlink(base + key)),

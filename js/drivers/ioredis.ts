@@ -1,4 +1,4 @@
-// `cachelet/ioredis`: the project's own ioredis, connected to in-process servers.
+// `cachelet/ioredis`: the application's installed ioredis, connected to in-process servers.
 //
 // The library is imported by file name, because test runners map the name "ioredis" to this module.
 import * as library from "ioredis/built/index.js";

@@ -22,11 +22,11 @@ export interface ValueReader {
 /** The size that {@link WholeReader} aims for in a batch. */
 const WHOLE_BATCH_BYTES = 4 << 20;
 
-/** {@link PartReader} never exceeds this in a batch. A value that takes more than `LARGE_BYTES` is read in parts. */
+/** {@link PartReader} requests at most this much in one round trip. A value that takes more than `LARGE_BYTES` is read in parts. */
 const BATCH_BYTES = 2 << 20;
 const LARGE_BYTES = 512 << 10;
 
-/** How often a large value is started before the export fails. */
+/** The most attempts to read a large value before the export fails. */
 const ATTEMPTS = 5;
 
 const isError = (reply: Reply | undefined): reply is ReplyError => reply instanceof ReplyError;

@@ -1,9 +1,12 @@
-//! Support for the host's read cache, which serves repeated GETs without calling the engine.
+//! The engine's side of the in-process client's two shortcuts: it counts the GETs that the host served from its read
+//! cache, and runs commands that the host identifies by index, without a lookup or the admission checks that do not
+//! apply.
 //!
-//! A cached value (a "copy") is valid for a session while three things are unchanged: the key's version
-//! ([`Keyspace::version`]), the state that admission depends on ([`Sessions::epoch`]), and the current second, within
-//! which a repeated read does not change the key's access time. The host must check the expiration time itself.
-//! [`Engine::copies_for`] reports whether a session may use the cache.
+//! The host may serve a cached value (a "copy") while three things are unchanged: the key's version
+//! ([`Keyspace::version`]), everything that could make the engine refuse the GET, such as ACLs and pauses
+//! ([`Sessions::epoch`]), and the current second, within which a repeated read does not change the key's access time.
+//! The host must check the expiration time itself. [`Engine::copies_for`] in `admission.rs` reports whether a session
+//! may use the cache.
 //!
 //! [`Sessions::epoch`]: super::Sessions::epoch
 //! [`Keyspace::version`]: crate::keyspace::Keyspace::version

@@ -1,7 +1,9 @@
-//! Keys that are in the store but not in memory yet, and the bookkeeping that keeps their totals known.
+//! The keyspace's support for loading on demand, in which keys stay in the store until a command needs them.
 //!
-//! The keyspace only counts such keys. The caller loads a command's segments before running it, see
-//! `persist::OnDemand`.
+//! DBSIZE, INFO and `maxmemory` must still count those keys, so each stored chunk (a range of the keyspace's segments)
+//! has a [`Summary`] of totals. A [`Meter`] measures every key before and after a write, so that the log can record how
+//! the totals change. The remaining functions let `persist::OnDemand` load segments unnoticed, and judge whether
+//! expiration or eviction needs more keys to be loaded.
 
 use super::database::{Database, Place};
 use super::entry::{Entry, NEVER};
@@ -30,7 +32,7 @@ pub struct Summary {
     pub volatile: u64,
     /// Bytes of memory that the keys take, without the keyspace's hash tables.
     pub memory: u64,
-    /// The size of the largest string or element, if it exceeds 64 KiB.
+    /// The size of the largest string or element, if it exceeds 64 KiB. Only the snapshot that writes a chunk sets it.
     pub largest: u64,
     /// No key or hash field expires before this time, in milliseconds since 1970.
     pub next_expiry: Option<i64>,

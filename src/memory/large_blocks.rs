@@ -3,7 +3,7 @@
 use super::RESERVE;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Smaller blocks are not counted.
+/// Smaller blocks are not counted: the allocator's emergency reserve is large enough to move them.
 pub(super) const MIN_LARGE_BLOCK: usize = RESERVE;
 
 /// Bytes in use, by the binary logarithm of the block's size.

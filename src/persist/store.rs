@@ -88,7 +88,8 @@ pub enum Replies {
     Free,
     /// They must wait for the log.
     Held,
-    /// Some writes cannot be made durable for now. Their callers get an error, and other replies need not wait.
+    /// Some writes cannot be made durable for now. Their callers get an error or are disconnected.
+    /// Other replies need not wait.
     Failing,
 }
 

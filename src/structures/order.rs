@@ -76,7 +76,7 @@ mod tests {
             (ours, theirs) = (items.clone(), items);
             sort_part(&mut ours, wanted.clone(), |a, b| a.0.cmp(&b.0));
             partial_sort(&mut theirs, wanted, &mut |a, b| a.0.cmp(&b.0));
-            assert_eq!(ours, theirs, "items go the ways of their indices");
+            assert_eq!(ours, theirs, "sorting the indices gives the same order");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Holds spilled log frames in JavaScript's memory.
+//! Holds log frames in JavaScript's memory while they wait for the store. One command can evict thousands of keys, and
+//! if their logged deletions stayed in the engine, they would take back the memory that eviction has freed.
 
 use crate::persist::Spill;
 use js_sys::{Map, Uint8Array};
@@ -7,7 +8,7 @@ use std::ops::Range;
 use wasm_bindgen::JsCast;
 
 thread_local! {
-    /// The stored strings by ID. A Rust collection would be a block that compaction cannot move.
+    /// The frames by ID. A Rust collection would be a block that compaction cannot move.
     static ARRAYS: Map = Map::new();
     static NEXT_ID: Cell<u32> = const { Cell::new(0) };
 }

@@ -117,7 +117,7 @@ export abstract class BaseStore<T> implements LiveStore<T> {
     });
   }
 
-  /** The value is dropped, because the store would not notice its deletion, as when the user signs out. */
+  /** Stops watching the key. The value is dropped too, because a later deletion, such as a sign-out, would go unnoticed. */
   #stop(): void {
     this.#feed = undefined;
     this.state = this.#initialState;

@@ -1,4 +1,9 @@
-//! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
+//! Connects `persist::Recovery`, which decodes a store, to the engine, which runs the logged commands. It also
+//! implements DEBUG LOADAOF.
+//!
+//! A logged command normally runs at once, at its original time. While a tab serves reads during loading, or a database
+//! loads on demand, its keys may not be in memory yet. It is then put aside in a journal, and runs when they arrive.
+//! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
 use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
@@ -67,7 +72,8 @@ impl Engine {
             return Err(Fault::NO_MEMORY);
         }
         let mut recovery = Recovery::new(store, listed, Mode::Refuse);
-        // The replayed commands must not be logged, replicated or counted again.
+        // The store is loaded into an empty second keyspace. The replayed commands must not be logged, replicated or
+        // counted again.
         let beside = self.keyspace.beside();
         let own = std::mem::replace(&mut self.keyspace, beside);
         let (counted, changes) = (self.metrics.checkpoint(), self.persist.changes);
@@ -160,7 +166,8 @@ impl Target for Engine {
     }
 
     fn compact(&mut self, bytes: usize) -> bool {
-        // The journal can be larger now than it was when the data was written, and the data matters more.
+        // The journal for loading on demand is only an optimization, and may have grown since the data was written, so
+        // it is freed first.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
         self.provide_piece(bytes, false) || is_freed
     }

@@ -20,6 +20,7 @@ impl DurableOffset {
             *self = DurableOffset::default();
             return None;
         }
+        // A full list loses its newest pair, because the oldest ones become durable first.
         self.pending.truncate(MAX_PENDING - 1);
         self.pending.push((persist.log.last(), offset));
         self.pending.retain(|&(effect, offset)| {

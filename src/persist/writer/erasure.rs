@@ -1,5 +1,8 @@
-//! Gets deleted values out of a store promptly, as browsers' stores promise. The log and the old chunks still contain such
-//! values, so they are gone only after the next snapshot has been written and the objects that it replaces are deleted.
+//! Removes deleted values from a browser's store promptly, so that signing out leaves no personal data on the device.
+//!
+//! After a deletion, the log and the old chunks still contain the value. It is gone only once the next snapshot has
+//! been written and the objects that it replaces are deleted. So `durable()` after FLUSHDB or FLUSHALL waits for both,
+//! and expiration and eviction count towards the next save point.
 
 use super::queue::Step;
 use super::{Persistence, Reason};
@@ -8,10 +11,11 @@ use crate::persist::{Erase, Goal};
 
 #[derive(Default)]
 pub(super) struct Erasure {
-    /// If expired and evicted keys count as changes: how many had been removed at the last count.
+    /// The total of expired and evicted keys when they were last added to the changes. `None` in other stores than a
+    /// browser's.
     removed: Option<u64>,
-    /// [`Keyspace::flushes`] as of the running snapshot, of the last written one, and of the last one whose
-    /// predecessor has been deleted.
+    /// Three values of [`Keyspace::flushes`], which counts FLUSHDB and FLUSHALL. They say how many flushes the running
+    /// snapshot covers, how many the stored one covers, and how many have had their old objects deleted too.
     running: u64,
     saved: u64,
     erased: u64,
@@ -76,10 +80,12 @@ impl Persistence {
             return self.request_durable(space, false);
         }
         self.erasure.failure = None;
-        // Flushing a database whose last keys have expired changes nothing, although they may still be in the store.
+        // A flush needs a snapshot even if it counted no changes: the keys had expired, but they may still be in the
+        // store.
         if self.erasure.saved != space.flushes && self.changes == 0 {
             self.begin_snapshot(space, Reason::Save);
         }
+        // A snapshot that is running must be waited for even if it has nothing new, because it replaces old objects.
         let number = match (self.request_durable(space, true), self.snapshots.running_number()) {
             (Goal::Snapshot(number), running) => number.max(running.unwrap_or(0)),
             (goal, _) => return goal,

@@ -341,13 +341,13 @@ impl LogWriter {
         if self.needs_snapshot() || now < self.retry_at {
             return false;
         }
-        let is_urgent = self.is_awaited() || settings.fsync == Fsync::Always;
+        let needs_sync = self.is_awaited() || settings.fsync == Fsync::Always;
         let is_interval_over = now >= self.sync_at;
         // Where each frame is an object, the buffer collects the effects of a whole interval.
-        let ends_frame = is_urgent || store.appends || settings.is_eager || is_interval_over;
+        let ends_frame = needs_sync || store.appends || settings.is_eager || is_interval_over;
         !self.frames.is_empty()
             || self.buffered() >= if ends_frame { 1 } else { FULL_BUFFER }
-            || self.durable < self.written && (is_urgent || settings.fsync == Fsync::Everysec && is_interval_over)
+            || self.durable < self.written && (needs_sync || settings.fsync == Fsync::Everysec && is_interval_over)
     }
 
     /// When something becomes due without further effects.
@@ -362,7 +362,7 @@ impl LogWriter {
         }
     }
 
-    /// Moves deadlines forward if the clock was set back.
+    /// Makes deadlines earlier if the clock was set back.
     pub(super) fn limit_deadlines(&mut self, now: i64) {
         if self.sync_at != NEVER {
             self.sync_at = self.sync_at.min(now + SYNC_INTERVAL_MS);

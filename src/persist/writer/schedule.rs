@@ -1,6 +1,15 @@
 //! Decides what is written next and when, and applies the result of each write.
 //!
-//! The order is: recovery from a full quota, the log, the running snapshot, and then obsolete objects.
+//! The order is: recovery from a full quota, the log, the running snapshot, and then obsolete objects. Logged effects are
+//! written as follows, or at once if a caller waits for them or they take much memory:
+//!
+//! | `appendfsync` | A store that appends | Any other store |
+//! | --- | --- | --- |
+//! | `always` | Written and synced before the reply | The same |
+//! | `everysec` | Written by the end of the host's task, and synced within a second | Written and synced within a second |
+//! | `no` | Written by the end of the host's task | Written within a second |
+//!
+//! After a failed write, the frame is retried in a second, and write commands get MISCONF until that succeeds.
 
 use super::history::Failure;
 use super::log_writer::LARGE_BUFFER;

@@ -80,6 +80,7 @@ impl Producer {
 }
 
 fn same_hash<'m, V>(map: &'m IdMap<V>, name: &[u8]) -> impl Iterator<Item = (StreamId, &'m V)> {
+    // The map's keys are not stream IDs: `ms` holds the hash, and `seq` tells collisions apart.
     let hash = xxh3(name);
     map.iter_from(StreamId::new(hash, 0)).take_while(move |(key, _)| key.ms == hash)
 }

@@ -25,6 +25,7 @@ impl ShortLocation {
 /// path, and if there is no match. The caller must then parse the path.
 pub fn follow<'d>(text: &[u8], root: &'d Node) -> Option<(&'d Node, ShortLocation)> {
     let (mut node, mut location) = (root, ShortLocation::default());
+    // Skip the `$` or lone `.` that stands for the root.
     let mut at = (!is_legacy(text) || text == b".") as usize;
     while at < text.len() {
         let mut end = at + 1;
