@@ -1,8 +1,10 @@
-//! The rules that decide whether a client's command runs, waits or is rejected.
+//! Admission checks: the rules that decide whether a client's command runs, waits or is rejected. They cover
+//! authentication, permissions, cluster routing, memory, pauses and so on: see [`Rule`].
 //!
-//! [`Rule::applies`] states once when each rule is in force. Both paths of a command derive from it:
+//! Most commands skip the checks on a fast path. So that the two paths cannot disagree, [`Rule::applies`] states once
+//! when each rule is in force, and both derive from it:
 //!
-//! - The fast path, [`Engine::is_exempt`], takes a data command to which no rule applies.
+//! - The fast path, [`Engine::is_exempt`], takes a data command that no rule could reject or postpone.
 //! - The general path evaluates the rules that apply, in [`Rule::evaluate`].
 
 use super::session::{ReplyMode, Session, SessionId};
@@ -74,7 +76,7 @@ rules! {
     Subscriber,
     /// An import or a recovery has exclusive use of the keyspace.
     Loading,
-    /// A script is between two slices.
+    /// A long script is suspended between two time slices.
     Script,
     /// The client runs MONITOR.
     Monitor,

@@ -1,4 +1,5 @@
-//! Blocking commands: the index of blocked clients by key, timeout, acknowledgement and storage operation.
+//! The index of blocked clients, by the event that each waits for: a write to a key (BLPOP), a timeout,
+//! acknowledgements from replicas (WAIT) or the store (SAVE).
 //!
 //! A blocked command is stored with its arguments, and runs again when one of its keys is written. As in Redis, keys
 //! are served in the order of their writes, and the clients of a key in the order in which they blocked. [`serve`]

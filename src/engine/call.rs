@@ -1,4 +1,5 @@
-//! The arguments of a command handler that needs the whole engine.
+//! [`Call`], the argument of a command handler that needs the whole engine rather than only the keyspace. Also
+//! [`OnWait`], which says what happens if a command would block, and the shared handler of the HELP subcommands.
 
 use super::session::SessionId;
 use super::Engine;

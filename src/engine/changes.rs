@@ -1,4 +1,7 @@
-//! Passes the changes of the keyspace on to watchers, blocked clients, tracking clients and subscribers.
+//! Passes the keyspace's changes on to WATCH, blocked clients, client tracking and keyspace notifications.
+//!
+//! The keyspace knows nothing about clients, so it only records its changes in `Keyspace::changes`. Code that changes
+//! keys, such as a command, an expiration or an eviction, must be followed by [`Engine::settle_changes`].
 
 use super::pubsub::for_each_notification;
 use super::Engine;

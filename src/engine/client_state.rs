@@ -1,4 +1,7 @@
-//! Measures the memory of clients: sessions, subscriptions, watched keys and users. `memory/clients.rs` bounds it.
+//! Estimates the memory that clients hold: sessions, blocked commands, subscriptions, watched keys, tracked prefixes
+//! and users. It also estimates how much a command such as SUBSCRIBE or WATCH would add.
+//!
+//! Eviction cannot free this memory, so `memory/clients.rs` uses the estimates to keep it from displacing all keys.
 
 use super::memory::{EvictionRules, MIN_CLIENTS, SHARE};
 use super::{Acl, Engine, Scripts, Session, SessionId, Sessions, Subscriptions, TrackingTable, Waits, Watches};
@@ -27,7 +30,7 @@ impl Clients<'_> {
         sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
     }
 
-    /// Whether clients and their cached scripts have used up their share, and more would displace keys.
+    /// Whether clients and cached scripts have used up their share of the memory limit, and more would displace keys.
     pub(super) fn is_share_used(&self, usage: Usage, eviction: &EvictionRules, scripts: &Scripts) -> bool {
         usage.free() < usage.limit / 8
             && eviction.is_enabled()

@@ -41,7 +41,7 @@ pub(super) struct Deferral {
     commands: u64,
     bytes: usize,
     is_sweeping: bool,
-    /// A time at which all keys were loaded and none was expired, which saves searching for one before each command of a pipeline.
+    /// A time at which all keys were loaded and none was expired. It saves a search before each command of a pipeline.
     clean_at: i64,
 }
 

@@ -1,4 +1,9 @@
-//! Dispatches a client's command: looks it up, admits it, and queues or executes it.
+//! Dispatches a client's parsed command: looks it up, applies the admission checks, and then executes it, or queues it
+//! inside MULTI.
+//!
+//! The admission checks in `admission.rs` cover authentication, ACLs, memory, pauses and so on. They can reject a
+//! command, or postpone it, in which case the caller must submit it again. Most data commands need none of them, and
+//! take a fast path that must behave exactly like the general one.
 
 use super::admission::{Admission, Rule};
 use super::call::OnWait;

@@ -1,6 +1,11 @@
-//! The effect stream: a numbered sequence of commands that replay every change, grouped into atomic units.
+//! The effect stream: a numbered sequence of commands that replay every change to the data.
 //!
-//! The append-only log, the replicas and the host each consume it as an [`EffectReader`]. [`readers`] lists them.
+//! An *effect* is a deterministic command. It is usually the client's own, but a handler may record a replacement, such
+//! as SREM for SPOP. Expirations and evictions are effects too. A *unit* holds the effects of one command, transaction
+//! or script, which must be applied atomically.
+//!
+//! The append-only log, the replicas and the host each consume the stream as an [`EffectReader`]. [`readers`] lists
+//! them.
 
 use super::replication::Replication;
 use super::Engine;

@@ -1,8 +1,9 @@
-//! Executes a command that has been admitted.
+//! Executes a command that has passed the admission checks: calls its handler, retries it if it ran out of memory, and
+//! records its metrics and its effects (the commands that replay its changes in the log and on replicas).
 //!
-//! Commands nest: EXEC, scripts, retries of blocked commands, replication and the replay of a log all run other commands.
-//! They do so through [`Engine::run_inside`]. The handlers are reached only through the function pointers in the command
-//! table, so this module can be below the modules that define them.
+//! Commands nest: EXEC, scripts, retries of blocked commands, replication and the replay of a log all run other
+//! commands. They do so through [`Engine::run_inside`]. The handlers are reached only through the function pointers in
+//! the command table, so this module need not import the modules that define them, which would be a cycle.
 
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;

@@ -1,7 +1,8 @@
-//! Active expiration, which keeps up with the writes that create expiring keys.
+//! Active expiration: removes expired keys in the background, even if no command accesses them.
 //!
-//! One slice per tick is not enough when ticks are rare, as in a loop that never yields to timers. While expiration is
-//! behind, each tick therefore adds work in proportion to the expiring keys created since the previous tick.
+//! Each tick (a timer call from the host) runs one slice, which visits a fixed number of entries. That is not enough
+//! when ticks are rare, as in a loop that never yields to timers. While expiration is behind, each tick therefore adds
+//! work in proportion to the expiring keys created since the previous tick.
 
 use super::deferred_expiry::Deferral;
 use super::metrics::Metrics;

@@ -1,4 +1,5 @@
 //! Serializes and restores sessions whose connections outlive the engine, as in a hibernating Durable Object.
+//! Only an idle session can be saved: its user, database, name and subscriptions, or the offset of a master's stream.
 //!
 //! ```text
 //! | flags u8 | db u16 | active u32 | length u8, user | length u16, name | SUBSCRIBE … in RESP |    little-endian

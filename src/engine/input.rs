@@ -1,4 +1,9 @@
-//! Turns a session's input into commands, and buffers the input that cannot run yet.
+//! Parses a session's input into commands and runs them. An in-process client passes its commands to [`Engine::call`]
+//! instead, already parsed.
+//!
+//! Input is buffered while a request is incomplete, the session is blocked or paused, or its client is slow to read
+//! replies. A session with much buffered input takes turns with the others. A request that does not fit in memory is
+//! skipped with an OOM error if possible, and otherwise closes the session.
 
 use super::cluster::HELD;
 use super::memory::{has_room_for_reply, Spilled};
@@ -41,7 +46,8 @@ impl Engine {
     }
 
     /// Appends input to the session's buffer. Returns false if the caller has nothing to process: the session was
-    /// closed for exceeding a limit, the input was spilled, or the request was discarded for lack of memory.
+    /// closed for exceeding a limit, the input was spilled (handed to the host to hold), or the request was discarded
+    /// for lack of memory.
     pub(super) fn keep(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let limit = self.sessions.limits.input;
         let Some(session) = self.sessions.get_mut(id) else { return false };
@@ -158,7 +164,7 @@ impl Engine {
         let max_idle = self.memory.max_idle_buffer(&self.sessions);
         if let Some(session) = self.sessions.get_mut(id) {
             if done == pending.len() {
-                // Keep a modest buffer: the next request will want it.
+                // A small buffer is kept for the next request.
                 if pending.capacity() <= max_idle {
                     pending.clear();
                     session.pending = pending;

@@ -1,4 +1,7 @@
-//! Opens and closes sessions, including the links to other servers.
+//! Opens and closes sessions: network connections, in-process clients and links (connections to other servers).
+//!
+//! Closing a session releases its state in the other parts of the engine. Closing a link also tells the part that used
+//! it, such as replication or the cluster, and unblocks a client that waits for the other server's reply.
 
 use super::session::{Purpose, NOBODY};
 use super::{Engine, Metrics, SessionId, Sessions};

@@ -1,7 +1,8 @@
-//! Links: sessions for connections to other servers.
+//! Links: sessions for connections to other servers, such as a master, a cluster node or the target of MIGRATE.
 //!
-//! The host connects to the address from [`Sessions::take_address`], and then moves bytes as for any session. The input
-//! is not parsed as client commands, but passed to the part that owns the link.
+//! The engine has no sockets, so the host connects to the address from [`Sessions::take_address`], and then moves bytes
+//! as for any session. The input is not parsed as client commands, but passed to the part of the engine that uses the
+//! link.
 
 use super::session::{ClientRef, Purpose, LINK_WAIT};
 use super::{Engine, Metrics, Session, SessionId, Sessions};

@@ -4,6 +4,9 @@
 //! or parsed commands ([`Engine::call`]). It then collects the output ([`Engine::next_listed`], [`Sessions::output`]),
 //! the effects ([`EffectStream::take`]) and the time of the next [`Engine::tick`].
 //!
+//! A *session* is the state of one client or connection. *Admission* is the checks before a command, such as ACLs and
+//! memory. An *effect* is a deterministic command that replays a change, for the log, the replicas and the host.
+//!
 //! [`Engine`] is made of parts that each own their state. A part takes other parts as arguments, and never the engine.
 //! The methods of [`Engine`] do the work that spans parts, such as running a command or closing a session.
 //!

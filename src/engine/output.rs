@@ -1,4 +1,8 @@
-//! Writes to sessions outside their own commands, and hands output to the host.
+//! Writes to a session from outside its own commands, as for a pub/sub message or the reply to a blocked command, and
+//! hands each session's output to the host.
+//!
+//! A session with too much unsent output is *stalled*: it runs no more commands until the host has taken some. One that
+//! exceeds its output limit, or loses output for lack of memory, is closed.
 
 use super::{Engine, Memory, SessionId, Sessions};
 use crate::resp::{lost, Reply};

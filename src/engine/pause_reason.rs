@@ -1,4 +1,5 @@
-//! The reasons for write pauses. Replication names them, so they are below `client/pause.rs`, which uses replication.
+//! The reasons for which writes can be paused. `client/pause.rs` implements the pauses and imports replication, which
+//! also needs this type. A separate file avoids that cycle of imports.
 
 /// Why clients are paused. Each pause ends separately, so that CLIENT UNPAUSE cannot release writes into a failover.
 #[derive(Clone, Copy)]

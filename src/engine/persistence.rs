@@ -1,6 +1,7 @@
-//! The persistence commands, the clients that they block, and the host's calls to flush or clear the store.
+//! SAVE, BGSAVE, BGREWRITEAOF and LASTSAVE, and the host's calls to make changes durable or to clear the store.
 //!
-//! `store_requests.rs` passes the individual reads and writes to the host.
+//! The engine does no I/O, so a command only starts or schedules a snapshot. SAVE then blocks its client until the host
+//! has written it. `store_requests.rs` passes the individual reads and writes to the host.
 
 use super::blocking::StoreWait;
 use super::host::HostError;

@@ -1,5 +1,8 @@
-//! The engine's part in recovering from a full browser store: eviction, and the replies to dropped writes.
-//! `persist/writer/quota.rs` has the design.
+//! Frees space when a browser store has reached its quota. `persist/writer/quota.rs` has the design.
+//!
+//! The storage writer tries to replace the stored data with a snapshot. After each attempt that does not fit, this file
+//! chooses a remedy: evict a quarter of the evictable keys or, if that has not helped and every key is evictable, clear
+//! the store first. If there is no remedy, it closes the connections whose replies would acknowledge dropped writes.
 
 use super::Engine;
 use crate::keyspace::Keyspace;

@@ -1,5 +1,7 @@
-//! Releases the state that a session holds in other parts: its blocked command, watched keys, subscriptions and
-//! snapshot.
+//! Releases the state that a session holds in other parts of the engine: its blocked command, watched keys,
+//! subscriptions, tracking, MONITOR and, for a replica, the snapshot that it is being sent.
+//!
+//! [`Engine::kill`] leaves the session itself in place until the host closes it, so it is safe during a command.
 
 use super::{Engine, SessionId};
 

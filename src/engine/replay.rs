@@ -1,6 +1,8 @@
-//! Runs commands that no client sent: those of the engine itself, and effects from a log, a master or a slot migration.
+//! Runs commands that no client sent, without admission checks: the engine's own, and the recorded writes (effects)
+//! that come from a log, a master or a slot migration.
 //!
-//! Nobody reads the reply, but the caller must know whether the data now has the change. Any command can run out of memory.
+//! Nobody reads the reply, but any command can run out of memory, and the caller must know whether the data now has the
+//! change. [`Replayed`] reports that, even if the reply itself did not fit.
 
 use super::call::OnWait;
 use super::session::OwnedArgs;

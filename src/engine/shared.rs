@@ -1,4 +1,7 @@
-//! Lets several engines share one log, which the host stores. `js/deno` is such a host.
+//! Lets several engines keep the same data by sharing one log, which the host stores. `js/deno` is such a host.
+//!
+//! An engine runs each batch of commands as a *draft*, which it can still undo. The draft's *effects* (the commands
+//! that replay its changes) are committed only if no other engine has appended to the log meanwhile.
 //!
 //! ```text
 //! begin_draft ─> commands ─> end_draft ─> effects ─> the host appends them to the log

@@ -1,4 +1,8 @@
-//! Hands the host its next request for the store, and takes the result.
+//! The host's calls for driving the store. The engine does no I/O, so the host asks for the next write, performs it and
+//! reports the result, one write at a time. It reports the results of reads here too.
+//!
+//! `crate::persist` chooses the writes. This file adds the work that needs the rest of the engine, such as finding
+//! memory for a write and unblocking the clients that wait for it.
 
 use super::memory::Eviction;
 use super::Engine;
@@ -20,7 +24,7 @@ impl Engine {
         if let Some(history) = self.replication.take_unlogged_history(&self.persist) {
             self.log_position(history);
         }
-        // Notes cost nothing extra in a write that happens anyway.
+        // Notes (records of which keys were read) cost nothing extra in a write that happens anyway.
         if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
             self.loading.write_notes(&mut self.keyspace, &mut self.persist);
         }

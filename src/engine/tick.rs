@@ -1,4 +1,7 @@
-//! Time-driven work. The host calls [`Engine::tick`] at the time that [`Engine::next_tick`] returns.
+//! Background work, such as timeouts, expiration, snapshots and heartbeats.
+//!
+//! The engine has no timers, so the host calls [`Engine::tick`] at the time that [`Engine::next_tick`] returns. Each
+//! tick does only a slice of the work, so that commands can run in between.
 
 use super::Engine;
 

@@ -1,4 +1,7 @@
-//! The calls with which a host passes in a session's input, and confirms the output that it has sent.
+//! The host's calls for a connection: it passes in the bytes that it has received, confirms the output that it has
+//! sent, and may poll for the reply to a blocked command. The engine has no sockets of its own.
+//!
+//! Each call can run commands, and so produce output for any session. The host then collects it through `output.rs`.
 
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};

@@ -1,4 +1,7 @@
 //! Checks a command, its keys and its channels against a user's ACL rules.
+//!
+//! A user has one or more selectors, each a set of allowed commands, key patterns and channel patterns. A single
+//! selector must allow the whole command: the permissions of different selectors do not add up.
 
 use super::rules::{Selector, User};
 use crate::bytes::glob;

@@ -1,4 +1,7 @@
-//! The ACL command.
+//! The ACL command, whose subcommands manage users and their permissions. SAVE and LOAD are implemented in `file.rs`.
+//!
+//! SETUSER and DELUSER first report the change to a host that stores users across restarts, so they have no effect if
+//! that fails.
 
 use super::rules::in_category;
 use super::{directive, refusal, NOBODY};

@@ -1,4 +1,8 @@
-//! Users and selectors. Parses the rules of ACL SETUSER, and formats them in Redis' canonical form.
+//! ACL users and their permissions. Parses the rules of ACL SETUSER, such as `+get` or `~cache:*`, and formats them in
+//! Redis' canonical form.
+//!
+//! A [`User`] has password hashes and one or more [`Selector`]s, each a set of allowed commands, key patterns and
+//! channel patterns. Rules apply in order, so a later one can override an earlier one.
 
 use crate::bytes::sha256::{sha256, write_hex};
 use crate::commands::spec::{Spec, CATEGORIES};

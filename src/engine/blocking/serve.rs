@@ -1,4 +1,9 @@
-//! Unblocks clients: with a given reply, at their timeout, or by running their commands again.
+//! Unblocks the clients that wait in a command such as BLPOP or WAIT: with a given reply, at their timeout, or by
+//! running the command again after one of its keys was written.
+//!
+//! A retry checks permissions and memory again, because both may have changed. If the command still cannot complete,
+//! the client stays blocked. Retries wait while a script or an import runs, so that no client sees its intermediate
+//! state.
 
 use crate::engine::call::OnWait;
 use crate::engine::session::Blocked;

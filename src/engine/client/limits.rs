@@ -1,4 +1,5 @@
-//! Closes sessions that exceed their limits. In-process clients are exempt, because they have no connection to close.
+//! Closes sessions that exceed `client-output-buffer-limit`, `maxmemory-clients` or the idle `timeout`. In-process
+//! clients are exempt, because they have no connection to close.
 
 use crate::engine::{Engine, SessionId};
 

@@ -1,4 +1,5 @@
-//! Write pauses, as started by CLIENT PAUSE, by a coordinated failover, by a shutdown and by an exclusive snapshot.
+//! Write pauses, as started by CLIENT PAUSE, by a coordinated failover, by a shutdown and by an exclusive snapshot
+//! (one that stops writes, because there was no memory to copy the keys that they change).
 //!
 //! A pause lets replicas catch up, so the data must not change: requests that may write wait, blocked writers are not
 //! served, nothing is evicted, and expired keys and hash fields are hidden instead of deleted.

@@ -1,5 +1,6 @@
-//! Connects the cluster's state machine to the engine. Passes it bus packets and timer ticks, loads and saves
-//! `nodes.conf`, and carries out its actions on links, replication and keys.
+//! Connects the cluster's state machine, which does no I/O, to the engine. Passes it timer ticks and the packets of the
+//! cluster bus (the connections between nodes), loads and saves `nodes.conf`, and carries out its actions on
+//! connections, replication and keys.
 
 use super::ClusterNode;
 use crate::bytes::crc16::SLOTS;

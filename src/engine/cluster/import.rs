@@ -1,4 +1,8 @@
-//! Applies the batches of a slot migration. `export.rs` describes the protocol.
+//! The target's side of a slot migration: applies the batches of commands that recreate the source's keys. `export.rs`
+//! describes the protocol.
+//!
+//! Apart from FLUSHDB, which empties the imported slots, each command must write exactly one key in those slots. The
+//! commands are logged and replicated like any other write, but cause no keyspace notifications.
 
 use super::export::{GONE, NO_CLUSTER};
 use super::gate::CROSS_SLOT;
@@ -88,7 +92,8 @@ impl Engine {
         }
         self.take_slot_back(slot);
         match self.run_import_command(batch, command, args, key) {
-            // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
+            // A snapshot can restart more cheaply than a migration, so its memory is freed before the command is
+            // retried.
             Err(fault) if fault.bytes() == Fault::NO_MEMORY.bytes() => {
                 self.keyspace.give_up_cuts();
                 self.replication
@@ -114,7 +119,8 @@ impl Engine {
         }
     }
 
-    /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.
+    /// Checks memory as for a client's command, but leniently enough that data that fit on the source also fits on a
+    /// target with the same limits.
     fn check_import_limits(&mut self, batch: &mut Batch, command: Command, args: Args) -> Result<(), Fault> {
         let Err(fault) = self.check_memory(batch.session, command, args) else { return Ok(()) };
         // The source's last write may have exceeded `maxmemory`, and used the memory that writes normally leave free.

@@ -1,7 +1,10 @@
-//! Turns a key into the commands that recreate it on another node.
+//! Turns a key into the commands that recreate it on another node, for slot migration and `cachelet import`.
 //!
 //! A small key is one RESTORE. A large one is a DEL followed by ordinary commands of bounded size, such as RPUSH. The
 //! target can therefore log and replicate each piece, and a partly imported key survives its restart.
+//!
+//! A stream also needs its consumer groups. Their pending entries (deliveries) are recreated with XCLAIM, which needs
+//! the entry to exist, so deleted entries get temporary placeholders.
 
 use super::record_commands::RecordCursor;
 use crate::bytes::number::push_f64;
@@ -25,7 +28,7 @@ const PIECE: usize = 16 << 10;
 /// The bytes that an argument is counted as, in addition to its length.
 const ARGUMENT: usize = 64;
 
-/// The deliveries of a stream's largest group after which their placeholders are trimmed.
+/// Placeholders are trimmed after each window of this many deliveries of the stream's largest group.
 const WINDOW: usize = 4096;
 
 pub(super) type Words<'e> = Vec<Cow<'e, [u8]>>;

@@ -1,4 +1,5 @@
-//! Gives a host the commands that rebuild a large key, so that `cachelet import` can send it as slot migration does.
+//! Gives the host the commands that recreate a large key, a few at a time, so that `cachelet import` can send a value
+//! that is too large for one RESTORE. They are the commands that slot migration sends: see `key_commands.rs`.
 
 use super::key_commands::KeyCursor;
 use super::migrate::write_command;

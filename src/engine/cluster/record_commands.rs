@@ -1,7 +1,9 @@
-//! The commands that recreate the idempotency state of a large stream, before its entries are sent.
+//! The commands that recreate the idempotency records of a large stream on another node, before its entries are sent. A
+//! record maps a producer's message ID to the entry that XADD created for it, so that a repeated XADD adds nothing.
 //!
-//! XIDMPRECORD needs the entry to exist, but a record outlives its entry. Each record therefore gets a placeholder, and
-//! the stream is emptied and rewound whenever the next placeholder would need a smaller ID.
+//! XIDMPRECORD needs the entry to exist, but a record outlives its entry. Each record therefore gets a placeholder
+//! entry. Entry IDs must increase, so the stream is emptied and its last ID reset whenever the next placeholder would
+//! need a smaller one.
 
 use crate::structures::stream::{Idempotency, StreamId};
 use std::borrow::Cow;

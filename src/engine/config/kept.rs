@@ -1,5 +1,6 @@
-//! Parameters of Redis 7.4 that have no effect. They are validated, returned by CONFIG GET and rewritten, and a value other
-//! than the default is logged. `docs/configuration.md` gives the reason for each, and a test compares that list with this one.
+//! Parameters of Redis 7.4 that are accepted but have no effect, so that an existing `redis.conf` still works. They are
+//! validated, returned by CONFIG GET and rewritten, and a value other than the default is logged.
+//! `docs/configuration.md` gives the reason for each, and a test compares that list with this one.
 
 use super::kinds::{Kind, Kind::*, Value};
 use super::table::{parameter, Parameter};

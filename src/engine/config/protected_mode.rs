@@ -1,5 +1,7 @@
-//! `protected-mode`. A server without a password refuses to start on a public address, so this matters when the password
-//! is removed later.
+//! `protected-mode`: refuses connections from other machines while the default user has no password.
+//!
+//! A server without a password refuses to start on a public address, so this matters when the password is removed
+//! later.
 
 use crate::engine::{Engine, SessionId};
 use crate::resp::Fault;

@@ -1,4 +1,7 @@
-//! Reports the changes that commands make to parameters and users, for a host that stores them across restarts.
+//! Reports the changes of CONFIG SET, ACL SETUSER and ACL DELUSER to a host that stores settings across restarts.
+//!
+//! The host registers a [`SettingsStore`] callback. If it fails, the command has no effect. Passwords are never
+//! reported in plain text.
 
 use super::Config;
 use crate::resp::Fault;

@@ -1,4 +1,5 @@
-//! The parameters that have an effect, one row each. Those without one are in [`super::kept`] and [`super::later`].
+//! The configuration parameters that have an effect. Each row gives a name, a type, a default and the function that
+//! applies a value to the engine. Parameters without effect are in [`super::kept`] and [`super::later`].
 
 use super::kept::{are_percentiles, KEPT};
 use super::kinds::{Kind, Value};

@@ -1,4 +1,8 @@
-//! Removes expired keys without loading any, which is safe while memory is being freed.
+//! The part of deferred expiration that removes the expired keys that are in memory.
+//!
+//! Deferred expiration leaves expired keys in place, so they are removed before a live key is evicted. A database that
+//! loads on demand may have more of them in its store. Those are left alone here, because loading them would take
+//! memory while the caller is trying to free some.
 
 use crate::engine::Engine;
 

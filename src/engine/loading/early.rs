@@ -1,7 +1,9 @@
-//! Admits reads while the store is still being loaded. See `persist::EarlyReads`.
+//! Early reads: serves read commands while a database is still being loaded from its store, so that a browser tab need
+//! not wait for all of IndexedDB. See `persist::EarlyReads`.
 //!
-//! Only commands whose replies cannot change with the rest of the store run early. All others wait for the end of the
-//! recovery, so nothing is written, evicted, expired or published before it.
+//! A read runs once the chunks (parts of the stored snapshot) that hold its keys have arrived, provided that the rest
+//! of the store cannot change its reply. Other commands, apart from connection commands such as PING, wait for the end
+//! of the recovery, so nothing is written, evicted, expired or published before it.
 
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::{Command, Run};

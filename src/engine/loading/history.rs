@@ -1,7 +1,8 @@
 //! Logs which keys were read, so that LRU and LFU eviction work across restarts of a database that loads on demand.
 //!
-//! Reads are collected and added to the next write of the log. Without one, they are written on their own after a delay.
-//! The same goes for the notes that raise a chunk's next expiration.
+//! Each read key becomes a [`Note`]: a log record that is bookkeeping rather than a command. To save writes, notes are
+//! added to the next write of the log, and are written on their own only after a delay. So are the notes that update
+//! the earliest expiration time of a chunk (a part of the stored snapshot), which spare a later start from loading it.
 
 use crate::commands::spec::flags;
 use crate::engine::table::Command;

@@ -1,4 +1,12 @@
-//! Files effects in a journal by segment, for loading on demand and for early reads, and replays them during recovery.
+//! Puts logged commands (effects) aside until their keys are loaded, and replays those that must run during recovery.
+//!
+//! A database that loads on demand, or serves reads while it loads, reads its log before it has all keys. Each effect
+//! is therefore *filed* in an in-memory journal under the segment (one of 1,024 parts of a database) that holds its
+//! key. Commands such as MSET are divided into one piece for each key. With loading on demand, new writes are filed
+//! too, so that a snapshot can store them as a patch instead of rewriting their segments.
+//!
+//! An effect that cannot be divided, such as a RENAME across segments, is not filed. With loading on demand, it runs at
+//! once and *pins* the segments that it writes, which makes the next snapshot rewrite them.
 
 use crate::commands::omitted_family;
 use crate::commands::spec::marks;

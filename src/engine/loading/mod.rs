@@ -1,6 +1,9 @@
-//! Loads data in bulk: an import of a Redis file, or a recovery from the store. Other clients get LOADING meanwhile.
-//! A recovery may instead serve some reads early, and make the other commands wait.
-//! A database that loads on demand continues its recovery one chunk at a time, while it serves commands.
+//! Loads data in bulk: an import of a Redis file ([`import`]), or a recovery from the database's own store
+//! ([`recovery`]). Other clients normally get a LOADING error meanwhile.
+//!
+//! Two modes serve clients before all keys are in memory. With [`early`] reads, a read runs as soon as its keys have
+//! arrived, and other commands wait. With loading [`on_demand`], each part of the snapshot stays in the store until it
+//! is needed. Both modes use a [`journal`] for the logged commands whose keys are not loaded yet.
 
 mod early;
 mod history;
@@ -40,7 +43,7 @@ pub struct Loading {
     early: Option<Box<EarlyReads>>,
     /// Reads that have not been logged.
     pub(super) history: history::History,
-    /// Eviction has loaded a random chunk.
+    /// Whether eviction has already loaded a random chunk, as a sample of the keyspace.
     has_sample: bool,
     /// Expiration loads no chunk before this time, because one failed to load.
     expiry_retry_at: i64,

@@ -1,4 +1,6 @@
-//! Loads the stored chunks that a command, eviction, expiration or a checkpoint needs. See `persist::OnDemand`.
+//! Loading on demand: a database opens without reading its snapshot, whose parts (chunks) stay in the store until they
+//! are needed. This file decides when to load one: for a command's keys, for eviction, for expiration, or so that the
+//! next snapshot (a checkpoint) can rewrite it. `persist::OnDemand` does the reading.
 //!
 //! Loading happens before a command runs, including one in a script or a transaction. If it fails, the command returns
 //! the error and has changed nothing.

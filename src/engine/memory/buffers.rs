@@ -1,5 +1,9 @@
-//! Makes room for allocations that no command's admission covers: requests, replies, the values of scripts, the log and
-//! the parts of snapshots. Each decides here whether it is worth evicting for, and `supply.rs` does the work.
+//! Frees memory for allocations that the check before a command does not cover: requests, replies, the values of
+//! scripts, the log and the parts of snapshots.
+//!
+//! These buffers are temporary, but an evicted key is gone for good. Each function therefore decides whether its buffer
+//! is worth evicting for, and `supply.rs` does the work. A [`Need`] lists the memory to provide, and a *piece* is one
+//! contiguous allocation in it.
 
 use super::room::copies_of_request;
 use super::supply::{Eviction, MANY_KEYS};

@@ -1,7 +1,9 @@
-//! Provides and bounds the memory of clients: sessions, subscriptions, watched keys, users and messages.
+//! Frees memory for the state of clients, within a bound: sessions, subscriptions, watched keys, users and pub/sub
+//! messages.
 //!
-//! None of this is data, and eviction cannot free it. It may displace keys from only a share of `memoryLimit`, so that no
-//! number of clients can empty the database.
+//! None of this is data, and eviction cannot free it. Keys are evicted for it only up to a share of `memoryLimit`, so
+//! that no number of clients can empty the database. Beyond that, new clients, subscriptions and messages may be
+//! refused.
 
 use super::buffers::SHORT_REPLY;
 use super::supply::Eviction;

@@ -1,4 +1,8 @@
-//! Lends the parts of the engine to [`Memory`], which compacts the heap and grows their buffers. No data changes.
+//! Connects heap compaction to the engine. Compaction joins fragmented free memory by moving allocations, and only an
+//! allocation's owner can update the pointers to it. This file lends all owners to [`Memory`], whose algorithm is in
+//! `piece.rs`.
+//!
+//! Nothing here evicts a key or changes data, so it is safe while a command's changes are being logged or published.
 
 use super::buffers::SHORT_REPLY;
 use super::piece::{Effort, Owners};

@@ -92,7 +92,7 @@ pub struct Memory {
     /// When memory went over the limit (microseconds since 1970), and the total microseconds of earlier such periods.
     over_since: Option<i64>,
     over_before: i64,
-    /// The data will have to be loaded from a store again.
+    /// Whether there is a store, from which the data must later be loaded within the same memory limit.
     pub(in crate::engine) has_store: bool,
     /// The settings have allowed long compact encodings at some time, so such values may exist.
     pub(super) has_long_forms: bool,
@@ -115,11 +115,12 @@ pub struct Memory {
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
-    /// The buffer and the whole size of an incomplete request that has been found worth evicting for.
+    /// The buffer size and the total size of an incomplete request that has been found worth evicting for.
     pub(super) receiving: (usize, usize),
-    /// The smallest need that found no place despite eviction, until one of that size has.
+    /// The size of the smallest need that did not fit despite eviction. It is reset once a need of that size fits.
     pub(super) unplaced: usize,
-    /// A failed compaction of many keys is slow, so this many snapshot parts follow before the next one for a long part.
+    /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
+    /// compaction is slow.
     pub(super) short_parts: u8,
     /// The free memory when [`Memory::compact_with_reserve`] last failed.
     pub(super) free_at_last_failure: Option<usize>,
@@ -256,7 +257,7 @@ impl Memory {
         self.limit
     }
 
-    /// The size that [`Engine::make_piece`] was last asked for.
+    /// The total size of the last need that the engine tried to provide, for reporting a lack of memory.
     pub(crate) fn last_missed(&self) -> usize {
         self.last_missed
     }

@@ -1,4 +1,9 @@
-//! The MEMORY commands, and the enforcement of `maxmemory` and `memoryLimit`.
+//! The MEMORY commands, and the enforcement of the two memory limits.
+//!
+//! `maxmemory` is Redis' soft limit on the data, which a command may briefly exceed: see [`limit`]. `memoryLimit` is
+//! the hard limit on the engine's whole heap, so memory must be found before it is allocated. [`room`] checks for it
+//! before a command, [`supply`] provides it by compaction and eviction, and [`retry`] runs a command again that has run
+//! short.
 //!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 

@@ -1,7 +1,9 @@
-//! Holds clients' input outside the engine while writes are paused.
+//! Decides when to *spill* a client's input during a write pause: to hand it to the host, which holds it outside the
+//! engine's memory until the session can continue.
 //!
 //! Nothing is evicted during a pause. In a full cache, the waiting requests would take the last free memory, and their
-//! connections would then have to be closed.
+//! connections would then have to be closed. Once a session has spilled, its later input must spill too, to stay in
+//! order.
 
 use super::supply::MAX_SPILL;
 use crate::engine::{Memory, Pauses, SessionId, Sessions};
@@ -31,7 +33,7 @@ impl Memory {
         let is_first = session.overflow.is_empty();
         // A long request is probably a write, but that is known only once it is complete.
         let is_long = pauses.is_for_snapshot() && session.unprocessed() + input.len() > UNCHECKED;
-        // One that is announced as too long to wait here is skipped like any oversized request.
+        // A request that is announced as too long to spill is skipped like any oversized request.
         let capacity = MAX_SPILL.max(usage.limit / 8);
         let is_long = is_long && session.parser.as_ref().is_none_or(|parser| parser.progress().1 <= capacity);
         if is_first && !(usage.is_close() && (session.paused || is_long)) {

@@ -1,8 +1,10 @@
-//! Compacts a fragmented heap. A large value needs contiguous memory, so the blocks in the window that is cheapest to
-//! clear are moved elsewhere.
+//! Compacts a fragmented heap, in which enough memory is free but no hole is large enough for a *piece* (one contiguous
+//! allocation). It picks the *window* (address range) that is cheapest to clear, and has the owners of the blocks there
+//! move them elsewhere. It never evicts.
 //!
-//! Finding that window takes a walk over the heap and all keys, so more is cleared at once than was asked for. After a
-//! failure, it is not tried again until more memory is free.
+//! Finding that window takes a walk over the heap and all keys. Small pieces therefore try a few random ranges first,
+//! and a walk clears more than was asked for. After a failure, a last-resort attempt is not repeated until more memory
+//! is free.
 
 use super::limit::Memory;
 use crate::keyspace::Keyspace;
@@ -156,7 +158,8 @@ impl Memory {
         false
     }
 
-    /// Keeps a place for each large piece of a need, whatever is allocated before it. Returns whether all have one.
+    /// Reserves a place for each large piece of a need, so that the pieces fit in any order. Returns whether all have
+    /// one.
     pub(in crate::engine) fn set_aside(&self, need: &Need) -> bool {
         // While the heap can grow by all of them, they need no holes.
         let is_needed = need.large_pieces().next().is_some() && self.ungrown() / 2 < need.total();

@@ -1,4 +1,6 @@
-//! Decides whether this engine may evict keys.
+//! Decides whether this engine may evict keys. `maxmemory-policy` must allow it, and the choice must not belong to the
+//! engine's master or to a log that it shares with other engines. Eviction is also suspended during a write pause and
+//! while the store is being loaded.
 
 use crate::engine::{Engine, Pauses, Replication};
 use crate::keyspace::Keyspace;
@@ -8,7 +10,8 @@ pub struct EvictionRules<'e> {
     keyspace: &'e Keyspace,
     replication: &'e Replication,
     pauses: &'e Pauses,
-    /// The engine shares a log, and is outside a draft.
+    /// The engine shares a log with others, and is not running a draft (a batch of commands that it may still roll
+    /// back).
     is_passive: bool,
     is_recovering: bool,
 }

@@ -1,4 +1,8 @@
-//! Makes room for the effects of evictions and expirations. It evicts nothing itself.
+//! Finds memory for logging the deletions of evicted and expired keys.
+//!
+//! Each deletion adds a command to the log and to the replication stream, just when memory is likely to be full. It has
+//! already happened, so it cannot be refused like a client's write. This file grows those buffers, by compacting the
+//! heap if necessary, and tells eviction when to stop because they cannot grow. It evicts nothing itself.
 
 use crate::commands::Size;
 use crate::engine::Engine;

@@ -1,4 +1,8 @@
-//! Retries a command that ran out of memory, after making room for it.
+//! Retries a command that ran out of memory, after freeing some by compaction or eviction.
+//!
+//! A handler cannot evict keys while it runs. It fails instead, without changing anything, and reports how much it
+//! needs. A reply that does not fit in the output buffer is *lost*, and is handled in the same way. A command that has
+//! changed data is never run again: if its reply is lost, the client gets an error.
 
 use super::supply::Eviction;
 use crate::commands::spec::flags;

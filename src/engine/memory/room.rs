@@ -1,8 +1,10 @@
-//! Checks that there is memory to store a command's arguments, before the command runs.
+//! Checks before a command runs that there is memory (room) to store its arguments, and evicts or compacts if
+//! necessary.
 //!
 //! Data structures abort if an allocation fails, so this estimates what the arguments take once they are stored and
-//! logged. The estimate does not depend on the command, apart from its declaration. Handlers check for any other
-//! memory themselves: see [`mod@crate::commands`].
+//! logged. The estimate is a [`Need`]: a list of contiguous allocations (pieces) and a total of small blocks. It
+//! derives from the command's declaration, the sizes of its arguments and the values that it may grow. Handlers check
+//! for any other memory themselves: see [`mod@crate::commands`].
 
 use super::supply::Eviction;
 use crate::bytes::number::I64_TEXT;
@@ -19,24 +21,24 @@ use crate::resp::{Args, Fault, ReplyBounds};
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
 pub(super) const LARGE: usize = 16 << 10;
 
-/// The number of arguments from which the records of a command's keys are checked.
+/// From this many arguments on, the memory for the events and other change records of a command's keys is checked.
 const WIDE: usize = 32;
 
 /// Bytes that a stored argument takes beyond its own, in an index and in the allocator.
 const ELEMENT: usize = 32;
 
-/// Bytes per argument of the lists that handlers make of their arguments.
+/// Bytes per argument in each temporary list that a handler builds from its arguments.
 const LISTED: usize = 16;
 
 /// The number of such lists that a large command may make if it stores nothing.
 const LISTS: usize = 3;
 
-/// Keys are evicted for a queue of up to this part of the memory limit. A large value and the few commands after it,
-/// such as EXPIRE, may take more.
+/// Keys are evicted for a transaction's queue of up to this fraction of the memory limit. A large value and the few
+/// commands after it, such as EXPIRE, may take more.
 const QUEUE_SHARE: usize = 8;
 const FEW_COMMANDS: usize = 8;
 
-/// Bytes up to which a compact encoding is short.
+/// A compact encoding, such as a listpack, counts as short up to this many bytes.
 const SHORT: usize = 1 << 20;
 
 /// Whether a request is checked even if it stores nothing.

@@ -1,7 +1,11 @@
-//! Provides memory near `memoryLimit`, by freeing garbage, compacting the heap and evicting keys.
+//! Provides memory when the heap is near its hard limit, `memoryLimit`. A [`Need`] lists the allocations that must fit
+//! at the same time. [`Supply`] checks whether they fit now. If not, [`Engine::provide`] frees garbage (deleted values
+//! that await lazy freeing), compacts the heap and evicts keys. Writes must also leave a *margin* free for replies,
+//! deletions and snapshots.
 //!
-//! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
-//! gone. It stops as soon as the need fits. For compaction, it frees up to a fifth of the limit more, and then large keys.
+//! Eviction cannot be undone, so it starts only after a check that the whole need will fit once the evictable keys are
+//! gone. It stops as soon as the need fits. If the free memory is too fragmented, it evicts up to a fifth of the limit
+//! more, so that compaction can move blocks, and then keys that are too large to move.
 
 use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, BULK_BYTES, MAX_BULK};
@@ -37,7 +41,7 @@ pub(super) const MAX_SPILL: usize = 8 << 20;
 const DELETION: usize = 20;
 const EVENT: usize = 52;
 
-/// Until so many keys are evicted, a buffer that has just grown says nothing about the cost of their deletions.
+/// Until this many keys are evicted, a buffer that has just grown says nothing about the cost of their deletions.
 const FEW_EVICTIONS: u64 = 64;
 
 /// With more keys than this, a walk over the heap is a noticeable pause.
@@ -369,7 +373,7 @@ impl Engine {
                 }
                 Eviction::None => Effort::LastResort,
                 _ if has_failed && self.memory.surplus(&need) >= max_extra => Effort::LastResort,
-                // Until then, evicting a few more keys is much faster.
+                // With less free memory, evicting a few more keys is much faster than merging holes.
                 _ if self.memory.surplus(&need) >= ample / 2 => Effort::MergeHoles,
                 _ => Effort::ClearWindows,
             };

@@ -1,4 +1,6 @@
-//! Delivers messages to subscribers.
+//! Delivers pub/sub messages to the subscribers of a channel, of the patterns that match it, or of a shard channel.
+//!
+//! An engine that shares its log with others also records each message for that log, so that their subscribers get it.
 
 use super::Kind;
 use crate::bytes::glob;

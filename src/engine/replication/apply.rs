@@ -1,8 +1,8 @@
 //! Applies the master's command stream on a replica, and forwards it unchanged to the replica's own replicas. A
 //! transaction is applied only once it has been received in full.
 //!
-//! If the append-only log is on, each chunk of input becomes one log unit that ends with the position in the stream, so
-//! the replica can continue from there after a restart. Without a log, snapshots record the position.
+//! If the append-only log is on, each batch of input is logged as one atomic group (a unit) that ends with the position
+//! in the stream, so the replica can continue from there after a restart. Without a log, snapshots record the position.
 //!
 //! The offset moves only past commands that have been applied in full. If memory runs out, the replica disconnects and
 //! later asks for the same command again. If that happens within a transaction, the data is in a state that the master

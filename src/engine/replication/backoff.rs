@@ -1,7 +1,8 @@
 //! Decides when a replica tries again after a failure, and whether it then asks for a full synchronization.
 //!
-//! A lost connection is no failure. Connecting again is no progress, and neither is a snapshot after which the stream
-//! fails again at once.
+//! Each full synchronization costs the master a snapshot, so the delay doubles with repeated failures. Losing the
+//! connection while following the stream does not count as one. Failures of the stream are forgotten only after real
+//! progress: reconnecting is not enough, and neither is a snapshot after which the stream soon fails again.
 
 /// Milliseconds before the next attempt to connect to an unreachable master.
 pub(super) const RETRY_MS: i64 = 1000;

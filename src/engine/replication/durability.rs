@@ -1,4 +1,7 @@
 //! Tracks how much of the master's stream is durable in a replica's log, which WAITAOF on the master waits for.
+//!
+//! The master counts bytes of its stream, but the log counts effects (logged commands) and is synced later. The replica
+//! therefore remembers a few pairs of both numbers, and reports the offset of the latest pair that has become durable.
 
 use crate::persist::{Goal, Persistence};
 

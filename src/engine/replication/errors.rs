@@ -1,4 +1,7 @@
-//! What a replica does when it cannot apply or persist its master's commands.
+//! Handles a replica's failures to apply or persist its master's commands.
+//!
+//! `propagation-error-behavior` decides whether a failed command is only logged or stops the engine.
+//! `replica-ignore-disk-write-errors` decides whether replication waits for a failing store. Warnings are rate-limited.
 
 use super::Replication;
 use crate::engine::Config;

@@ -1,4 +1,8 @@
-//! Sends the replication stream to the connected replicas (followers), and appends it to the backlog.
+//! Sends the replication stream to the connected replicas (followers), and appends it to the backlog, from which a
+//! replica can catch up after a reconnection.
+//!
+//! The stream is buffered for a replica that is still receiving its snapshot. A replica must never miss a byte, so it
+//! is disconnected if there is no memory for its copy.
 
 use super::{Backlog, Replication, IS_SUPPORTED};
 use crate::engine::session::FollowerStage as Stage;

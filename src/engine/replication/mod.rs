@@ -8,9 +8,9 @@
 //!                     -> Backlog and its own replicas, byte for byte
 //! ```
 //!
-//! A *follower* is a replica that is connected to this server. A *history* is the sequence of writes that a replication
-//! ID identifies, and the *offset* counts the bytes of its stream. Two servers with the same ID and offset hold the
-//! same data.
+//! An *effect* is a command that replays a write. A *follower* is a replica that is connected to this server. A
+//! *history* is the sequence of writes that a replication ID identifies, and the *offset* counts the bytes of its
+//! stream. Two servers with the same ID and offset hold the same data.
 
 mod apply;
 mod backlog;

@@ -1,4 +1,7 @@
-//! Changes the role of this server between master and replica.
+//! Changes the role of this server between master and replica, as REPLICAOF and failovers do.
+//!
+//! A promoted replica keeps its data, but takes a new replication ID, because its writes may now differ from its old
+//! master's. When a server becomes a replica, its blocked clients get an error.
 
 use super::apply::NO_HISTORY;
 use super::replica::Master;

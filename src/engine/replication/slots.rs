@@ -1,4 +1,8 @@
-//! The commands about hash slots that cluster masters of Redis 8 and Valkey add to the replication stream.
+//! Lets a replica follow a cluster master of Redis 8 or Valkey, which add commands about hash slots to the replication
+//! stream.
+//!
+//! TRIMSLOTS and CLUSTER FLUSHSLOT delete all keys of some slots, which is done in batches here. CLUSTER SETSLOT and
+//! CLUSTER SYNCSLOTS are ignored.
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;

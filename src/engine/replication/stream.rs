@@ -1,5 +1,5 @@
-//! Encodes effects as the replication stream: RESP commands, with a SELECT when the database changes, and MULTI and
-//! EXEC around a unit (an atomic group of effects) that has several commands.
+//! Encodes effects (the commands that replay each write) as the replication stream: RESP commands, with a SELECT when
+//! the database changes, and MULTI and EXEC around a unit (an atomic group of effects) that has several commands.
 
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::{buffer_growth, grow_buffer};
@@ -77,7 +77,7 @@ impl StreamWriter {
         write(&mut self.bytes);
         self.is_incomplete |= lost_bytes() != before;
         if before == 0 {
-            // The client's reply is complete.
+            // The client's reply has lost nothing, so the shared count of lost bytes is reset.
             lost();
         }
     }

@@ -1,4 +1,7 @@
-//! Translates the flags that a script or function declares into command flags, without compiling or running it.
+//! Tells the admission checks whether a request may write, before it runs.
+//!
+//! The flags of EVAL, FCALL or EXEC do not say that. A script or function can declare flags such as `no-writes`, which
+//! are translated into command flags here without compiling or running it. EXEC combines those of its queued commands.
 
 use super::cache::shebang;
 use super::{Script, Scripts};

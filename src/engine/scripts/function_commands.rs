@@ -1,4 +1,6 @@
-//! FUNCTION and FCALL.
+//! FUNCTION, which manages libraries of Lua functions, and FCALL, which runs one. `functions.rs` loads the libraries.
+//!
+//! Unlike cached scripts, libraries are data, so every change is copied to the keyspace to be saved and replicated.
 
 use super::cache::FLAGS;
 use super::functions::{Function, Functions};

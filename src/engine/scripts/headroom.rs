@@ -1,7 +1,8 @@
-//! Makes room for the values of scripts when memory is nearly full.
+//! Keeps memory free for a running script's values when the heap is nearly full.
 //!
-//! The machine cannot wait for eviction in the middle of an instruction, and a script that has written cannot run again.
-//! So the engine interrupts it often, and keeps free memory ahead of it in proportion to what it has allocated.
+//! The Lua interpreter (the "machine") cannot wait for eviction in the middle of an instruction, and a script that has
+//! written cannot be retried like a command. The engine therefore interrupts it often, and frees memory in advance, in
+//! proportion to what the script has allocated so far.
 
 use super::cache::Cache;
 use super::{Engine, Interpreter, Run};

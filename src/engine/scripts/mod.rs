@@ -1,7 +1,7 @@
-//! Lua scripting: EVAL, EVALSHA and SCRIPT, on the interpreter in [`crate::lua`].
+//! Lua scripting: EVAL, EVALSHA and SCRIPT, on the interpreter (the "machine") in [`crate::lua`].
 //!
-//! A script runs in its caller's session, with that session's permissions and database, and its effects form one atomic
-//! unit. The machine returns to the engine for each call of the `redis` API.
+//! A script runs in its caller's session, with that session's permissions and database. Its writes, not its source, are
+//! logged and replicated, as one atomic group. The machine returns to the engine for each call of the `redis` API.
 
 mod cache;
 mod command_flags;

@@ -1,4 +1,7 @@
-//! Turns the outcome of a script into a reply.
+//! Turns the end of a script into a reply: its return value, an uncaught Lua error with its location, or an error for
+//! running out of memory or steps.
+//!
+//! An error that comes from a command in the script is already in the error statistics, and is not counted again.
 
 use super::{convert, Interpreter, Run, Script, OUT_OF_MEMORY};
 use crate::commands::{Handled, Outcome};

@@ -1,8 +1,8 @@
-//! Runs long scripts in time slices.
+//! Runs long scripts in time slices, so that the server can still receive commands such as SCRIPT KILL.
 //!
 //! After each slice, control returns to the host, and the next tick continues the script. Other clients' commands wait
-//! in between, and get a BUSY error after `busy-reply-threshold`. The script sees a frozen clock, and its effects still
-//! form one atomic unit.
+//! in between, and get a BUSY error after `busy-reply-threshold`. The script sees a frozen clock, and its writes are
+//! still logged and replicated as one atomic group.
 
 use super::convert::error;
 use super::{Interpreter, Run, Script, Scripts};

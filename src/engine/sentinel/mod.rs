@@ -1,6 +1,8 @@
-//! Sentinel mode: connects the state machine in [`crate::sentinel`] to the engine.
+//! Sentinel mode, in which the server monitors masters and fails them over instead of storing data. This file connects
+//! the state machine in [`crate::sentinel`], which does no I/O, to the engine.
 //!
-//! Clients are ordinary sessions. Monitored servers and other Sentinels are reached through outgoing links.
+//! Clients are ordinary sessions. Monitored servers and other Sentinels are reached through links (outgoing
+//! connections).
 
 mod commands;
 mod shown;

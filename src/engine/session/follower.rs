@@ -1,4 +1,5 @@
-//! The state of a session whose client is a replica.
+//! The state that a master keeps in the session of each connected replica (a "follower"): the stage of its
+//! synchronization, the snapshot that it is being sent, and the offsets that it has acknowledged.
 
 use crate::keyspace::Cut;
 use crate::rdb::file::FileWriter;

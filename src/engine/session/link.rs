@@ -1,4 +1,5 @@
-//! The state of a session that connects this server to another one.
+//! The state of a *link*: a session whose peer is another server, such as this server's master or a cluster node. Its
+//! [`Purpose`] says which part of the engine receives its input. `engine/links.rs` does that routing.
 
 use super::ClientRef;
 use crate::resp::ReplyScanner;
@@ -8,7 +9,7 @@ pub(crate) const LINK_WAIT: &str = "link";
 
 /// Marks a session whose input comes from another server, and is not a client's commands.
 pub(crate) struct Link {
-    /// The host and port to connect to, until the host has taken them.
+    /// The address to connect to, until the engine's host has taken it.
     pub(super) address: Option<(String, u16)>,
     pub(crate) purpose: Purpose,
 }

@@ -1,4 +1,5 @@
-//! Sessions: network connections, in-process clients and links to other servers.
+//! Sessions: the engine's state for each network connection, in-process client and link (a connection to another
+//! server). The host only holds a session's ID and moves its bytes.
 //!
 //! This module only holds state. It knows nothing of the commands and subsystems that act on a session.
 

@@ -1,4 +1,7 @@
-//! All open sessions, and the queues that decide which of them is served next.
+//! [`Sessions`] owns all open sessions, and the queues of those that have input to run or need the host's attention.
+//!
+//! It also adds up their memory, and finds the sessions that exceed a limit on output, memory or idle time. The engine
+//! closes those. Session IDs are reused, so a [`ClientRef`] identifies a client that may disconnect meanwhile.
 
 use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, LINK_WAIT, NOBODY};
 use crate::memory::{is_room_for, list_growth};

@@ -1,4 +1,5 @@
-//! The parts of a session that outlive one command.
+//! The state that a session carries from one command to the next: a blocked command, the queue of MULTI, cluster flags
+//! and the options of CLIENT TRACKING. Also [`ClientRef`], which identifies a client after it may have disconnected.
 
 use super::SessionId;
 use crate::commands::Wait;

@@ -1,4 +1,8 @@
-//! Ends a slot migration and replies to the client that requested it.
+//! Ends a slot migration (a "move"), for example because the connection to the other node has closed. A client that
+//! still waits for the move gets an error.
+//!
+//! Losing the connection does not end a move that has sent COMMIT, because the target may already own the slots.
+//! `moves.rs` then asks the target on a new connection.
 
 use super::Stage;
 use crate::engine::cluster::IS_SUPPORTED;
