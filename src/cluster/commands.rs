@@ -1,4 +1,8 @@
-//! The state changes behind the CLUSTER subcommands.
+//! The state changes behind the CLUSTER subcommands: assigning and moving slots, adding and forgetting nodes, and
+//! changing this node's role. Also forwards Pub/Sub messages over the cluster bus.
+//!
+//! The engine parses the arguments. These methods check them against the cluster's state, and return Redis' errors.
+//! They do not see the keyspace, so the caller passes in facts such as whether a slot still has keys.
 
 use super::message::Kind;
 use super::node::{flag, random_id, NodeId};

@@ -1,4 +1,7 @@
-//! Periodic cluster work, ten times per second: reconnecting links, sending pings and detecting failures.
+//! Periodic cluster work, ten times per second: reconnecting to other nodes, sending pings and detecting failures.
+//!
+//! As in Redis, a node that has a ping pending and stays silent for the node timeout is marked PFAIL (possibly
+//! failing). Once a majority of the masters with slots report that, it is marked FAIL and all nodes are told.
 
 use super::message::Kind;
 use super::node::flag;

@@ -1,5 +1,6 @@
-//! Hosted mode: the host supplies the slot map, and there is no cluster bus. Used for Durable Objects, which the
-//! platform locates by name.
+//! Hosted mode: a cluster in which the JavaScript host tells each node which node owns each hash slot. There is no
+//! cluster bus, and so no gossip, failure detection or election. It is used for Durable Objects, which the platform
+//! locates by name. Each map has an epoch, and a map older than the installed one is rejected.
 
 use super::node::{flag, NodeId};
 use super::{Cluster, Key, ME, NOBODY};

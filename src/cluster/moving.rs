@@ -1,5 +1,8 @@
 //! Ownership changes for atomic slot migration, in which two nodes agree to transfer slots together with all their
-//! keys.
+//! keys. The engine moves the keys, and calls these methods to complete or undo the transfer.
+//!
+//! Of two claims to a slot, the one with the higher config epoch wins. So a node takes slots, or takes them back, by
+//! raising its epoch and announcing that, without an election.
 
 use super::node::flag;
 use super::{Cluster, ME};

@@ -1,4 +1,8 @@
-//! Handles incoming cluster bus messages: handshakes, gossip, role changes and slot claims.
+//! Handles incoming cluster bus messages: handshakes, gossip (what the sender knows about other nodes), role changes
+//! and slot claims. This is how the nodes converge on one view of the cluster.
+//!
+//! A master's claim to a slot wins if the slot is unassigned or its owner has a lower config epoch. A sender whose
+//! claim is outdated gets an UPDATE message that names the newer owner.
 
 use super::message::{self, mark, Header, Kind};
 use super::node::{flag, NodeId, NO_ID};

@@ -1,6 +1,8 @@
-//! The record of a command's changes: effects for the log and replicas, events for keyspace notifications, and touched
-//! keys for WATCH, blocked clients and client tracking. Each list is filled only while it has a reader, so a plain SET
-//! otherwise costs one counter increment.
+//! The record of the running command's changes, which the engine passes on and clears after the command. It has effects
+//! (deterministic commands that replay a change) for the log and replicas, events for keyspace notifications, and
+//! touched keys for WATCH, blocked clients and client tracking.
+//!
+//! Each list is filled only while it has a consumer, so a plain SET otherwise costs one counter increment.
 
 use super::Expiry;
 use crate::bytes::number::{format_i64, I64_TEXT};

@@ -1,4 +1,6 @@
-//! Details of keyspace events: which value a write replaced, and which fields of a hash it changed.
+//! Records the keyspace notifications `overwritten` and `type_changed`, for a write that replaces a key's value, and
+//! the fields that a hash event affects. Finding the old type takes an extra lookup, which is skipped unless these
+//! events are enabled.
 
 use super::{Class, Keys};
 

@@ -1,5 +1,9 @@
-//! Expiration of hash fields. A segment's lower bound on expiry times covers fields as well as keys. So there is no
-//! cost for a key in a segment where nothing has expired, and active expiry finds fields with the same scan as keys.
+//! Expiration of hash fields (HEXPIRE and related commands). One access removes a limited number of expired fields from
+//! a large hash and hides the rest, so that it never blocks for long. Removals are logged and replicated as HDEL.
+//!
+//! Each segment (the hash table for 16 hash slots) has a lower bound on its expiry times, which covers fields as well
+//! as keys. So there is no cost for a key in a segment where nothing has expired, and active expiry finds fields with
+//! the same scan as keys.
 
 use super::database::Place;
 use super::entry::NEVER;

@@ -1,8 +1,9 @@
-//! Checks for the memory that copies of keys and hash fields take.
+//! Checks that there is memory for the temporary copies of key names and hash fields. A name can be megabytes long, and
+//! a failed allocation would abort the engine.
 //!
-//! A name is copied to be removed, and again for its effect, its events and the clients that watch it. Short names are
-//! removed in batches that fit in the memory that writes leave free. Admission covers the long keys that a command
-//! names, and this module covers all others.
+//! A name is copied to be removed, and again for the log, for keyspace events and for the clients that watch it. Short
+//! names are removed in batches that fit in the memory that writes leave free. The engine checks the long keys that a
+//! command names before it runs the command. [`KeyCopier`] checks all others, such as expired and evicted keys.
 
 use super::Changes;
 use crate::memory::{room_for, Need};

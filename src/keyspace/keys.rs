@@ -1,4 +1,10 @@
-//! The keys of one database as a command sees them: expired keys are absent, reads are counted and writes are recorded.
+//! [`Keys`], through which command handlers read and write the keys of one database. It applies the rules that all
+//! commands share: an expired key is treated as missing, a read counts as a hit or a miss, and an access updates the
+//! key's LRU or LFU data.
+//!
+//! Every change must be preceded by `will_write`, so that a running snapshot can copy the old value and the
+//! host's read cache is invalidated. The handler then reports the change with [`Keys::modified`], for WATCH, blocked
+//! clients and notifications.
 
 use super::database::{place, Place};
 use super::entry::{Body, Entry, Scratch, LAST, NEVER};

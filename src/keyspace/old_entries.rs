@@ -1,5 +1,8 @@
-//! The entries that a segment had before it was written to, in hash order. Keys with one hash tag share a segment, so
-//! there may be millions. They are stored in short sorted runs, and an insertion moves the items of only one run.
+//! Holds the copy-on-write copies for a cut, which is a point-in-time view of the keyspace (see `tracker.rs`): the
+//! entries that one segment (the hash table for 16 hash slots) had before they were written to.
+//!
+//! They are kept in hash order, in which the cut is read. Keys with one hash tag share a segment, so there may be
+//! millions. They are therefore stored in short sorted runs, and an insertion moves the items of only one run.
 
 use super::entry::Entry;
 use crate::memory::allocated;

@@ -1,4 +1,6 @@
-//! Computes how much memory eviction could free, protects keys from eviction, and releases unused capacity.
+//! Helps the engine to find memory for a command without evicting keys in vain. It estimates whether eviction could
+//! free enough before any key is evicted, and protects chosen keys, such as the command's own, from eviction. It also
+//! releases the unused capacity of strings and sorted sets, which frees memory without losing data.
 
 use super::entry::{Entry, NEVER};
 use super::Keyspace;

@@ -1,6 +1,8 @@
-//! The memory of the records that a command with many keys collects until it ends: events, touched keys and removals.
+//! Estimates the memory for the records that a command collects in [`Changes`] until it ends: keyspace events, keys to
+//! report to WATCH and client tracking, and deletions of expired keys for the log.
 //!
-//! Recording cannot fail, so it is checked in advance. Copies of long names are counted in `key_copies`.
+//! For a command with many keys these lists are large, and adding to them aborts if memory runs out. So their size is
+//! added to a [`Need`], which is checked in advance. Copies of long names are counted in `key_copies.rs`.
 
 use super::key_copies::PREFIX;
 use super::{Changes, Class, Effect, Entry, Event};

@@ -1,7 +1,8 @@
-//! Streams with state that Redis 7.4 lacks: idempotency records, or entries that XNACK released.
+//! Tracks extended streams, which have state that Redis 7.4 lacks: idempotency records (by which XADD detects a
+//! repeated entry), or entries that XNACK released.
 //!
-//! A database counts them with its timed hashes. Active expiration therefore finds the records that are due, and an RDB
-//! writer knows whether it needs a later version.
+//! A database counts them together with the hashes that have field TTLs. Active expiration therefore finds the records
+//! that are due, and an RDB writer knows whether it needs a later version of the format.
 
 use super::database::Place;
 use super::entry::NEVER;

@@ -1,7 +1,7 @@
 //! Heap compaction. A heap that cannot grow becomes fragmented: half of it may be free, with no hole large enough for a
-//! new value. Compaction then picks a range of addresses, the window, and moves all blocks out of it ([`Mover`]). The
-//! owners of the blocks do the moving, because only they know the pointers to them. Meanwhile nothing is allocated in
-//! the window ([`CompactableHeap::fence`]).
+//! new value. Compaction then picks a range of addresses, the window, and moves all blocks (allocations) out of it
+//! ([`Mover`]). The owners of the blocks do the moving, because only they know the pointers to them. Meanwhile nothing
+//! is allocated in the window ([`CompactableHeap::fence`]).
 //!
 //! A [`Map`] finds the window that is cheapest to clear. Building it walks the heap, and clearing a window visits all
 //! blocks of all owners. Both are O(blocks).

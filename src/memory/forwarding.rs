@@ -1,4 +1,7 @@
-//! Moves values that several owners share, during compaction.
+//! Moves reference-counted values during heap compaction, which relocates allocations to close the gaps between them.
+//!
+//! Each owner has its own pointer to such a value. The first owner that is visited copies the value and records the
+//! copy here. The others are then pointed to the same copy, so the value stays shared and its old allocation is freed.
 
 use super::{sparing, Mover};
 use std::rc::Rc;
@@ -6,7 +9,7 @@ use std::rc::Rc;
 /// The bytes that an `Rc` allocates before its value, for its two counts.
 const COUNTS: usize = 2 * size_of::<usize>();
 
-/// The shared values that one pass has moved, each with its new place.
+/// The shared values that one compaction pass has moved, as pairs of the old value and its copy.
 pub struct Forwarding<T: ?Sized>(Vec<(Rc<T>, Rc<T>)>);
 
 impl<T: ?Sized> Default for Forwarding<T> {
@@ -16,13 +19,14 @@ impl<T: ?Sized> Default for Forwarding<T> {
 }
 
 impl<T: ?Sized> Forwarding<T> {
-    /// Points an owner to the value's new place, and returns whether it has one.
+    /// Points an owner to the value's copy if the value has moved, and returns whether it has.
     pub fn follow(&self, shared: &mut Rc<T>) -> bool {
         let moved = self.0.iter().find(|(old, _)| Rc::ptr_eq(old, shared));
         moved.map(|(_, new)| *shared = new.clone()).is_some()
     }
 
-    /// Moves the value to a place that `copy` creates, if it has to move. Its other owners must then follow.
+    /// Replaces the value with the result of `copy` if the compaction has to move it. Its other owners must then call
+    /// [`Forwarding::follow`].
     pub fn relocate(&mut self, shared: &mut Rc<T>, mover: &mut Mover, copy: impl FnOnce(&Rc<T>) -> Rc<T>) {
         let block = Rc::as_ptr(shared).cast::<u8>().wrapping_sub(COUNTS);
         if sparing(|| self.0.try_reserve(1)).is_ok() && mover.wants(block, COUNTS + size_of_val::<T>(shared)) {

@@ -1,4 +1,6 @@
-//! Counts the bytes in large allocations, which compaction may be unable to move out of the way.
+//! Counts the bytes in large allocations, by size. Heap compaction moves an allocation by copying it, so it may find no
+//! place for a large one. A command that grows a large string uses these totals to decide how much memory must stay
+//! free, so that the write can also be replayed in a heap with a different layout.
 
 use super::RESERVE;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

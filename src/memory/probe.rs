@@ -1,9 +1,10 @@
-//! Holds trial allocations, to find out what can be allocated at the same time.
+//! Finds out whether several allocations fit at the same time, by making them and freeing them again. The number of
+//! free bytes cannot answer that in a fragmented heap. Trial allocations never use the allocator's emergency reserve.
 
 use super::room_for;
 
-/// Trial allocations, which are freed when this is dropped. The spare capacity of each one begins with the previous one,
-/// so there can be any number. The first one holds an empty vector.
+/// Trial allocations, which are freed when this is dropped. They form a linked list, so that tracking them allocates
+/// nothing more: each block starts with the vector that owns the previous block, or with an empty vector.
 #[derive(Default)]
 pub struct Probe(Vec<u8>);
 

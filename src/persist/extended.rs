@@ -1,4 +1,5 @@
-//! Which data needs storage format 6.
+//! Decides which values and logged commands need storage format 6: JSON documents, and the stream features that earlier
+//! releases lack.
 //!
 //! Earlier releases would call a new type or command corrupt, and would ignore the error of a new option in the log.
 //! They refuse an unknown format cleanly, so only the frames that lead to such data carry the new number. These lists

@@ -1,4 +1,8 @@
-//! Frames, which give stored bytes a length, a checksum, a kind and a format version. The parent module has the layout.
+//! Encodes and checks frames, the records that stored objects consist of. The parent module has the layout.
+//!
+//! A frame has a length, a checksum, a kind and a format version, so that recovery can tell intact data from a torn or
+//! corrupt write, and from data of a later release. The helpers at the end read and write its fields in postcard, a
+//! compact serde format.
 
 use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, VERSION};
 use crate::rdb::crc64;

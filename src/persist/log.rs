@@ -1,5 +1,9 @@
-//! Encodes effects for the append-only log. They are buffered in units, or atomic groups, until a frame is made of
-//! them.
+//! Encodes the append-only log. Its entries are effects: deterministic commands that replay a change. They are grouped
+//! in units, such as the effects of one transaction, which must be replayed completely or not at all.
+//!
+//! [`LogBuffer`] collects the units until they are taken out as a frame, a checksummed record for the store. A frame
+//! never contains part of a unit. If the database loads on demand, units also carry notes, which describe the data
+//! without changing it (see `on_demand/note.rs`).
 
 use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
@@ -48,7 +52,7 @@ impl LogBuffer {
         LogBuffer { last, ..LogBuffer::default() }
     }
 
-    /// Makes it write format 5, in which each unit has notes about its changes.
+    /// Makes the buffer write format 5, in which each unit has notes about its changes.
     pub(super) fn with_notes(self, has_notes: bool) -> Self {
         LogBuffer { notes: has_notes.then(Vec::new), ..self }
     }
@@ -106,7 +110,7 @@ impl LogBuffer {
         buffer_growth(&self.units, self.with_overhead(bytes))
     }
 
-    /// The bytes that so many bytes of effects take with their frame's head and with the notes.
+    /// The size of `bytes` of effects together with their frame's header and their notes.
     fn with_overhead(&self, bytes: usize) -> usize {
         let notes = self.notes.as_ref().map_or(0, |notes| notes.len() + bytes.saturating_mul(2).min(MAX_NEW_NOTES));
         bytes.saturating_add(HEAD + notes)

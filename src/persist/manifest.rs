@@ -1,4 +1,8 @@
-//! The manifest, which lists the chunks of the current snapshot and says where its log begins.
+//! The manifest: the stored object that lists the chunks of the current snapshot and says where its log begins. A chunk
+//! holds the keys of a range of the keyspace's segments.
+//!
+//! Recovery reads the manifest first. A snapshot replaces it last, in one atomic write, and takes effect only then. A
+//! manifest that exceeds the store's size limit is stored in parts, and the object named `manifest` refers to them.
 
 use super::frame::{self, FrameError, Kind};
 use crate::keyspace::Summary;
@@ -82,7 +86,7 @@ pub(super) struct Manifest {
     pub epoch: u64,
     /// The number of the first log segment after the snapshot.
     pub log_from: u64,
-    /// They cover all segments, in order.
+    /// The chunks, which together cover all segments, in order.
     pub chunks: Vec<Chunk>,
     /// In a shared store: replaced chunks, which stay for some minutes for readers that still see an older manifest.
     pub leaving: Vec<Chunk>,

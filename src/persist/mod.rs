@@ -1,5 +1,8 @@
-//! Persistence without I/O: the storage format, the write path in `writer/`, and the way back in `recovery/`. The host
+//! Persistence without I/O: the storage format, the write path in `writer/`, and loading in `recovery/`. The host
 //! performs the writes that [`Persistence`] requests, one at a time, and reports each result.
+//!
+//! The data is stored as a snapshot and a log of effects, which are deterministic commands that replay a change. A
+//! segment of the keyspace is the hash table for 16 hash slots of one database.
 //!
 //! A store holds these objects:
 //!

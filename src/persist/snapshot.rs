@@ -1,8 +1,9 @@
-//! Plans and encodes one snapshot.
+//! Plans and encodes one snapshot. It is stored as chunks: objects that each hold about [`Plan::target`] bytes of
+//! adjacent segments, the hash tables that the keyspace is divided into. A chunk of the previous snapshot is reused if
+//! none of its segments has changed.
 //!
-//! A snapshot shows a single moment. Its segments are encoded in order, a slice at a time, and a key that is modified
-//! before its turn is copied first (see [`crate::keyspace::Cut`]). Adjacent segments share a chunk of about
-//! [`Plan::target`] bytes. A chunk of the previous snapshot is reused if none of its segments has changed.
+//! A snapshot shows a single moment, although it is encoded in short slices between commands. A key that is modified
+//! before its turn is copied first (see [`crate::keyspace::Cut`]).
 
 mod chunk;
 

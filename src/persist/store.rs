@@ -1,4 +1,6 @@
-//! The protocol between the engine and a host's store: its capabilities, the writes, and what the host must do next.
+//! The types that the engine and the host exchange about a store, which holds named objects such as files or database
+//! rows. The engine does no I/O: the host declares the store's limits ([`Store`]), asks what to do next ([`Action`]),
+//! performs each [`Write`] and reports its result. The other types describe what replies and callers are waiting for.
 
 /// The limits and guarantees of a store.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +21,7 @@ pub struct Store {
     pub synchronous: bool,
     /// It can delay the host's output until the current task's writes are durable, like a Durable Object's output gate.
     pub holds_output: bool,
-    /// It is a browser's: it has a quota, and deleted values must leave it promptly.
+    /// The store is in a browser, so it has a quota, and deleted values must leave it promptly.
     pub in_browser: bool,
 }
 
@@ -77,7 +79,8 @@ pub enum Action {
     WriteSoon,
     /// The same, but first tell the store to hold back the host's output.
     HoldAndWriteSoon,
-    /// Tick and write until everything is stored. A dormant synchronous store gets its first snapshot this way.
+    /// Tick and write until everything is stored. A synchronous store that was left empty until the first change gets
+    /// its first snapshot this way.
     Flush,
 }
 

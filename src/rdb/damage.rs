@@ -61,7 +61,7 @@ pub enum Kind {
     Module(Box<str>),
     /// An array, a type of Redis 8.8.
     Array,
-    /// A type of a family that this build leaves out.
+    /// A type whose command group this build omits.
     Lacks(&'static str),
     /// A field's expiration time is out of range.
     Expiry,

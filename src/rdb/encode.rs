@@ -1,8 +1,9 @@
 //! Encodes values in RDB format, either whole or in pieces of bounded size.
 //!
 //! A value is a sequence of units, such as a header, a list node or a hash field with its value. Encoding can pause
-//! between any two units, and inside a unit that is longer than [`UNIT`]. [`Progress`] records only logical positions,
-//! so encoding can resume on a clone of the value, or after the value has moved in memory. The value must not change.
+//! between any two units, and inside a unit that is longer than [`UNIT`], so a large value needs no buffer of its own
+//! size. [`Progress`] records only logical positions, so encoding can resume on a clone of the value, or after the
+//! value has moved in memory. The value must not change.
 
 use super::write::{Writer, PACKED, PLAIN};
 use crate::keyspace::{StrRef, ValueRef};

@@ -1,4 +1,7 @@
-//! Holds the input that a streaming parser has not consumed yet.
+//! The input buffer of a streaming parser, for RDB data and the log. Input arrives in pieces that may end inside an
+//! element, so the unparsed rest is kept until the next piece. The parser states how many bytes it needs, which avoids
+//! parsing a large element again for every piece. Running out of memory is an error, after which the call can be
+//! repeated.
 
 use super::decode::MAX_PREALLOCATION_RATIO;
 use super::UNIT;
@@ -16,7 +19,8 @@ pub struct Input {
 }
 
 impl Input {
-    /// Allocates a buffer of `capacity` bytes now, if there is memory. It stays in its place from then on.
+    /// Allocates a buffer of `capacity` bytes now, if there is memory. It is then reused, and stays at the same
+    /// address.
     pub fn preallocate(&mut self, capacity: usize) {
         let more = capacity.saturating_sub(self.bytes.len());
         if self.bytes.capacity() <= capacity && sparing(|| self.bytes.try_reserve_exact(more)).is_ok() {

@@ -1,4 +1,6 @@
-//! Holds the name of a key while its value is being read.
+//! Holds the name of a key while its value is being decoded. Inserting the key copies the name, and aborts if memory
+//! runs out. So the memory for the copies of a long name is allocated before the value can take it, and is freed just
+//! before the key is inserted.
 
 use super::read::{Read, Reader};
 use super::UNIT;
@@ -7,7 +9,7 @@ use crate::memory::room_for;
 /// Copies of a name up to this length fit in the memory that the reader checks for anyway.
 const SHORT: usize = 4 << 10;
 
-/// A key's name. Storing the key cannot fail, so a long name also holds the memory for that.
+/// A key's name, with memory reserved for storing the key.
 #[derive(Default)]
 pub struct Name {
     bytes: Vec<u8>,

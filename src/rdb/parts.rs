@@ -1,6 +1,8 @@
-//! Encodes values for backups and MIGRATE, where running out of memory must be an error.
+//! Encodes single values for backups, exports and MIGRATE: as a whole DUMP payload, or in parts of bounded size. The
+//! buffer is reserved before each step, so that running out of memory is an error and does not abort the engine.
 //!
-//! No call keeps the compressor's table. It would count towards `maxmemory`, so a full cache would evict keys for it.
+//! The LZF compressor's hash table is freed after each call. It would count towards `maxmemory`, so a full cache would
+//! evict keys for it.
 
 use super::{seal, version_for, Progress, Writer, FOOTER, UNIT};
 use crate::keyspace::{Entry, Part, PartEncoder, ValueRef};

@@ -1,4 +1,8 @@
-//! Reads RDB lengths and strings. `write.rs` shows their layout, and `decode.rs` builds values from them.
+//! [`Reader`], a cursor that reads RDB lengths, strings and scores. `write.rs` shows their layout, and `decode.rs`
+//! builds values from them.
+//!
+//! The input is untrusted and may be incomplete, so every read is checked, and an error has its offset. The reader also
+//! checks free memory as it goes, because collections abort if an allocation fails.
 
 use super::damage::{Damage, Kind};
 use super::text::{Length, Text};

@@ -1,4 +1,8 @@
-//! Encodes one segment of a point-in-time view of the keyspace in pieces, for snapshots and for full synchronization.
+//! Encodes the keys of one segment (the hash table for 16 hash slots) as they were at the moment of a [`Cut`], a
+//! point-in-time view of the keyspace. Snapshots and full synchronization use it, each with its own header for a key.
+//!
+//! Keys with one hash tag share a segment, so it can be of any size. The output therefore comes in pieces of bounded
+//! size, and [`SegmentCursor`] can resume between keys or inside a value, after other commands have run.
 
 use super::{Progress, Writer, UNIT};
 use crate::keyspace::{Cut, Entry, Keyspace};

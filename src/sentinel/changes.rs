@@ -1,4 +1,7 @@
-//! Configuration changes from SENTINEL commands and the configuration file: the monitored masters and their options.
+//! Changes this sentinel's configuration: which masters it monitors, their options, and the global options. This
+//! implements SENTINEL MONITOR, REMOVE, RESET, SET and CONFIG, and validates the same options for the configuration
+//! file. Each of these commands asks for the file to be rewritten after a change, so that the change survives a
+//! restart.
 
 use super::master::Options;
 use super::{Address, Instance, Master, Node, Sentinel, TIMES, WARNING};

@@ -1,4 +1,6 @@
-//! Hello messages, through which sentinels discover each other and learn about newer epochs and master addresses.
+//! Hello messages, through which sentinels discover each other and spread the result of a failover. Each sentinel
+//! periodically publishes one to the `__sentinel__:hello` channel of every instance that it monitors. A receiver adopts
+//! the master's address from a hello whose config epoch is higher than the one that it knows.
 //!
 //! `ip,port,runid,current_epoch,master_name,master_ip,master_port,master_config_epoch`
 

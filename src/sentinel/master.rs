@@ -1,4 +1,8 @@
-//! A monitored master with its replicas and the other sentinels that monitor it, and the connections to them.
+//! The state of one monitored master, with its replicas and the other sentinels that monitor it. All of these are
+//! called instances. This file also opens and closes the links (connections) to them, sends commands and emits events.
+//!
+//! Each instance has a link for commands, whose replies are matched to a queue in order. A master or replica has a
+//! second link, which subscribes to the hello messages of other sentinels.
 
 use super::node::Expected;
 use super::{time, Address, Core, Kind, Node, Request, HELLO, WARNING};

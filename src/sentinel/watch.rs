@@ -1,4 +1,8 @@
-//! Periodic monitoring of each instance: sends PING, INFO and hellos, and detects subjective and objective down states.
+//! Periodic monitoring of a master, its replicas and the other sentinels: sends PING, INFO and hello messages, closes
+//! silent connections, and advances a failover.
+//!
+//! An instance is subjectively down (SDOWN) if it has given no valid reply to PING for `down-after-milliseconds`. A
+//! master is objectively down (ODOWN) once a quorum of sentinels agrees, and only that starts an automatic failover.
 
 use super::node::Expected;
 use super::{time, Core, Instance, Kind, Master, Stage, WARNING};

@@ -1,5 +1,6 @@
-//! The global allocator: dlmalloc, as in Rust's default for this target, with usage accounting. Memory grows in large
-//! steps, up to the host's limit.
+//! The global allocator: dlmalloc, as in Rust's default for this target, wrapped in [`Counted`] for usage accounting
+//! and an emergency reserve. WebAssembly memory grows in large steps, up to the host's limit, and never shrinks.
+//! Measuring blocks and walking the heap for compaction both depend on dlmalloc's internal layout.
 
 use crate::memory::{
     is_reserve_deferred, Chunked, CompactableHeap, Counted, Heap, Usage, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE,
@@ -197,7 +198,7 @@ pub(super) fn settle() {
 
 /// Limits the memory to `bytes`. 0 means no limit.
 pub(super) fn set_ceiling(bytes: usize) {
-    // Unloaded data lowers the ceiling of a running instance.
+    // Loading on demand lowers the ceiling of a running instance, to set memory aside for the unloaded keys.
     if is_reserve_deferred() && (1..MIN_LIMIT_TO_DEFER).contains(&bytes) {
         HEAP.refill();
     }

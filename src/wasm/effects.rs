@@ -1,4 +1,6 @@
-//! Gives the effect stream to the host: for a shared log, and for pages that show what is written to a log.
+//! Passes effects, the deterministic commands that replay each change, to JavaScript. They are collected in JavaScript
+//! arrays, one for each unit (atomic group, such as a transaction), until the host takes them. They are used by a host
+//! that keeps one log for several engines (`js/deno`), and by lessons that show what is written to a log.
 
 use super::shapes::{to_js, Bytes, Effect};
 use super::Door;

@@ -1,4 +1,6 @@
-//! RDB import and export across the wasm boundary. One exported function performs all their steps, selected by number.
+//! RDB import and export across the wasm boundary. A file passes through in pieces, so that it need not fit in the
+//! engine's memory. One exported function, [`door_file`], performs every step, such as beginning an import, feeding it
+//! a piece or producing the next piece of an export. The host selects the step by number.
 
 use super::{enter, scratch, Inner};
 use crate::catalog::numbers::file as step;
@@ -27,10 +29,10 @@ pub unsafe extern "C" fn door_file(door: *mut u8, number: u32, count: usize, now
     }
 }
 
-/// The length of a piece that there is no memory for.
+/// The length that is returned if there is no memory for the next piece of an export.
 const NO_ROOM: usize = usize::MAX;
 
-/// The length of a piece that is missing because of [`ExportError::Changed`].
+/// The length that is returned if an export fails with [`ExportError::Changed`].
 const CHANGED: usize = usize::MAX - 1;
 
 impl Inner {

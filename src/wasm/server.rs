@@ -1,4 +1,6 @@
-//! The exports that only the server and Durable Objects call.
+//! The methods of [`Door`], the host's handle to an engine, that only the server and Durable Objects call. The server
+//! uses them at startup and for Sentinel. A Durable Object can lose its engine while its WebSockets stay open, so it
+//! saves and restores the state of sessions and of replication through them.
 
 use super::shapes::{to_js, Bytes, Directive};
 use super::Door;

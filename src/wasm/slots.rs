@@ -1,5 +1,7 @@
-//! Bindings for a host that assigns hash slots itself and migrates their keys. Sets of slots are strings such as
-//! `0-5460 7000`. A refused call throws the engine's error message.
+//! Bindings for a cluster in which the host assigns the hash slots and migrates their keys, as with Durable Objects.
+//! The host takes batches of keys from an export on one engine, and passes them to an import on another.
+//!
+//! Sets of slots are strings such as `0-5460 7000`. A refused call throws the engine's error message.
 
 use super::Door;
 use crate::bytes::SlotSet;

@@ -1,5 +1,6 @@
-//! Holds log frames in JavaScript's memory while they wait for the store. One command can evict thousands of keys, and
-//! if their logged deletions stayed in the engine, they would take back the memory that eviction has freed.
+//! Holds encoded log data (frames) in JavaScript's memory until it can be written to the store. One command can evict
+//! thousands of keys, and if their logged deletions stayed in the engine, they would take back the memory that eviction
+//! has freed.
 
 use crate::persist::Spill;
 use js_sys::{Map, Uint8Array};

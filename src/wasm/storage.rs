@@ -1,4 +1,8 @@
-//! The persistence calls of the wasm boundary: the host reads objects for recovery, and then performs one request at a time.
+//! The persistence calls of the wasm boundary. The engine does no I/O, so the host drives them.
+//!
+//! To open a store, it calls `begin_recovery`, passes each object that `wanted` names to `recover`, and calls
+//! `end_recovery`. From then on it takes one request at a time from `next_request`, performs it, and reports the
+//! result. The other calls cover loading on demand, waiting for durability, and shutdown.
 
 use super::shapes::{to_js, Recovered};
 use super::{allocator, at, micros, Door};
@@ -296,7 +300,8 @@ impl Door {
         self.inner.engine.persist.log.recovered as f64
     }
 
-    /// Makes each write due for the log at once, as in the last moments of a page.
+    /// Sets whether changes are logged at once instead of in batches, for example because the page may be about to
+    /// close.
     pub fn set_eager(&mut self, is_eager: bool) {
         self.inner.engine.persist.settings.is_eager = is_eager;
     }

@@ -1,4 +1,9 @@
-//! The encoding of a value and of lengths in an entry's block.
+//! Encodes the value of an entry, which is the single allocation that holds a key and its value, and the varint lengths
+//! in it. The parent module has the layout.
+//!
+//! A [`Body`] reports its encoded size before it is written, so that the entry can be allocated or reused first.
+//! Integers and short strings are stored inline. A body for another value may own memory, and must then be written
+//! exactly once.
 
 use super::{BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STREAM};
 use crate::bytes::copy_bytes;

@@ -1,4 +1,6 @@
-//! Write access to an entry's string. A write may reallocate the entry's block.
+//! Modifies the string value of an existing key, as INCR and APPEND do, and keeps its expiry. A short string is stored
+//! in the same allocation as its key, so a write may reallocate the entry. A string that is appended to or modified in
+//! place first moves to its own buffer, which can keep spare capacity.
 
 use super::body::{width, Body, Scratch};
 use super::{Entry, BUFFER};

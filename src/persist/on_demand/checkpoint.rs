@@ -1,4 +1,9 @@
-//! Decides when a checkpoint is due, and which chunks it rewrites.
+//! Decides when a checkpoint is due, and which chunks (stored ranges of the keyspace) it rewrites.
+//!
+//! Opening reads the whole log, so a database that loads on demand keeps it short with checkpoints. A checkpoint is a
+//! cheap snapshot: it keeps most chunks, and adds their logged commands to their patches, which are replayed when a
+//! chunk is loaded. It rewrites a chunk if its patch has grown too long, or if it has a pinned segment: one with a
+//! change that a patch cannot hold, such as a RENAME between segments.
 
 use super::patches::{Carried, FRAME_OVERHEAD};
 use super::{is_deferrable, positions, Journal, Note, OnDemand, PatchWriter, Patches};
@@ -107,7 +112,7 @@ fn is_pinned(chunk: &Chunk, space: &Keyspace) -> bool {
 }
 
 impl OnDemand {
-    /// Accounts for an effect with so many bytes of arguments.
+    /// Accounts for an effect whose arguments have `bytes` bytes.
     pub fn count_effect(&mut self, bytes: usize, time: i64) {
         self.progress.log_cost += (32 + bytes.min(PARSED_BYTES) + bytes.saturating_sub(PARSED_BYTES) / 8) as u64;
         self.progress.written_at = time;

@@ -1,7 +1,9 @@
-//! The effects since the last snapshot, each filed under the one segment that it concerns.
+//! The journal: an in-memory copy of the effects (logged commands) since the last snapshot, each filed under the one
+//! segment of the keyspace that it concerns. When a stored range of segments is loaded, its own effects can then be
+//! replayed without the rest of the log. The journal's size is limited, so callers must reserve space first.
 //!
-//! A record is a unit of the log with one effect, except that its time is absolute. Records can therefore be selected
-//! and concatenated freely.
+//! A record is encoded like a unit (atomic group) of the log with one effect, except that its time is absolute. Records
+//! can therefore be selected and concatenated freely.
 
 use crate::keyspace::SEGMENTS;
 use crate::memory::{leaving, RESERVE};
@@ -45,7 +47,7 @@ impl Journal {
         self.bytes.capacity() + self.records.capacity() * size_of::<(u32, u32)>()
     }
 
-    /// Makes room for records with so many words and bytes in total. Returns false if they do not fit.
+    /// Reserves memory for records with `words` words and `bytes` bytes in total. Returns false if they do not fit.
     pub fn reserve(&mut self, bytes: usize, words: usize) -> bool {
         let more = bytes.saturating_add((words + 1).saturating_mul(OVERHEAD));
         if more > self.max_bytes / 4 || self.bytes.len() + more > self.max_bytes {
@@ -53,7 +55,7 @@ impl Journal {
         }
         let has_room =
             self.bytes.capacity() - self.bytes.len() >= more && self.records.capacity() - self.records.len() >= words;
-        // Even a short journal is optional, so it must leave part of the reserve.
+        // The journal is optional, so even a short one must leave part of the allocator's emergency reserve free.
         let size = (self.heap_bytes() + more).max(RESERVE / 2);
         let step = more.max(self.bytes.len()).min(self.max_bytes - self.bytes.len());
         let step = if self.bytes.capacity() - self.bytes.len() >= more { 0 } else { step };

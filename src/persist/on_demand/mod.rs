@@ -1,7 +1,9 @@
-//! Loads a store one chunk at a time, when commands need it.
+//! Loading on demand: keys stay in the store until a command needs them, so that a large database opens quickly. They
+//! are loaded one chunk at a time. A chunk is the stored snapshot of a range of segments, which have 16 hash slots
+//! each.
 //!
-//! Opening reads only the manifest and the log. The effects in the log are not run, but filed by segment in the
-//! [`Journal`]. Loading a chunk then has three steps:
+//! Opening reads only the manifest and the log. The effects (commands) in the log are not run, but filed by segment in
+//! the [`Journal`]. Loading a chunk then has three steps:
 //!
 //! ```text
 //! chunk      its keys, as of the snapshot that wrote it

@@ -1,6 +1,10 @@
-//! Entries of the log that describe the data instead of changing it.
+//! Notes: entries of the log that describe the data instead of changing it. A database that loads on demand does not
+//! run most logged commands when it opens. Notes keep the totals of each chunk (stored range of the keyspace) current
+//! anyway: its key counts, memory use and next expiration. They also preserve the LRU or LFU data of keys that were
+//! read.
 //!
-//! A note is stored like an effect with two words: an empty command name, and the note in postcard. It has no number.
+//! A note is stored like a logged command with two words: an empty command name, and the note in postcard. Unlike a
+//! command, it has no sequence number.
 
 use crate::keyspace::{Change, Keyspace};
 use crate::persist::frame;
@@ -8,7 +12,7 @@ use crate::persist::manifest::Chunk;
 use crate::resp::Args;
 use serde::{Deserialize, Serialize};
 
-/// A note.
+/// A fact about the data that is stored in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Note<'a> {
     /// The effects of the unit changed a segment's totals.

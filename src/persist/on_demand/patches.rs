@@ -1,6 +1,10 @@
-//! A snapshot's patch object: for each chunk in turn, P frames with the effects since that chunk was written.
+//! Reads and writes a snapshot's patch object. A patch holds the logged commands that have changed a chunk (a stored
+//! range of the keyspace) since it was written. It lets a snapshot replace the log without loading or rewriting that
+//! chunk.
 //!
-//! One object for all chunks costs a few rows in a store that bills by the row, however many chunks were written to.
+//! The object has the patch of each chunk in turn, as P frames. Each snapshot writes a new one, from the old patches
+//! and the commands since. One object for all chunks costs a few rows in a store that bills by the row, however many
+//! chunks were written to.
 
 use super::{OnDemand, Reader};
 use crate::memory::leaving;

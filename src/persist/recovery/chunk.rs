@@ -1,4 +1,9 @@
-//! Loads one chunk, its patch and its journal records into a database that is already serving commands.
+//! Loads one chunk (a stored range of the keyspace) into a database that loads on demand and is already serving
+//! commands.
+//!
+//! It reads the chunk's keys, and then replays the later writes to them: first those up to the last snapshot (the
+//! chunk's patch), then those since (its records in the journal). After any failure the chunk is unloaded again, so
+//! commands never see part of it and the load can be retried.
 
 use super::evict::Evictor;
 use super::frames::{Body, Event, Frames};

@@ -1,9 +1,11 @@
-//! Early reads: a recovery that lets clients read each chunk's keys as soon as that chunk is loaded.
+//! Early reads: a recovery that lets clients read the keys of each chunk (stored range of the keyspace) as soon as that
+//! chunk is loaded, instead of waiting for the whole store.
 //!
-//! An ordinary recovery reads the chunks and then replays the log, so no key has its final value before the end. This one
-//! reads the log first and files its effects by segment. Each chunk is then completed by its own effects, and the chunks
-//! that clients are waiting for go first. If an effect cannot be filed, as with a RENAME between segments, the recovery
-//! starts again in the ordinary order, before any client has read anything.
+//! An ordinary recovery reads the chunks and then replays the log, so no key has its final value before the end. This
+//! one reads the log first, and files its effects (commands) in a [`Journal`] by the segment of the keyspace that they
+//! change. Each chunk is then completed by its own effects, and the chunks that clients are waiting for go first. If an
+//! effect cannot be filed, as with a RENAME between segments, the recovery starts again in the ordinary order, before
+//! any client has read anything.
 
 use super::{Chunk, Damaged, Failure, Kind, Manifest, Patches, Recovery, Stage, Target};
 use crate::keyspace::SEGMENTS;

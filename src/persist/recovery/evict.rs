@@ -1,8 +1,8 @@
-//! Finds memory during recovery, by compaction and, if the user allows it, by evicting keys.
+//! Finds memory during recovery, by compacting the heap and, with `recover: "evict"`, by evicting keys.
 //!
 //! An evicted key must stay evicted for the rest of the log. Otherwise a later RPUSH or INCR would recreate it with a
-//! value that never existed. A bitmap indexed by key hash records the lost keys, and an effect that involves a lost key
-//! also loses the keys that it writes. A hash collision only loses an additional key.
+//! value that never existed. A bitmap indexed by key hash records the lost keys, and an effect (logged command) that
+//! involves a lost key also loses the keys that it writes. A hash collision only loses an additional key.
 
 use super::{Failure, Target};
 use crate::bytes::{hash_bytes, key_slot};

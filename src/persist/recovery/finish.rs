@@ -1,4 +1,8 @@
-//! Ends a recovery: works out which stored objects are still needed, and hands the store over to [`Persistence`].
+//! Ends a recovery, and hands the store over to [`Persistence`], which writes to it from then on.
+//!
+//! It compares the store's listing with the manifest to find leftover objects, such as those of a snapshot that a crash
+//! interrupted, and picks object numbers that were never used. If data was discarded or evicted while loading, memory
+//! differs from the store, so the next snapshot must rewrite everything.
 
 use super::{log_number, Recovery, Report};
 use crate::keyspace::Keyspace;

@@ -1,4 +1,6 @@
-//! Reads the frames of a stored object through a small buffer.
+//! Splits a stored object into frames (checksummed records), reading it through a small buffer so that it need not fit
+//! in memory. After corrupt bytes it searches for the next intact frame, which lets the caller tell corruption from a
+//! log that a crash has cut short.
 //!
 //! No byte of a frame is passed on before its checksum is verified. A frame that is too long to buffer is therefore
 //! read twice: once for the checksum, and once for its contents.

@@ -1,4 +1,8 @@
-//! Loads the keys in a chunk's frames. `snapshot.rs` writes them.
+//! Decodes the keys of a snapshot's chunks and inserts them into the keyspace. `snapshot/chunk.rs` writes them.
+//!
+//! The input arrives in small pieces, and a value may span several frames (checksummed records). Decoding resumes where
+//! it stopped, so a large value is never buffered whole. If memory runs out, the [`Evictor`] frees some and the step is
+//! repeated. If that fails and eviction is allowed, the key is dropped instead.
 
 use super::evict::Evictor;
 use super::frames::Body;
@@ -22,7 +26,7 @@ pub(super) struct KeyLoader {
     /// The number of keys loaded, and of bytes read.
     pub count: u64,
     pub bytes: u64,
-    /// The heap whose reserve it may use as a last resort.
+    /// The heap, if the loader may use its emergency reserve as a last resort.
     pub reserve: Option<&'static dyn CompactableHeap>,
     input: Input,
     db: usize,

@@ -1,8 +1,10 @@
-//! Loads a keyspace from a store: the manifest, its chunks, and then the log. Corruption is an error that names the
-//! object and the offset. Only the end of the log may be incomplete, as it is after a crash.
+//! Loads a keyspace from a store: the manifest, the snapshot's chunks that it lists, and then the log of later writes.
+//! [`Recovery`] does no I/O: it names the object and offset that it needs next, and the host feeds it the bytes.
+//! Corruption is an error that names the object and the offset. Only the end of the log may be incomplete, as it is
+//! after a crash.
 //!
-//! Compaction cannot move the recovery's own blocks, and one in the middle of the heap could leave no gap for a large
-//! value. They are therefore allocated early, while the heap is small.
+//! Heap compaction cannot move the recovery's own buffers, and one in the middle of the heap could leave no gap for a
+//! large value. They are therefore allocated early, while the heap is small.
 
 mod chunk;
 mod early;

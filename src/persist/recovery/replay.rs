@@ -1,4 +1,8 @@
-//! Replays the effects in a log frame, one at a time as they arrive. `log.rs` writes them.
+//! Parses the effects (deterministic commands) in the log, and runs each at its original time. `log.rs` writes them, in
+//! atomic groups called units. The patches and the journal of `on_demand` use the same encoding, with absolute times.
+//!
+//! Each effect runs as soon as its bytes have arrived, so a long frame of the log need not fit in memory. If a single
+//! effect does not fit and eviction is allowed, it is discarded, and any key that it may name is evicted.
 
 use super::evict::{Evictor, LONG_NAME};
 use super::frames::Body;
@@ -9,8 +13,7 @@ use crate::persist::Note;
 use crate::rdb::{Input, UNIT};
 use crate::resp::{Args, Span};
 
-/// The list of arguments has room for this many, or for the second number in a small heap. A longer one is freed after
-/// its effect.
+/// The capacity of the list of arguments, normally and in a small heap. A longer list is freed after its effect.
 const USUAL_ARGUMENTS: usize = 2048;
 const FEW_ARGUMENTS: usize = 64;
 
@@ -125,7 +128,8 @@ impl Replayer {
     fn replay_input(&mut self, target: &mut dyn Target, evictor: &mut Evictor) -> Result<usize, Failure> {
         let mut input = std::mem::take(&mut self.input);
         let used = self.replay_complete(input.bytes(), target, evictor)?;
-        // An effect is parsed from its start each time, so the waits must grow for one with many arguments.
+        // An incomplete effect is parsed again from its start, so each attempt waits for an eighth more input.
+        // Otherwise an effect with many arguments would take quadratic time.
         let left = input.bytes().len() - used;
         input.consume(used, self.argument_end.saturating_sub(used).max(left + left / 8));
         self.input = input;

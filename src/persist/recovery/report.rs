@@ -1,4 +1,5 @@
-//! The options and the results of a recovery.
+//! The options and results of a recovery, which loads a store when a database is opened: what to do with data that is
+//! corrupt or too large ([`Mode`]), why data could not be loaded ([`Damaged`]), and what was loaded ([`Report`]).
 
 use std::fmt;
 

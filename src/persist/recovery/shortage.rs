@@ -1,4 +1,7 @@
-//! Works out the memory limit that a store needs, after recovery has run out of memory.
+//! Works out the `memoryLimit` that a store needs after recovery has run out of memory, so that the error can name it.
+//!
+//! The manifest and each frame of the log record how much memory the engine used when it wrote them. The result is the
+//! highest of these, plus a margin. Formats before 4 lack the numbers, so their need is estimated from stored sizes.
 
 use super::{Cause, Damaged};
 use crate::memory::Usage;

@@ -1,4 +1,8 @@
-//! Encodes a snapshot's chunks frame by frame, and hands out each part as soon as it is full.
+//! Encodes the chunks of a snapshot. A chunk holds the keys of a range of the keyspace's segments, as a series of
+//! frames (checksummed records), and its totals are collected for the manifest.
+//!
+//! A chunk may exceed the store's limit for an object, or the free memory. So it is split into parts, which may end at
+//! any byte, and each part is handed out for writing as soon as it is full.
 
 use super::Object;
 use crate::keyspace::{Cut, Keyspace, Summary, SEGMENTS};

@@ -1,4 +1,8 @@
-//! The promises to callers: what is durable, what a caller waits for, and when writes are refused.
+//! Answers whether changes are durable, which means that they would survive a crash. This decides when `durable()` and
+//! SAVE complete, when a reply must wait under `appendfsync always`, and when writes are refused with MISCONF.
+//!
+//! Effects (logged commands) and snapshots are both numbered. A caller gets a [`Goal`] with such a number, and checks
+//! it until the goal is reached or the store has failed.
 
 use super::history::{NO_MEMORY, UNREAD};
 use super::{Fsync, Persistence, Reason};

@@ -1,4 +1,6 @@
-//! Obsolete objects. They are deleted a few at a time, so that a synchronous store does not block commands for long.
+//! The queue of stored objects that are no longer needed, such as the chunks and the log that a new snapshot has
+//! replaced. They are deleted a few at a time, so that a synchronous store does not block commands for long, and never
+//! while the stored manifest still refers to them.
 
 use crate::memory::{Mover, Relocate};
 use crate::persist::{Operation, Store, Write};

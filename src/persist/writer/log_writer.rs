@@ -1,4 +1,5 @@
-//! The writing side of the append-only log.
+//! The writing side of the append-only log. It batches effects (deterministic commands that replay a change) into
+//! frames, the checksummed records that the store receives, and tracks how far the log is durable.
 //!
 //! An effect passes through four stages. The effects are numbered, so each stage is a range of numbers:
 //!

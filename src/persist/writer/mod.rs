@@ -1,4 +1,5 @@
-//! The write path: keeps a keyspace in a store, as snapshots and an append-only log.
+//! The write path: keeps a keyspace in a store, as snapshots and an append-only log of effects (deterministic commands
+//! that replay a change).
 //!
 //! [`Persistence`] consists of parts that own their state:
 //!

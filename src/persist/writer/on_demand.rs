@@ -1,4 +1,8 @@
-//! The log and the snapshots of a database that loads on demand.
+//! The extra work of the write path in a database that loads on demand, whose keys stay in the store until needed.
+//!
+//! It adds notes to the log, which keep the totals of unloaded keys current. It reports when a checkpoint is due, a
+//! cheap snapshot that keeps the log short. And it queues that snapshot's patch object, which holds the logged commands
+//! for the chunks that are not rewritten. `persist/on_demand` has the formats and the policy.
 
 use super::history::Failure;
 use super::{Persistence, RETRY_MS};

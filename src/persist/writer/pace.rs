@@ -1,5 +1,6 @@
-//! Keeps snapshots moving when ticks alone would not: it encodes slices on demand, restarts a snapshot that lost its
-//! point in time, and decides when the log is compacted.
+//! Makes sure that snapshots finish under load. A snapshot is normally encoded one slice per timer tick. This file
+//! encodes further slices when a caller waits or the log grows too fast, restarts a snapshot whose point-in-time view
+//! was lost, and decides when the log is long enough to be rewritten, that is, replaced by a snapshot.
 //!
 //! A write to a key that the snapshot has not reached copies that key. Two measures limit what this can cost:
 //!
@@ -26,7 +27,7 @@ const SHARED_ATTEMPTS: u8 = 2;
 /// After this many, it fails. Even an exclusive snapshot starts again when keys are evicted for its buffers.
 const MAX_ATTEMPTS: u8 = SHARED_ATTEMPTS + 3;
 
-/// While compaction is overdue, each byte added to the log is matched by this many bytes of snapshot.
+/// While a log rewrite is overdue, each byte added to the log is matched by this many bytes of snapshot.
 const CATCH_UP: usize = 4;
 
 /// One obsolete object may be deleted for every so many bytes added to the log.
@@ -98,7 +99,7 @@ impl Persistence {
         }
     }
 
-    /// Starts an overdue compaction, and encodes until there is an object to write. Must be called between commands.
+    /// Starts an overdue log rewrite, and encodes until there is an object to write. Must be called between commands.
     pub(crate) fn drive(&mut self, space: &mut Keyspace) {
         if !self.snapshots.is_running() && !self.begin_snapshot_as(space, Reason::Rewrite, true) {
             self.snapshots.pace.debt = 0;
@@ -108,7 +109,7 @@ impl Persistence {
         }
     }
 
-    /// Accounts for bytes that were added to the log, so that compaction keeps up even if timers never run.
+    /// Accounts for bytes that were added to the log, so that log rewrites keep up even if timers never run.
     pub(super) fn keep_up_with(&mut self, bytes: usize) {
         let is_overdue = self.log_exceeds(2) && !self.history.rewrites.failed;
         let pace = &mut self.snapshots.pace;

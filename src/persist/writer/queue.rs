@@ -1,4 +1,4 @@
-//! The one write that is in progress.
+//! Tracks the one write to the store that is in progress, and its purpose, so that its result can be applied later.
 //!
 //! The host performs one write at a time and reports its result, so the store sees all operations in order. A [`Step`]
 //! that exceeds the store's limits is handed out as several writes, of which only the last is durable.
@@ -21,7 +21,7 @@ pub(super) enum Step {
     ChunkSync,
     /// The manifest, which commits the snapshot.
     Manifest,
-    /// The deletion of obsolete objects, or of all.
+    /// The deletion of obsolete objects, or of all objects.
     Deletions,
     /// An object of the reserve in a store with a quota.
     Reserve,

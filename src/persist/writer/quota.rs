@@ -1,13 +1,14 @@
 //! Recovers from a browser store that has reached its quota. No operator will free space there.
 //!
-//! A store shrinks only after a snapshot has been written beside the old objects, so it holds a *reserve*: objects
-//! without meaning, which are deleted when a write exceeds the quota. The log is then paused while snapshots are
+//! A store shrinks only after a snapshot has been written beside the old objects, so it holds a *reserve*: filler
+//! objects, which are deleted to free space when a write exceeds the quota. The log is then paused while snapshots are
 //! attempted. Between attempts the engine evicts keys if its policy allows that. The store is *full* until a snapshot
 //! and then the reserve have been stored.
 //!
-//! If they do not fit, only deletions of whole keys are accepted, and the effects that the store lacks are *dropped*
-//! from the log. The deletions continue the stored log, which is correct because they do not depend on any value.
-//! The stored numbers of later effects are lower by the number of dropped ones, so any release can read the log.
+//! If they do not fit, only deletions of whole keys are accepted, and the effects (logged commands) that the store
+//! lacks are *dropped* from the log. The deletions continue the stored log, which is correct because they do not depend
+//! on any value. Effects are numbered, and recovery rejects a gap. So the stored numbers of later effects are lower by
+//! the number of dropped ones, and any release can read the log.
 
 use super::garbage::Garbage;
 use super::history::Failure;
@@ -20,7 +21,7 @@ use crate::persist::{Operation, Store, Write, RESERVE};
 /// The size of an object of the reserve. A store that is smaller than this gets none.
 const RESERVE_BYTES: usize = 1 << 20;
 
-/// The reserve has an object for every so many bytes of the store.
+/// The reserve has one object for each this many bytes of stored data.
 const BYTES_PER_OBJECT: u64 = 4 * RESERVE_BYTES as u64;
 
 /// The most milliseconds between attempts while the data does not change. Other data of the origin may be deleted.
@@ -64,16 +65,16 @@ struct Full {
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Stage {
-    /// A snapshot is to begin.
+    /// A snapshot must be started.
     #[default]
     Due,
-    /// The store is to be cleared first.
+    /// The store must be cleared first.
     Clearing,
     /// The snapshot is running, or has failed for another reason than the quota.
     Running,
-    /// The snapshot is stored, and the reserve is to follow.
+    /// The snapshot is stored, and the reserve must be written next.
     Reserving,
-    /// One of them did not fit.
+    /// The snapshot or the reserve did not fit.
     Exceeded,
     /// Nothing more can be done for now.
     Waiting,
@@ -182,7 +183,7 @@ impl Quota {
         }
     }
 
-    /// Deletes all but so many objects of the reserve.
+    /// Deletes all but `remaining` objects of the reserve.
     fn release_reserve(&mut self, remaining: u64, garbage: &mut Garbage) {
         while self.reserve > remaining {
             self.reserve -= 1;

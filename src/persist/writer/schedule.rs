@@ -1,7 +1,8 @@
-//! Decides what is written next and when, and applies the result of each write.
+//! Decides what the host writes to the store next and when, and applies the result of each write.
 //!
-//! The order is: recovery from a full quota, the log, the running snapshot, and then obsolete objects. Logged effects are
-//! written as follows, or at once if a caller waits for them or they take much memory:
+//! The order is: recovery from a full browser quota, the log, the running snapshot, and then the deletion of obsolete
+//! objects. Effects (the commands in the log) are written as follows, or at once if a caller waits for them or they
+//! take much memory:
 //!
 //! | `appendfsync` | A store that appends | Any other store |
 //! | --- | --- | --- |

@@ -1,8 +1,9 @@
 //! Snapshots in an eventually consistent store with several writers, such as Workers KV.
 //!
-//! The writers do not know of each other, and each may see an outdated manifest. So chunks get random names, and a chunk
-//! is deleted only some time after the last manifest stopped referring to it. Until then it is *leaving*. A writer reads
-//! the manifest before it replaces it, because the chunks of another writer's manifest must leave too.
+//! The writers do not know of each other, and each may see an outdated manifest, the object that lists a snapshot's
+//! chunks of data. So chunks get random names, and a chunk is deleted only some time after the last manifest stopped
+//! referring to it. Until then it is *leaving*. A writer reads the manifest before it replaces it, because the chunks
+//! of another writer's manifest must leave too.
 
 use super::history::Failure;
 use super::snapshotter::Phase;

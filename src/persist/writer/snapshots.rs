@@ -1,4 +1,8 @@
-//! When snapshots begin, and what their end means for the log and for the older objects.
+//! Begins, cancels and commits snapshots, and updates the log and the list of obsolete objects accordingly. A snapshot
+//! begins on request, at a save point, when the log is turned on, or when the log has grown too large.
+//!
+//! It is committed once its manifest, the object that lists its contents, is durable. Only then may the log and the
+//! older objects that it replaces be deleted. `snapshotter.rs` holds the state of the running snapshot.
 
 use super::history::Failure;
 use super::queue::Step;

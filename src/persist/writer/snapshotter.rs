@@ -1,7 +1,8 @@
-//! The stored snapshot, and the one that is being written.
+//! The state of the stored snapshot and of the one that is being written, and the order of the latter's writes.
 //!
-//! A snapshot is written beside the previous one, in three [`Phase`]s. It takes effect with the last write, which
-//! replaces the manifest, so a crash at any earlier point leaves the previous snapshot intact.
+//! A snapshot is written beside the previous one, in three [`Phase`]s: its chunks of data, a sync, and the manifest
+//! that lists the chunks. It takes effect with that last write, so a crash at any earlier point leaves the previous
+//! snapshot intact. Each tick encodes only a small slice, so that commands keep running.
 
 use super::garbage::Garbage;
 use super::pace::Pace;

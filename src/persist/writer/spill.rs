@@ -1,7 +1,7 @@
-//! Moves log frames out of the engine's memory while they wait for the store.
+//! Spilling: moves encoded log data (frames) from the engine's limited memory to the host's, until it can be written.
 //!
-//! The store is written between commands, but one command can evict thousands of keys. Their deletions would take back
-//! most of the memory that small keys free.
+//! The store is written between commands, but one command can evict thousands of keys, and each eviction is logged as a
+//! DEL. For small keys, these records would take back most of the memory that eviction has freed.
 
 use super::Persistence;
 use crate::memory::{Mover, Relocate};

@@ -1,5 +1,8 @@
-//! Writes the keyspace as an RDB file while commands run between the pieces. A value is only copied if a command
-//! modifies it while it is being written.
+//! Exports the keyspace as an RDB file, one small buffer (piece) at a time, while commands run in between.
+//!
+//! The file is not a point-in-time snapshot: each key has the value that it had when the export reached it. In return,
+//! an export needs little memory, so a full database can be exported. A value is only copied if a command modifies it
+//! while it is being written.
 
 use super::super::parts::reserve_piece;
 use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};

@@ -17,8 +17,8 @@
 //! ```
 //!
 //! [`FileReader`] takes a file in pieces of any size, and [`FileWriter`] produces one in pieces. The reader holds at
-//! most one element, and the writer one piece of a cut or one segment of the live keyspace. [`LiveWriter`] is for
-//! exports, and holds one piece whatever the size of a segment or a value.
+//! most one element. The writer holds one piece of a point-in-time view, or one segment (16 hash slots) of the live
+//! keyspace. [`LiveWriter`] is for exports, and holds one piece whatever the size of a segment or a value.
 
 mod live;
 mod read;

@@ -1,4 +1,8 @@
-//! Loads an RDB file, which may arrive in pieces, into a keyspace.
+//! Loads an RDB file into a keyspace, for imports and for the full synchronization of a replica.
+//!
+//! The file may arrive in pieces that end at any byte. Each key is stored as soon as its value is complete, so the file
+//! is never held in memory, and an error leaves the earlier keys loaded. If changes are being logged or replicated,
+//! each key is recorded as a RESTORE command, except for large values if the caller takes a snapshot instead.
 
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};

@@ -1,4 +1,8 @@
-//! Writes the keyspace, or a point-in-time view of it, as an RDB file in pieces.
+//! Writes the keyspace as an RDB file, one buffer (piece) at a time, mainly for the full synchronization of replicas.
+//!
+//! Commands may run between the pieces. With a [`Cut`], a copy-on-write view of the keyspace, the file still shows a
+//! single moment. If a replica needs the file's length in advance, the cut is encoded twice: once to measure it, and
+//! once padded to the announced length.
 
 use super::super::libraries::write_libraries;
 use super::super::{crc64, stream, version_for, Piece, SegmentCursor, Writer, WRITTEN, WRITTEN_FIELDS};
