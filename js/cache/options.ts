@@ -22,11 +22,11 @@ export interface CacheOptions extends EntryOptions {
   serialize?: (value: unknown) => string;
   /** Converts the string back. If only `serialize` is given, the default is `JSON.parse`. */
   deserialize?: (text: string) => unknown;
-  /** How soon another caller takes over the load of a process that has crashed. Default: 10 seconds. */
+  /** How long a loader's lock lasts. If its process crashes, another caller runs the loader after this time. Default: 10 seconds. */
   lockTtl?: Duration;
   /** How long a load may take, and how long a caller waits for another's load. Default: 30 seconds. */
   loadTimeout?: Duration;
-  /** How long to wait for the database. After that, `wrap()` calls the loader. Default: 2 seconds. 0 disables it. */
+  /** How long to wait for the database. After that, `wrap()` calls the loader. Default: 2 seconds. 0 disables the timeout. */
   timeout?: Duration;
   /** Receives the errors that `wrap()` does not throw: those of the database, the serializer and background refreshes. */
   onError?: (error: unknown, key: string) => void;

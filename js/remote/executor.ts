@@ -25,7 +25,7 @@ function checkSupported([name, subcommand]: Args): void {
 
 const plainCopy = (reply: Reply): Reply => copyOf(reply, Object.prototype);
 
-/** A client of a server that caches nothing itself, and removes the keys that it writes from a cache. */
+/** A further client of the server. It caches nothing, but its writes invalidate the main client's cache. */
 class InvalidatingExecutor implements Backend {
   readonly traits: ClientTraits = { isServer: true };
   protected readonly executor: SessionExecutor;
@@ -96,7 +96,7 @@ class InvalidatingExecutor implements Backend {
   }
 }
 
-/** Released clients return a map from a single command as an ordinary object. */
+/** For compatibility with earlier releases, a single command returns a map as an ordinary object. */
 const plain = (reply: Reply): Reply =>
   typeof reply === "object" && reply !== null && !(reply instanceof Uint8Array) && hasMap(reply)
     ? plainCopy(reply)

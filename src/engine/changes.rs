@@ -26,6 +26,7 @@ impl Engine {
     fn settle_recorded(&mut self) {
         let changes = &mut self.keyspace.changes;
         (changes.eviction_bytes, changes.removed_bytes) = (0, 0);
+        // `whole` means that a database was flushed or swapped, which also changes the totals of keys still in the store.
         let whole = std::mem::take(&mut changes.whole);
         if let Some(state) = self.persist.on_demand.as_mut().filter(|_| whole) {
             state.count_flush(&mut self.keyspace);
@@ -35,6 +36,7 @@ impl Engine {
         if whole && tracks {
             self.invalidate_all();
         }
+        // This comes only with `whole`, if there was no memory to list the affected keys.
         if std::mem::take(&mut self.keyspace.changes.touches_all) {
             self.waits.wake_all();
             self.watches.break_all(&mut self.sessions);
@@ -52,6 +54,7 @@ impl Engine {
             self.watches.key_changed(name.0, &name.1, &self.keyspace, &mut self.sessions);
         }
         if !self.keyspace.changes.removals.is_empty() {
+            // No command has passed these deletions to the log and the replicas, so they are recorded on their own.
             self.record(0, None, false);
         }
         if !self.keyspace.changes.events.is_empty() {

@@ -100,7 +100,7 @@ impl Engine {
             if let Some(session) = self.sessions.get_mut(id) {
                 session.paused = true;
                 // Admission consumed ASKING, and the next attempt needs it again.
-                session.said.asking = session.said.asked;
+                session.cluster_flags.asking = session.cluster_flags.asked;
             }
             return false;
         }

@@ -54,16 +54,17 @@ impl Relocate for Shared {
 struct Instant {
     cut: Cut,
     /// How often databases had been flushed or swapped, or libraries changed, by then. A cut covers none of those.
-    wholes: u32,
+    database_replacements: u32,
 }
 
 impl Instant {
     fn new(keyspace: &mut Keyspace) -> Option<Self> {
-        Some(Instant { cut: keyspace.cut()?, wholes: keyspace.tracker.wholes })
+        Some(Instant { cut: keyspace.cut()?, database_replacements: keyspace.tracker.database_replacements })
     }
 
     fn is_intact(&self, keyspace: &Keyspace) -> bool {
-        self.wholes == keyspace.tracker.wholes && keyspace.tracker.lost(self.cut).is_none()
+        self.database_replacements == keyspace.tracker.database_replacements
+            && keyspace.tracker.lost(self.cut).is_none()
     }
 }
 

@@ -97,7 +97,7 @@ pub struct Tracker {
     /// The values that are being read in parts.
     pub readings: Readings,
     /// The number of times that a database was flushed or swapped.
-    pub(crate) wholes: u32,
+    pub(crate) database_replacements: u32,
     /// Measures writes, in a database that loads on demand.
     pub(super) meter: Option<Box<Meter>>,
     /// [`PINNED`] if there is a meter, and otherwise 0.
@@ -229,7 +229,7 @@ impl Tracker {
 
     /// Records that a database was flushed or swapped. Exports of its slots start over.
     fn note_database_replaced(&mut self, db: usize) {
-        self.wholes = self.wholes.wrapping_add(1);
+        self.database_replacements = self.database_replacements.wrapping_add(1);
         if db == 0 {
             self.exports.iter_mut().for_each(Export::restart);
         }

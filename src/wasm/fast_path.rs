@@ -1,6 +1,11 @@
 //! The fast path of the in-process client. Commands are identified by their index in the table, and simple replies are
 //! returned as numbers. Every command still passes the engine's admission checks.
 //!
+//! It is open to *plain* commands, which are data commands that change no session state. `door` is the engine's address.
+//!
+//! JavaScript may also cache the result of a GET, as a *copy*. It checks two numbers in the engine's memory before each
+//! use: the key's version, and the *epoch*, which changes with anything that could make the engine refuse a GET.
+//!
 //! ```text
 //! request: | names of commands | scratch: the arguments that JavaScript writes ... |
 //!          ^ Shared::base        ^ door_request(door, length)
@@ -24,7 +29,7 @@ fn is_ascii(bytes: &[u8]) -> bool {
 #[repr(C)]
 #[derive(Default)]
 pub(super) struct Shared {
-    /// The number of GETs that JavaScript served from its read cache, for the session of the preceding [`door_read`].
+    /// The number of GETs that JavaScript served from its read cache, for the session of the last cacheable [`door_read`].
     /// It wraps.
     pub(super) copied: u32,
     /// The address of [`crate::engine::Sessions::epoch`].

@@ -1,4 +1,7 @@
-// The live store of one key.
+// A subscribable store with the current value of one key. The base class in store.ts watches the key, and calls read()
+// whenever it may have changed.
+//
+// Only a synchronous client has a `portable()` method, so that is how this file recognizes one.
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
 import { getBatched } from "./batch.js";
@@ -49,6 +52,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
   protected read(): Promise<void> | undefined {
     const db: Cachelet | AsyncClient = this.#db;
     const { feed, clears } = this;
+    // The result is outdated if the store has stopped watching the key, or the database was wiped, during the read.
     const isAbandoned = () => (feed !== undefined && this.feed === undefined) || clears !== this.clears;
     const succeed = (data: unknown) => {
       if (isAbandoned()) return;

@@ -17,14 +17,14 @@ fn done(engine: &mut Engine, mut call: Call) -> Handled {
 
 pub(super) fn asking(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
-    engine.sessions.caller(call.session).said.asking = true;
+    engine.sessions.caller(call.session).cluster_flags.asking = true;
     call.reply().ok();
     Ok(Outcome::Done)
 }
 
 pub(super) fn readonly(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
-    engine.sessions.caller(call.session).said.read_only = call.spec.name == "readonly";
+    engine.sessions.caller(call.session).cluster_flags.read_only = call.spec.name == "readonly";
     call.reply().ok();
     Ok(Outcome::Done)
 }

@@ -69,7 +69,7 @@ fn route(
     cluster: &Cluster,
     keyspace: &mut Keyspace,
     requests: &[(&Spec, Args)],
-    said: ClusterFlags,
+    cluster_flags: ClusterFlags,
     writes: bool,
 ) -> Result<Option<u16>, Fault> {
     let mut keys = Keys::default();
@@ -99,13 +99,13 @@ fn route(
     if let Some(to) = to.filter(|to| keys.missing > 0 && (to.key != ME || keys.missing < keys.count)) {
         return Err(if keys.missing < keys.count { TRY_AGAIN } else { redirection(cluster, "ASK", slot, to) });
     }
-    if from.is_some() && (said.asking || some(flags::ASKING)) {
+    if from.is_some() && (cluster_flags.asking || some(flags::ASKING)) {
         return if keys.count > 1 && keys.missing > 0 { Err(TRY_AGAIN) } else { Ok(Some(slot)) };
     }
     let serves = owner.key == ME
         || cluster.me().is(flag::REPLICA)
             && cluster.me().master == owner.key
-            && (said.read_only || uses_channels)
+            && (cluster_flags.read_only || uses_channels)
             && !writes;
     if serves {
         Ok(Some(slot))
@@ -119,7 +119,7 @@ impl ClusterNode {
     #[inline(never)]
     pub(in crate::engine) fn serves_locally(&self, session: &Session, command: &Command, args: Args) -> bool {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return false };
-        if session.said.asking || self.holds_slots() || self.has_migrations() {
+        if session.cluster_flags.asking || self.holds_slots() || self.has_migrations() {
             return false;
         }
         let (mut first, mut is_one) = (None, true);
@@ -141,18 +141,20 @@ impl ClusterNode {
     ) -> Result<(), Fault> {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return Ok(()) };
 
-        let said = session.said;
+        let cluster_flags = session.cluster_flags;
         let (is_exec, is_inside) = (command.spec.name == "exec", session.transaction.is_some());
         // ASKING applies to the next command, or to the next transaction.
-        session.said.asked = said.asking;
-        session.said.asking = said.asking && (is_inside && !is_exec || command.spec.name == "multi");
+        session.cluster_flags.asked = cluster_flags.asking;
+        session.cluster_flags.asking = cluster_flags.asking && (is_inside && !is_exec || command.spec.name == "multi");
         match session.transaction.as_ref().filter(|_| is_exec) {
             Some(transaction) => {
                 let queue: Vec<_> =
                     transaction.queue.iter().map(|(command, args)| (command.spec, args.args())).collect();
-                route(cluster, keyspace, &queue, said, writes)
+                route(cluster, keyspace, &queue, cluster_flags, writes)
             }
-            None if command.spec.visits_keys() => route(cluster, keyspace, &[(command.spec, args)], said, writes),
+            None if command.spec.visits_keys() => {
+                route(cluster, keyspace, &[(command.spec, args)], cluster_flags, writes)
+            }
             None => Ok(None),
         }
         .map(|_| ())
@@ -162,15 +164,15 @@ impl ClusterNode {
     pub(in crate::engine) fn route_for_script(
         &self,
         keyspace: &mut Keyspace,
-        said: ClusterFlags,
+        cluster_flags: ClusterFlags,
         spec: &'static Spec,
         args: Args,
         is_read_only: bool,
     ) -> Result<Option<u16>, Fault> {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return Ok(None) };
-        let said = ClusterFlags { asking: said.asked, ..said };
+        let cluster_flags = ClusterFlags { asking: cluster_flags.asked, ..cluster_flags };
         let writes = spec.has(flags::WRITE);
-        let found = route(cluster, keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
+        let found = route(cluster, keyspace, &[(spec, args)], cluster_flags, writes).map_err(|fault| match fault {
             CROSS_SLOT => {
                 let name = spec.name;
                 Fault::made(format!(
@@ -210,7 +212,7 @@ impl Engine {
             let Some(blocked) = &session.blocked else { continue };
             let slot = key_slot(&blocked.wait.keys[0]);
             let (_, from) = cluster.moves(slot);
-            let reads = session.said.read_only && !blocked.command.spec.has(flags::WRITE);
+            let reads = session.cluster_flags.read_only && !blocked.command.spec.has(flags::WRITE);
             let fault = match cluster.owner(slot) {
                 _ if !cluster.is_ok() => DOWN,
                 None => UNSERVED,

@@ -37,7 +37,7 @@ impl ClusterNode {
         }
         let imports = &mut self.handover.imports;
         let id = imports.last().map_or(1, |last| last.0 + 1);
-        imports.push((id, slots, keyspace.tracker.wholes));
+        imports.push((id, slots, keyspace.tracker.database_replacements));
         Ok(id)
     }
 
@@ -52,7 +52,7 @@ impl Engine {
     pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
         let import = self.cluster.handover.imports.iter().find(|import| super::IS_SUPPORTED && import.0 == id);
         // A flush since the start of the import has deleted keys that the source will not send again.
-        let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
+        let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.database_replacements;
         let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();
         let session = self.open(true);
         let heard = std::mem::take(&mut self.keyspace.changes.record_events);

@@ -129,8 +129,10 @@ impl Engine {
         if changes && done.is_ok() {
             let libraries = scripts.functions.libraries.iter();
             self.keyspace.set_libraries(libraries.map(|(_, library)| library.code.clone()).collect());
-            // Neither a rollback nor a snapshot in progress can go back to the earlier libraries.
-            self.keyspace.tracker.wholes = self.keyspace.tracker.wholes.wrapping_add(self.shared.is_enabled() as u32);
+            // With a shared log, savepoints and snapshots copy only keys, and cannot restore the earlier libraries.
+            // Counting this like the replacement of a whole database invalidates them.
+            self.keyspace.tracker.database_replacements =
+                self.keyspace.tracker.database_replacements.wrapping_add(self.shared.is_enabled() as u32);
             self.keyspace.changes.dirty += 1;
             scripts.machine.collect_garbage();
             scripts.functions.baseline = scripts.machine.used();
@@ -194,6 +196,7 @@ fn kill(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn dump(engine: &mut Engine, mut call: Call) -> Handled {
+    // The encoder needs the same working memory as for a part of a snapshot.
     engine.make_room_for_part();
     call.reply().bulk(&dump_libraries(&engine.keyspace.libraries).ok_or(Fault::NO_MEMORY)?);
     Ok(Outcome::Done)

@@ -305,8 +305,8 @@ impl Engine {
         if self.cluster.is_enabled() && spec.visits_keys() {
             let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
             let is_read_only = run.has(Script::NO_WRITES);
-            let said = self.sessions.get(id).map(|session| session.said).unwrap_or_default();
-            let found = self.cluster.route_for_script(&mut self.keyspace, said, spec, args, is_read_only)?;
+            let cluster_flags = self.sessions.get(id).map(|session| session.cluster_flags).unwrap_or_default();
+            let found = self.cluster.route_for_script(&mut self.keyspace, cluster_flags, spec, args, is_read_only)?;
             if found.is_some_and(|found| !crosses && *run.slot.get_or_insert(found) != found) {
                 return Err(Fault::Text("ERR Script attempted to access keys that do not hash to the same slot"));
             }

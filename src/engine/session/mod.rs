@@ -143,7 +143,7 @@ pub struct Session {
     /// The session is in the queue of those that the host must write to, connect or close.
     pub(crate) listed: bool,
     /// ASKING and READONLY.
-    pub(super) said: ClusterFlags,
+    pub(super) cluster_flags: ClusterFlags,
     /// Its commands wait until the host has taken its output.
     pub(crate) stalled: bool,
     /// Its commands wait until other sessions have had their turn.
@@ -217,7 +217,7 @@ impl Session {
             closing: false,
             killed: false,
             listed: false,
-            said: ClusterFlags::default(),
+            cluster_flags: ClusterFlags::default(),
             stalled: false,
             yields: false,
             paused: false,
