@@ -11,10 +11,25 @@ export function after(milliseconds: number, work: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
+/** Browsers throttle a hidden tab's timers much more from the fifth in a chain. */
+const TICKS_PER_DEADLINE = 4;
+
+/**
+ * Like {@link after}, but in consecutive timers. If this thread is busy for a long time, that uses up only one of them,
+ * so replies that arrived meanwhile are read first.
+ */
+export function afterTicks(milliseconds: number, work: () => void): () => void {
+  let left = TICKS_PER_DEADLINE;
+  let cancel: () => void;
+  const tick = () => (left-- > 0 ? void (cancel = after(milliseconds / TICKS_PER_DEADLINE, tick)) : work());
+  tick();
+  return () => cancel();
+}
+
 /** Waits for a promise that never rejects, but no longer than so many milliseconds. */
 export function atMost(milliseconds: number, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
-    const cancel = after(milliseconds, resolve);
+    const cancel = afterTicks(milliseconds, resolve);
     void work.then(() => (cancel(), resolve()));
   });
 }
