@@ -243,21 +243,22 @@ export class ReplicaExecutor extends LocalExecutor {
     this.#arrivals.keep();
     for (const [name] of commands) if (/^(?:un)?watch$/.test(word(name))) this.#watches = word(name) === "watch";
     if (atomic) this.#watches = false;
+    // The replies may hold a popped element, and a closed client has no later read that could miss its writes.
+    const unlessClosed = (error: unknown) => this.#isClosed || Promise.reject(error);
     try {
       const selecting = this.#select(database, commands);
       if (selecting) await selecting;
       if (!atomic && commands.some((args) => blocks(args))) {
         // Its blocking commands run on other connections, so the offset is known only afterwards.
         const replies = (await this.#master.batch(commands, false, binary))!;
-        // close() lets such a pipeline finish, and its replies may hold a popped element.
-        await this.#replicated(commands).catch((error: unknown) => this.#isClosed || Promise.reject(error));
+        await this.#replicated(commands).catch(unlessClosed);
         return replies;
       }
       const sent = this.#master.request(commands, atomic, binary);
       const replicated = this.#replicated(atomic ? [["EXEC"]] : commands, sent);
       replicated.catch(() => {});
       const replies = await sent;
-      await replicated;
+      await replicated.catch(unlessClosed);
       return replies;
     } finally {
       this.#cancelDisconnect();
