@@ -1,8 +1,9 @@
 // Finds the commands that may block, so that the async client can run them apart from its other commands.
-import { ReplyError } from "../errors/index.js";
+import { ClosedError, ReplyError } from "../errors/index.js";
 import { TRANSFERS, WAITING } from "../generated/commands.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { commandsOf } from "./arguments.js";
+import { isRepeatable } from "./core/traits.js";
 import { blockOptionAt, word } from "./names.js";
 
 type Args = readonly Arg[];
@@ -47,6 +48,16 @@ export const NEEDS_SESSION = "ERR blocking commands require a session. Use cache
 /** Handles the rejection of one command of a pipeline, in which an error reply is a value. */
 export const asReplies = (error: unknown): Reply[] | Promise<never> =>
   error instanceof ReplyError ? [error] : Promise.reject(error);
+
+/** Whether close() ended a request before it had changed anything. A connection failure has a cause. */
+export const isCancellation = (error: unknown): boolean => error instanceof ClosedError && error.cause === undefined;
+
+/**
+ * Whether a pipeline continues after `error`, with null as the reply of its blocking commands. Once the commands that
+ * `ran` may have written, close() must not reject it, because their replies may hold popped elements.
+ */
+export const outlastsClose = (error: unknown, ran: readonly Args[]): boolean =>
+  isCancellation(error) && !ran.every(isRepeatable);
 
 /** One blocking command, or a run of other commands. */
 export interface PipelinePart {

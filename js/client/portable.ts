@@ -1,7 +1,7 @@
 // The portable client: the same commands as promises, over whatever runs them, and those that wait.
 import type { Arg, Many, WaitOptions } from "../engine/types.js";
 import { checkArgs, Command, isPlain } from "./arguments.js";
-import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, splitAtBlocking } from "./blocking.js";
+import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, outlastsClose, splitAtBlocking } from "./blocking.js";
 import { rethrow, withCallerStack } from "./caller-stack.js";
 import { blockingMethods, chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised, skipTransaction, transact } from "./chain.js";
 import { isRepeatable } from "./core/traits.js";
@@ -417,12 +417,13 @@ export class AsyncClient<B = string> {
     if (this.#isClosed) throw new ClosedError("this client");
     const results: Promise<Reply[] | null>[] = [];
     let ran = 0;
+    const failed = (error: unknown) => (this.#isClosed && outlastsClose(error, commands.slice(0, ran)) ? [null] : asReplies(error));
     this.#pipelines++;
     try {
       for (const part of splitAtBlocking(commands)) {
         const blocked = this.#busy.size;
-        if (this.#isClosed && part.isBlocking) results.push(Promise.reject(new ClosedError("this client")));
-        else results.push(part.isBlocking ? this.#wait(part.commands[0]!, undefined).then((reply) => [reply], asReplies) : this.#executor.batch(part.commands, false, this.#isBinary));
+        if (this.#isClosed && part.isBlocking) results.push(Promise.resolve(failed(new ClosedError("this client"))));
+        else results.push(part.isBlocking ? this.#wait(part.commands[0]!, undefined).then((reply) => [reply], failed) : this.#executor.batch(part.commands, false, this.#isBinary));
         // The engine has already run the part, unless it blocks.
         if (this.#busy.size > blocked || this.#isClosed) await Promise.all(results);
         ran += part.commands.length;
@@ -438,7 +439,7 @@ export class AsyncClient<B = string> {
     }
   }
 
-  /** A pipeline whose blocking command has succeeded needs the session for its remaining commands, and closes it afterwards. */
+  /** A pipeline that has written needs the session for its remaining commands, and closes it afterwards. */
   #closeExecutor(): Promise<void> | undefined {
     return this.#pipelines > 0 || (this.#other && this.#other.#pipelines > 0) ? undefined : this.#executor.close();
   }

@@ -12,6 +12,7 @@ import { encode } from "../resp/text.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
+import { blocks, isCancellation, outlastsClose } from "./blocking.js";
 import { isRepeatable, mayBlock } from "./core/traits.js";
 import { isMarked, word } from "./marks.js";
 
@@ -207,11 +208,17 @@ const sum = (replies: Reply[]) => {
   return Number.isSafeInteger(Number(total)) ? Number(total) : total;
 };
 
-/** The minimum of the replies. Arrays are compared element by element. */
+/** The minimum of the replies. Arrays are compared element by element. A cancelled WAIT has the reply null. */
 const least = (replies: Reply[]): Reply =>
-  replies.reduce((one, other) =>
-    Array.isArray(one) ? one.map((item, at) => least([item, (other as Reply[])[at]!])) : other! < one! ? other : one,
-  );
+  replies.includes(null)
+    ? null
+    : replies.reduce((one, other) =>
+        Array.isArray(one)
+          ? one.map((item, at) => least([item, (other as Reply[])[at]!]))
+          : other! < one!
+            ? other
+            : one,
+      );
 
 /** Merges the successful replies of several nodes, by policy. */
 const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
@@ -239,8 +246,11 @@ export class Scatter<N> {
     this.#nodes = nodes;
   }
 
-  /** Sends commands before it returns. Resolves with their replies in order, errors included. */
-  async run(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
+  /**
+   * Sends commands before it returns. Resolves with their replies in order, errors included. `earlier` are the commands
+   * of the same pipeline that have already run.
+   */
+  async run(commands: readonly Args[], binary: boolean, earlier: readonly Args[] = []): Promise<Reply[]> {
     // The commands between a refused MULTI and its end must not run outside the transaction.
     let refusal: ReplyError | undefined;
     const plans = commands.map((args): Plan<N> => {
@@ -254,7 +264,7 @@ export class Scatter<N> {
         return { parts: [], join: () => error };
       }
     });
-    await this.#deliver(plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts), binary);
+    await this.#deliver(plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts), binary, earlier);
     return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
@@ -312,7 +322,8 @@ export class Scatter<N> {
   }
 
   /** Sends each part to its node, and follows redirects. */
-  async #deliver(parts: readonly Part<N>[], binary: boolean): Promise<void> {
+  async #deliver(parts: readonly Part<N>[], binary: boolean, earlier: readonly Args[]): Promise<void> {
+    let isFinishing = false;
     for (let tries = 1, left = parts; left.length > 0; tries++) {
       const batches = new Map<N, Part<N>[]>();
       for (const part of left) {
@@ -327,14 +338,22 @@ export class Scatter<N> {
       try {
         await (sent.length === 1 ? sent[0] : Promise.all(sent));
       } catch (error) {
-        const writes = parts.filter(({ args }) => !isRepeatable(args));
-        if (!(error instanceof ClosedError) || writes.length === 0 || (batches.size === 1 && tries === 1)) throw error;
+        const write = [...earlier, ...parts.map(({ args }) => args)].find((args) => !isRepeatable(args));
+        if (!(error instanceof ClosedError) || !write) throw error;
+        if (batches.size === 1 && tries === 1 && earlier.every(isRepeatable)) throw error;
         // Other nodes may have run their parts. If the client was closed, they report that soon.
-        const isPartial =
-          error.cause !== undefined ||
-          (await Promise.allSettled(sent)).some((one) => "reason" in one && one.reason instanceof InterruptedError) ||
-          writes.some(({ reply }) => reply !== undefined);
-        throw isPartial ? new InterruptedError(word(writes[0]!.args[0]).toUpperCase(), error) : error;
+        const outcomes = isCancellation(error) ? await Promise.allSettled(sent) : undefined;
+        const isKnown = outcomes?.every((one) => !("reason" in one) || isCancellation(one.reason));
+        const ran = [...earlier, ...parts.filter(({ reply }) => reply !== undefined).map(({ args }) => args)];
+        if (isKnown && !outlastsClose(error, ran)) throw error;
+        if (!isKnown || isFinishing) throw new InterruptedError(word(write[0]).toUpperCase(), error);
+        // The cancelled requests have changed nothing, so they are sent again without their blocking commands.
+        isFinishing = true;
+        const cancelled = [...batches.values()].filter((_, at) => "reason" in outcomes![at]!);
+        for (const part of [...again.splice(0), ...cancelled.flat()]) {
+          if (blocks(part.args)) part.reply = null;
+          else again.push(part);
+        }
       }
       left = again;
     }

@@ -7,6 +7,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
+import { SessionExecutor } from "../../dist/client/core/executor.js";
+import { Pool } from "../../dist/client/core/pool.js";
 import { Scatter } from "../../dist/client/scatter.js";
 import { cacheletClient } from "../../dist/cloudflare/client.js";
 import { ClosedError } from "../../dist/errors/index.js";
@@ -14,6 +16,7 @@ import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
 import { memory } from "../../dist/storage/memory.js";
+import { openCluster } from "../../dist/threads/node.js";
 import { until } from "../support/wait.mjs";
 import { folder, servedRedis } from "../clients/_redis.mjs";
 import { freePort } from "../clients/_server.mjs";
@@ -336,6 +339,69 @@ test("close() waits for the reply to a write that was sent, or reports that it m
     (await outcomes).map(({ reason }) => reason.name),
     ["InterruptedError", "ClosedError"],
   );
+});
+
+test("a busy event loop does not use up the time that close() waits for replies", async (t) => {
+  const db = await client(t);
+  await db.rpush("stalled", "a");
+  const blocked = db.blpop("stalled:later", 0);
+  await untilBlocked(1);
+  const other = await client(t);
+  await other.ping();
+  // From here, the event loop runs its timers before it reads from sockets.
+  await new Promise(setImmediate);
+  const popped = other.lpop("stalled");
+  const outcomes = Promise.allSettled([blocked, popped, db.close(), other.close()]);
+  // close() starts its timers after a few microtasks.
+  for (let i = 0; i < 20; i++) await undefined;
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
+  const [cancelled, written] = await outcomes;
+  assert.deepEqual([cancelled.reason.name, written.value], ["ClosedError", "a"]);
+});
+
+test("closing the threads lets the writes and pipelines of all their clients finish", async () => {
+  const db = await openCluster({ workers: 2 });
+  const worker = db.client();
+  await db.rpush("{b}jobs", ["a", "b", "c"]);
+  const pipeline = worker.pipeline().blpop("{b}jobs", 0).blpop("{c}jobs", 0).incr("{c}n").exec();
+  await until(async () => (await db.llen("{b}jobs")) === 2);
+  const [replies, ...popped] = await Promise.all([pipeline, worker.lpop("{b}jobs"), db.lpop("{b}jobs"), db.close()]);
+  assert.deepEqual(replies, [["{b}jobs", "a"], null, 1]);
+  assert.deepEqual(popped.sort(), ["b", "c", undefined]);
+});
+
+test("closing a replica returns the reply to a write that was sent", async () => {
+  const db = await open({ replicaOf: `redis://127.0.0.1:${server.port}` });
+  const worker = db.asyncClient();
+  await worker.rpush("replicated", "a");
+  const popped = worker.pipeline().lpop("replicated").exec();
+  popped.catch(() => {});
+  await new Promise(setImmediate);
+  await db.close();
+  assert.deepEqual(await popped, ["a"]);
+});
+
+test("a pipeline that close() finishes does not write after the database was cleared", async () => {
+  const clears = { count: 0 };
+  const sent = [];
+  const send = (batch) => {
+    for (const { commands, resolve } of batch) {
+      sent.push(...commands.map(([name]) => name));
+      if (commands[0][0] !== "XREAD") resolve(commands.map(() => 1));
+    }
+  };
+  const endpoint = { name: "a mock", traits: { clears }, open: () => ({ send, close() {} }) };
+  const executor = new SessionExecutor(new Pool(endpoint));
+  const commands = [
+    ["INCR", "n"],
+    ["XREAD", "BLOCK", 0, "STREAMS", "s", "$"],
+    ["SET", "k", "old"],
+  ];
+  const rejected = assert.rejects(executor.batch(commands, false, false), { name: "InterruptedError" });
+  await until(() => sent.includes("XREAD"));
+  clears.count++;
+  await Promise.all([executor.close(), rejected]);
+  assert.ok(!sent.includes("SET"));
 });
 
 test("in process, a popped element whose reply waits for the store survives an abort and close()", async () => {

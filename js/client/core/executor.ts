@@ -3,16 +3,16 @@ import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js
 import { thrownFor } from "../../errors/oversized.js";
 import type { Reply } from "../../resp/codec.js";
 import type { ClientTraits, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
-import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, splitAtBlocking } from "../blocking.js";
+import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, outlastsClose, splitAtBlocking } from "../blocking.js";
 import { rethrow, withCallerStack } from "../caller-stack.js";
 import { transact } from "../chain.js";
 import { isMarked, word } from "../marks.js";
-import type { Args } from "./endpoint.js";
+import { type Args, clearedCause } from "./endpoint.js";
 import { listen } from "./listen.js";
 import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { isRepeatable } from "./traits.js";
+import { isRepeatable, mayWrite } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
 import { atMost } from "./watchdog.js";
 
@@ -128,11 +128,20 @@ export class SessionExecutor implements SessionBackend {
   /** Runs a pipeline, with its blocking commands on pooled sessions. */
   async #runInParts(commands: readonly Args[], binary: boolean, signal: AbortSignal): Promise<Reply[]> {
     let done: Reply[] = [];
+    const name = word(commands[0]![0]).toUpperCase();
+    const clears = this.pool.endpoint.traits?.clears;
+    const clearsAtStart = clears?.count;
+    const failed = (error: unknown) =>
+      outlastsClose(error, commands.slice(0, done.length)) ? [null] : asReplies(error);
     try {
       while (done.length < commands.length) {
-        done = done.concat(await this.#runUntilBlocking(commands.slice(done.length), binary));
+        const rest = commands.slice(done.length);
+        // A pipeline that began before the database was cleared must not bring old data back.
+        if (clears?.count !== clearsAtStart && mayWrite([{ commands: rest }]))
+          throw new InterruptedError(name, clearedCause());
+        done = done.concat(await this.#runUntilBlocking(rest, binary));
         const blocking = commands[done.length];
-        if (blocking) done.push(...(await this.wait(blocking, binary, signal).then((one) => [one], asReplies)));
+        if (blocking) done.push(...(await this.wait(blocking, binary, signal).then((one) => [one], failed)));
       }
       return done;
     } catch (error) {
@@ -140,7 +149,7 @@ export class SessionExecutor implements SessionBackend {
       const isPartial =
         error instanceof ClosedError &&
         (error.cause === undefined ? !commands.slice(0, done.length).every(isRepeatable) : done.length > 0);
-      throw isPartial ? new InterruptedError(word(commands[0]![0]).toUpperCase(), error) : error;
+      throw isPartial ? new InterruptedError(name, error) : error;
     }
   }
 

@@ -20,6 +20,7 @@ export function fixedTopology(endpoints: readonly Endpoint[]): Topology<Pool> {
     owner,
     all: () => pools,
     pool: (pool) => pool,
+    pipelines: new Map(),
     subscription(args): Endpoint {
       // Keyspace notifications come from any shard.
       const targets = () => (word(args[0]) === "ssubscribe" ? [owner(slotOf(args) ?? 0)] : pools);
@@ -60,7 +61,7 @@ export class FixedShardsExecutor extends ShardedExecutor<Pool> {
     this.#flush();
     // Closing the shards disconnects their other clients too.
     const cancelled = this.#onClose ? this.topology.all().flatMap((pool) => pool.cancelCalls() ?? []) : [];
-    await Promise.all([super.close(), ...cancelled]);
+    await Promise.all([super.close(), ...cancelled, this.#onClose && this.pipelinesFinished()]);
     await this.#onClose?.();
   }
 }

@@ -11,11 +11,16 @@ const MAX_IDLE = 8;
 /** How long the engine has to confirm that a blocking command was cancelled. Then its connection is closed. */
 export const CONFIRM_TIMEOUT_MS = 1_000;
 
+/** How long close() waits for a pipeline, which gets as long again for its remaining commands. */
+export const FINISH_TIMEOUT_MS = 2 * CONFIRM_TIMEOUT_MS;
+
 /** A blocking command in progress, or a pipeline that contains one. */
 interface BlockingCall {
   readonly client: object;
   readonly controller: AbortController;
   readonly settled: Promise<void>;
+  /** Set by the first cancellation, so that a second one does not extend the wait. */
+  cancelled?: Promise<void>;
 }
 
 export class Pool {
@@ -89,12 +94,11 @@ export class Pool {
   }
 
   /** Cancels the blocking calls of one client, or of all. If there are any, returns a promise to await before closing. */
-  cancelCalls(client?: object): Promise<void> | undefined {
+  cancelCalls(client?: object): Promise<unknown> | undefined {
     const calls = [...this.#calls].filter((call) => !client || call.client === client);
     if (calls.length === 0) return undefined;
     for (const { controller } of calls) controller.abort(new ClosedError("this client"));
-    // A pipeline whose blocking command has succeeded gets as long again for its remaining commands.
-    return atMost(2 * CONFIRM_TIMEOUT_MS, Promise.all(calls.map(({ settled }) => settled)));
+    return Promise.all(calls.map((call) => (call.cancelled ??= atMost(FINISH_TIMEOUT_MS, call.settled))));
   }
 
   /** Lends a session with the database and user of `like`. The result is a promise only if all sessions are in use. */

@@ -2,11 +2,14 @@
 import { ClosedError, ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { Backend, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
+import { blocks } from "../blocking.js";
 import { MAX_REDIRECTS, type Nodes, Scatter, slotOf } from "../scatter.js";
 import type { Args, Connection, ConnectionEvents, Endpoint, Exchange } from "./endpoint.js";
 import { abortable, onlyReply, SessionExecutor } from "./executor.js";
 import { listen } from "./listen.js";
-import type { Pool } from "./pool.js";
+import { FINISH_TIMEOUT_MS, type Pool } from "./pool.js";
+import { mayWrite } from "./traits.js";
+import { atMost } from "./watchdog.js";
 import { rethrow } from "../caller-stack.js";
 
 /** The nodes of a sharded database, and how to reach them. */
@@ -14,6 +17,8 @@ export interface Topology<N> extends Omit<Nodes<N>, "send"> {
   pool(node: N): Pool;
   /** The endpoint for one subscription command. See {@link FanOut}. */
   subscription(args: Args): Endpoint;
+  /** The pipelines in progress that may write, each with its client. */
+  readonly pipelines: Map<Promise<unknown>, object>;
 }
 
 export abstract class ShardedExecutor<N> implements SessionBackend {
@@ -24,7 +29,9 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
   readonly #topology: Topology<N>;
   /** The clients of blocking commands that have no keys. */
   readonly #waiting = new Set<Backend>();
+  /** From the start of close(). Until `#isDisconnected`, pipelines that have begun may still send commands. */
   #isClosed = false;
+  #isDisconnected = false;
 
   constructor(topology: Topology<N>) {
     this.#topology = topology;
@@ -53,7 +60,7 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
   protected at(node: N): SessionExecutor {
     let executor = this.executors.get(node);
     if (executor) return executor;
-    if (this.#isClosed) throw new ClosedError("this client");
+    if (this.#isDisconnected) throw new ClosedError("this client");
     executor = this.newExecutor(this.#topology.pool(node));
     this.executors.set(node, executor);
     return executor;
@@ -64,6 +71,8 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
   }
 
   protected send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    if (this.#isClosed && !atomic && commands.some((args) => blocks(args)))
+      return Promise.reject(new ClosedError("this client"));
     return this.at(node).batch(commands, atomic, binary);
   }
 
@@ -77,7 +86,25 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
 
   batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
-    return this.route(commands, atomic, binary);
+    return this.track(commands, this.route(commands, atomic, binary));
+  }
+
+  /** Makes close() wait for a pipeline that may write. If one node disconnected early, the others' replies would be lost. */
+  protected track<T>(commands: readonly Args[], replies: Promise<T>): Promise<T> {
+    if (commands.length < 2 || !mayWrite([{ commands }])) return replies;
+    const { pipelines } = this.#topology;
+    const forget = () => pipelines.delete(settled);
+    const settled: Promise<unknown> = replies.then(forget, forget);
+    pipelines.set(settled, this);
+    return replies;
+  }
+
+  /** If one client, or any, has such pipelines in progress, returns a promise to await before disconnecting. */
+  protected pipelinesFinished(client?: object): Promise<void> | undefined {
+    const pending = [...this.#topology.pipelines].flatMap(([settled, owner]) =>
+      !client || owner === client ? [settled] : [],
+    );
+    return pending.length > 0 ? atMost(FINISH_TIMEOUT_MS, Promise.all(pending)) : undefined;
   }
 
   protected route(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
@@ -116,6 +143,12 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    const finished = this.pipelinesFinished(this);
+    if (finished) {
+      for (const executor of this.executors.values()) void executor.pool.cancelCalls(executor);
+      await finished;
+    }
+    this.#isDisconnected = true;
     await Promise.all([...this.executors.values(), ...this.#waiting].map((executor) => executor.close()));
   }
 }

@@ -56,6 +56,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
       pool: (shard) => new Pool(view.endpoint(shard, { resp2 })),
       subscription: (args) => view.subscription(args),
+      pipelines: new Map(),
     });
     this.#view = view;
     this.#resp2 = resp2;
@@ -121,7 +122,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       const barrier = (this.#barrier = replies.catch(() => {}));
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }
-    return replies;
+    return this.track(commands, replies);
   }
 
   /**
@@ -140,19 +141,19 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       if (isOfLibraries) await this.#view.refresh();
       let { changes } = known;
       const { rewinds } = known;
-      const replies = await this.scatter.run(commands.slice(from, at + 1), binary);
+      const replies = await this.scatter.run(commands.slice(from, at + 1), binary, commands.slice(0, from));
       // If the table has changed, the command may have missed new shards.
       while (changes !== known.changes) {
         if (known.rewinds - rewinds > MAX_REWINDS)
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");
         ({ changes } = known);
-        const [renewed] = await this.scatter.run([args], binary);
+        const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1));
         if (!isOfLibraries) replies[at - from] = renewed!;
       }
       parts.push(replies);
       from = at + 1;
     }
-    return [...parts, await this.scatter.run(commands.slice(from), binary)].flat();
+    return [...parts, await this.scatter.run(commands.slice(from), binary, commands.slice(0, from))].flat();
   }
 
   async durable(): Promise<void> {

@@ -140,25 +140,61 @@ for (const [kind, pop] of Object.entries({
 
 quietScenario(
   "pipelines",
-  "close() reports whether a blocked pipeline has written",
+  "close() finishes a blocked pipeline that has written, and rejects the others",
   async ({ client, key, eventually }) => {
     const worker = client.client();
-    const reading = failureOf(worker.pipeline().get(key("n")).blpop(key("jobs"), 0).exec());
-    const stream = failureOf(worker.xread({ [key("stream")]: "$" }, { block: 0 }));
-    const writing = failureOf(worker.pipeline().incr(key("n")).blpop(key("jobs"), 0).exec());
-    const spanning = failureOf(worker.pipeline().incr("{b}n").incr("{c}n").blpop(key("jobs"), 0).exec());
-    const counters = [key("n"), "{b}n", "{c}n"];
-    await eventually("the pipelines have written", async () => (await client.mget(counters)).every(Boolean));
+    const [jobs, none] = [key("jobs"), key("none")];
+    // With several shards, {b} and {c} are on different ones.
+    const [near, far] = [`{b}${jobs.replace(/[{}]/g, "")}`, `{c}${jobs.replace(/[{}]/g, "")}`];
+    for (const list of [jobs, jobs, near, `${far}2`]) await client.rpush(list, "job");
+    const rejected = [
+      worker.pipeline().get(key("n")).blpop(none, 0).incr(key("skipped")).exec(),
+      worker.pipeline().blpop(`${near}0`, 0).blpop(`${far}0`, 0).exec(),
+      worker.xread({ [key("stream")]: "$" }, { block: 0 }),
+    ].map(failureOf);
+    const finished = Promise.all([
+      worker.pipeline().lpop(jobs).blpop(none, 0).incr(key("n")).blpop(none, 0).exec(),
+      worker.pipeline().blpop(jobs, 0).blpop(none, 0).exec(),
+      worker.pipeline().blpop(near, 0).blpop(far, 0).incr(`${far}n`).exec(),
+      worker.pipeline().lpop(`${far}2`).dbsize().blpop(none, 0).exec(),
+    ]);
+    finished.catch(() => {});
+    await eventually("the jobs are popped", async () => (await client.exists([jobs, near, `${far}2`])) === 0);
     await worker.close();
-    const [read, streamed, wrote] = await Promise.all([reading, stream, writing]);
-    same(
-      [read.name, streamed.name, wrote.name, wrote.cause.name],
-      ["ClosedError", "ClosedError", "InterruptedError", "ClosedError"],
-      "the errors",
-    );
-    same((await spanning).name, "InterruptedError", "the error of a pipeline that spans shards");
+    const [first, second, spanning, [job, , last]] = await finished;
+    same(first, ["job", null, 1, null], "the replies after LPOP");
+    same(second, [[jobs, "job"], null], "the replies after BLPOP");
+    same(spanning, [[near, "job"], null, 1], "the replies of a pipeline that spans shards");
+    same([job, last], ["job", null], "the replies around a command for all shards");
+    for (const error of await Promise.all(rejected)) same(error.name, "ClosedError", "the error without a write");
+    same(await client.exists(key("skipped")), 0, "the writes of a rejected pipeline");
   },
 );
+
+quietScenario("commands", "close() right after a pop loses no element", async ({ client, key }) => {
+  const jobs = key("jobs");
+  const spanning = (pipeline) => pipeline.get("{b}other").get("{c}other").exec();
+  for (const [kind, pop] of Object.entries({
+    command: (worker) => worker.lpop(jobs),
+    transaction: (worker) => worker.multi().lpop(jobs).exec(),
+    pipeline: (worker) => spanning(worker.pipeline().lpop(jobs)),
+    "blocking pipeline": (worker) => spanning(worker.pipeline().blpop(jobs, 0)),
+  })) {
+    for (const round of range(4)) {
+      const worker = client.client();
+      await client.rpush(jobs, "job");
+      if (round > 0) await Promise.all([worker.get(jobs + "0"), spanning(worker.pipeline())]);
+      const startedAt = Date.now();
+      const outcome = pop(worker).catch((error) => error);
+      if (round > 1) await (round === 2 ? undefined : new Promise((resolve) => setTimeout(resolve)));
+      await worker.close();
+      const [result, left] = [await outcome, await client.del(jobs)];
+      if (wasTooSlow(result, startedAt)) continue;
+      const expected = left ? "ClosedError" : "the job";
+      same(result instanceof Error ? result.name : "the job", expected, `the result of the ${kind} in round ${round}`);
+    }
+  }
+});
 
 quietScenario("commands", "an aborted blocking pop loses no element", async ({ client, key }) => {
   const jobs = key("jobs");
