@@ -37,7 +37,7 @@
 //! | Support | `call` (handler arguments), `may_write`, `replay`, `host` (the host's services) |
 //! | Test support | `simulation`, `large_values` |
 //!
-//! Commands that need only the keyspace are in [`crate::commands`].
+//! Commands that need only the keyspace are in [`mod@crate::commands`].
 
 mod acl;
 mod admission;

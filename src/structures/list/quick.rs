@@ -57,7 +57,7 @@ impl Node {
         }
     }
 
-    /// Adds an element at one end. Check [`has_space_for`](Self::takes) first.
+    /// Adds an element at one end. Check [`Self::has_space_for`] first.
     #[inline]
     fn push(&mut self, end: End, element: &[u8]) {
         if let Node::Pack(pack) = self {
