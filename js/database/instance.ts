@@ -129,7 +129,7 @@ export class Instance {
   /** What follows a command of an internal session that answered `reply`: the reply as it is in the end. */
   private finish(session: number, reply: Reply | undefined, binary: boolean, now: number): Reply | undefined {
     if (this.persistence !== undefined && this.door.needsStore) {
-      this.persistence.after();
+      this.persistence.after(false, this.door.lastStoreAction);
       // A store that answers at once ends waits for it at once.
       if (reply === undefined && this.persistence.store.synchronous) reply = this.door.late(session, binary);
       this.persistence.checkAcknowledged(session);

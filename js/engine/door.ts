@@ -597,6 +597,11 @@ export class Door {
     return this.words[this.storeStatusAt] !== 0;
   }
 
+  /** {@link storeAction} as the last command left it, or undefined if memory has grown since. It makes no call. */
+  get lastStoreAction(): number | undefined {
+    return this.words[this.storeStatusAt + 2];
+  }
+
   /** The next action for the store, as one of the `ACTION_` constants. */
   storeAction(isReplying: boolean): number {
     return this.guard((exports) => exports.door_store_action(this.address, isReplying ? 1 : 0));

@@ -338,17 +338,34 @@ impl Door {
 #[repr(C)]
 #[derive(Default)]
 pub struct Status {
-    /// 1 if the host must call [`door_store_action`].
+    /// 1 if the host has anything to do or to check.
     needs_host: u32,
     /// One of [`replies`].
     replies: u32,
+    /// The result of [`door_store_action`] for a host that is not about to reply to connections.
+    action: u32,
 }
 
 impl super::Inner {
-    #[inline]
+    #[inline(always)]
     pub(super) fn update_store_status(&mut self) {
-        self.store_status.needs_host = self.engine.persist.needs_host(self.engine.keyspace.now()).into();
+        if self.engine.persist.is_attached() {
+            let action = self.store_action(false);
+            self.store_status.action = action;
+            self.store_status.needs_host = (action != action::NONE || self.engine.persist.needs_checking()).into();
+        }
+    }
+
+    fn store_action(&mut self, is_replying: bool) -> u32 {
         self.update_replies();
+        match self.engine.persist.action(self.engine.keyspace.now(), is_replying) {
+            Action::None => action::NONE,
+            Action::Tick => action::TICK,
+            Action::WriteNow => action::WRITE_NOW,
+            Action::WriteSoon => action::WRITE_SOON,
+            Action::HoldAndWriteSoon => action::HOLD_AND_WRITE_SOON,
+            Action::Flush => action::FLUSH,
+        }
     }
 
     #[inline]
@@ -386,14 +403,5 @@ pub unsafe extern "C" fn door_replies(door: *mut u8) -> u32 {
 /// See [`super::door_request`].
 #[no_mangle]
 pub unsafe extern "C" fn door_store_action(door: *mut u8, is_replying: u32) -> u32 {
-    let inner = unsafe { at(door) };
-    inner.update_replies();
-    match inner.engine.persist.action(inner.engine.keyspace.now(), is_replying != 0) {
-        Action::None => action::NONE,
-        Action::Tick => action::TICK,
-        Action::WriteNow => action::WRITE_NOW,
-        Action::WriteSoon => action::WRITE_SOON,
-        Action::HoldAndWriteSoon => action::HOLD_AND_WRITE_SOON,
-        Action::Flush => action::FLUSH,
-    }
+    unsafe { at(door) }.store_action(is_replying != 0)
 }

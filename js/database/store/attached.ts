@@ -51,9 +51,9 @@ export class AttachedStore {
     store.onEmptied?.((done) => this.#driver.isClosed || this.#empty("deleted", done).catch(ignore));
   }
 
-  /** Must follow every call that may have changed data. `isReplying` says that replies are about to be sent. */
-  after(isReplying = false): void {
-    this.#driver.act(isReplying);
+  /** Must follow every call that may have changed data. See {@link StoreDriver.act}. */
+  after(isReplying = false, action?: number): void {
+    this.#driver.act(isReplying, action);
   }
 
   /** Performs the writes that are due. */

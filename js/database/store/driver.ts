@@ -78,11 +78,14 @@ export class StoreDriver {
     return this.isStopped || this.#owner.closed;
   }
 
-  /** Takes the action that the engine chooses. `isReplying` says that replies to connections are about to be sent. */
-  act(isReplying: boolean): void {
+  /**
+   * Takes the action that the engine chooses, which may be `known` from the command that has just run. `isReplying` says
+   * that replies to connections are about to be sent.
+   */
+  act(isReplying: boolean, known?: number): void {
     if (this.#pending) this.#checkTimeout();
     const { door } = this.#owner;
-    let action = door.storeAction(isReplying);
+    let action = known ?? door.storeAction(isReplying);
     // The timers of a hidden page may fire only once a minute, so there each write leads to the next.
     for (let slices = MAX_HIDDEN_SLICES; action === ACTION_TICK && slices-- && this.#isIdleAndHidden();) {
       door.tick();

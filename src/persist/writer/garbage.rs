@@ -33,7 +33,7 @@ impl Garbage {
     }
 
     /// Whether a deletion is due now.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_due(&self) -> bool {
         self.budget > 0
     }

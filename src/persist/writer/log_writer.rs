@@ -57,7 +57,7 @@ pub(super) struct FrameWrite {
 }
 
 impl FrameWrite {
-    #[inline]
+    #[inline(always)]
     pub(super) fn unsent(&self) -> usize {
         self.frame.bytes.len() - self.sent
     }
@@ -155,19 +155,19 @@ impl Default for LogWriter {
 
 impl LogWriter {
     /// Whether effects are logged.
-    #[inline]
+    #[inline(always)]
     pub fn is_on(&self) -> bool {
         self.buffer.is_some()
     }
 
     /// The number of the last logged effect.
-    #[inline]
+    #[inline(always)]
     pub fn last(&self) -> u64 {
         self.buffer.as_ref().map_or(self.framed, LogBuffer::last)
     }
 
     /// Whether the log is waiting for the snapshot that it begins with.
-    #[inline]
+    #[inline(always)]
     pub(super) fn needs_snapshot(&self) -> bool {
         self.is_on() && !self.is_established
     }
@@ -178,25 +178,25 @@ impl LogWriter {
     }
 
     /// Whether the last write failed.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn has_failed(&self) -> bool {
         self.failure.is_some()
     }
 
     /// Whether a caller waits for an effect that is not durable.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_awaited(&self) -> bool {
         self.requested > self.durable
     }
 
     /// The bytes in the buffer.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn buffered(&self) -> usize {
         self.buffer.as_ref().map_or(0, LogBuffer::len)
     }
 
     /// Whether the buffer or a frame is waiting to be written.
-    #[inline]
+    #[inline(always)]
     pub(super) fn has_unwritten(&self) -> bool {
         self.buffered() > 0 || !self.frames.is_empty()
     }
@@ -289,13 +289,13 @@ impl LogWriter {
     }
 
     /// Starts the sync interval for new effects, unless it is running. Returns whether the buffer should become a frame.
-    #[inline]
+    #[inline(always)]
     pub(super) fn effects_added(&mut self, now: i64) -> bool {
         self.schedule_sync(now);
         self.buffered() >= FULL_BUFFER
     }
 
-    #[inline]
+    #[inline(always)]
     fn schedule_sync(&mut self, now: i64) {
         if self.sync_at == NEVER {
             self.sync_at = now + SYNC_INTERVAL_MS;

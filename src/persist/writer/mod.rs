@@ -87,6 +87,7 @@ pub struct Persistence {
 
 impl Persistence {
     /// Whether there is a store.
+    #[inline(always)]
     pub fn is_attached(&self) -> bool {
         self.store.is_some()
     }
@@ -188,13 +189,13 @@ impl Persistence {
     }
 
     /// Whether the store is dormant, but there is something to log. The next tick begins the log's snapshot.
-    #[inline]
+    #[inline(always)]
     fn is_waking(&self) -> bool {
         self.is_dormant && self.log.has_unwritten()
     }
 
     /// Records that effects were added to the log's buffer.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn effects_added(&mut self, now: i64) {
         // A single buffer would keep doubling while an asynchronous store is busy.
         if self.log.effects_added(now) {

@@ -42,13 +42,13 @@ impl WriteQueue {
         self.step.as_ref()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_idle(&self) -> bool {
         self.step.is_none()
     }
 
     /// The frame that is being written.
-    #[inline]
+    #[inline(always)]
     pub(super) fn frame(&self) -> Option<&FrameWrite> {
         match &self.step {
             Some(Step::Frame(write)) => Some(write),

@@ -110,7 +110,7 @@ impl Quota {
     }
 
     /// Whether a write has exceeded the quota, and the store has not recovered yet.
-    #[inline]
+    #[inline(always)]
     pub fn is_full(&self) -> bool {
         self.full.is_some()
     }
@@ -199,7 +199,7 @@ impl Quota {
 
 impl Persistence {
     /// The log must not compete with a snapshot for space, or overtake the deletion of a failed write.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_log_paused(&self) -> bool {
         self.quota.is_full()
             && (self.quota.is_making_room() || self.snapshots.is_running() || self.garbage.is_deletable())

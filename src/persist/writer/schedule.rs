@@ -45,19 +45,13 @@ impl Persistence {
         }
     }
 
-    /// Whether the host has any reason to look at the store after a command. This runs after every command.
-    #[inline]
-    pub fn needs_host(&self, now: i64) -> bool {
-        self.store.is_some()
-            && (self.has_write(now)
-                || self.replies() != Replies::Free
-                || self.needs_ticks()
-                || self.is_urgent()
-                || self.is_waking()
-                || self.log.has_failed())
+    /// Whether the host must check for a failed or stalled write after a command, even if there is no action.
+    pub fn needs_checking(&self) -> bool {
+        self.replies() != Replies::Free || self.is_urgent() || self.is_waking() || self.log.has_failed()
     }
 
     /// Whether a write is due, or a read that must precede one.
+    #[inline(always)]
     fn has_write(&self, now: i64) -> bool {
         self.queue.has_more()
             || self.needs_driving()
@@ -75,11 +69,13 @@ impl Persistence {
     }
 
     /// Whether a caller is waiting for the store.
+    #[inline(always)]
     fn is_awaited(&self) -> bool {
         self.snapshots.is_awaited || self.log.is_awaited() || self.is_driven()
     }
 
     /// Whether writes must not wait for the end of the host's task, because a caller waits or the log takes much memory.
+    #[inline(always)]
     fn is_urgent(&self) -> bool {
         self.is_awaited() || self.log.buffered() >= LARGE_BUFFER || !self.log.frames.is_empty()
     }

@@ -95,23 +95,23 @@ impl Snapshotter {
         self.running.as_ref().map(|running| running.reason)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_running(&self) -> bool {
         self.running.is_some()
     }
 
     /// Whether a snapshot is running or queued.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_pending(&self) -> bool {
         self.is_running() || self.queued.is_some()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn plan(&self) -> Option<&Plan> {
         self.running.as_ref().map(|running| &running.plan)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn phase(&self) -> Option<Phase> {
         self.running.as_ref().map(|running| running.phase)
     }
