@@ -42,6 +42,7 @@ const TIERS = {
     "cloudflare/object-rdb.test.mjs",
     "deno/denokv.test.mjs",
     "deno/shared-costs-large.test.mjs",
+    "js/run-oracle.mjs",
     "memory/endurance.test.mjs",
     "packaging/examples.test.mjs",
     "playground/keyboard.test.mjs",
