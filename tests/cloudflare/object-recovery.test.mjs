@@ -353,6 +353,18 @@ test("the map alone, restored to a time before a resize, refuses to reshard unti
   assert.deepEqual(await cache.mget(KEYS), all("new"));
 });
 
+test("a restored map reshards although its stored alarm has already run", async () => {
+  const cache = await filledCluster("overdue");
+  await resize(cache, 4);
+  // The map keeps an alarm for seven seconds after its last move, in case it is evicted.
+  const point = await bookmark();
+  const alarmHasRunAt = Date.now() + 8_000;
+  await until(() => Date.now() > alarmHasRunAt);
+  await restore(point, ...objectsOf("overdue"));
+  await resize(cache, 2);
+  assert.deepEqual(await cache.mget(KEYS), all("old"));
+});
+
 test("the map alone, restored to a time during a resize, reports why its moves cannot finish", async () => {
   const cache = await filledCluster("stuck");
   const point = await bookmarkDuringResize(cache);

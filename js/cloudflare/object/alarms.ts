@@ -133,6 +133,18 @@ export class Alarms {
   }
 
   /**
+   * Like {@link requestBy}, for work that no later request would trigger. An overdue alarm of Cachelet's own is not relied
+   * on, because restored storage can name one that has already run.
+   */
+  ensureBy(at: number): void {
+    if (!this.#invocation && this.#realAt < Math.min(Date.now(), this.#applicationAt)) {
+      this.#internalAt = Infinity;
+      at = Math.min(at, Date.now());
+    }
+    this.requestBy(at);
+  }
+
+  /**
    * Must be called after `deleteAll()`, which deletes the row. The compatibility date decides whether it also deletes
    * the alarm.
    */

@@ -266,7 +266,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         },
         run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
         answer: asBytesOrStream,
-        ringBy: (at) => this.#alarms.requestBy(at),
+        ringBy: (at) => this.#alarms.ensureBy(at),
       },
       membership,
     ));
