@@ -12,7 +12,7 @@ import { listen } from "./listen.js";
 import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { isRepeatable, mayWrite } from "./traits.js";
+import { mayWrite } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
 import { atMost } from "./watchdog.js";
 
@@ -147,8 +147,8 @@ export class SessionExecutor implements SessionBackend {
     } catch (error) {
       // A ClosedError would say that nothing has run.
       const isPartial =
-        error instanceof ClosedError &&
-        (error.cause === undefined ? !commands.slice(0, done.length).every(isRepeatable) : done.length > 0);
+        outlastsClose(error, commands.slice(0, done.length)) ||
+        (error instanceof ClosedError && error.cause !== undefined && done.length > 0);
       throw isPartial ? new InterruptedError(name, error) : error;
     }
   }

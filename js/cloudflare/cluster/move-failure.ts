@@ -2,10 +2,9 @@
 //
 // RPC preserves only an error's message, so the message carries a code. A result value is not an option: the map of an
 // earlier release would take it for an attempt number and commit the move.
+import { messageOf } from "../../database/store/errors.js";
 
 const CODE = "MOVEFAILED ";
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** The error for an engine that cannot export or import a batch. */
 export function moveFailure(shard: number, step: "export" | "import", cause: unknown): Error {

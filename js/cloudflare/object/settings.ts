@@ -2,6 +2,7 @@
 //
 // The engine reports each change before it replies, so the row is committed with the turn's other writes, and other
 // commands pay nothing. A row also records the class's value at that time. Once that differs, the class wins.
+import { messageOf } from "../../database/store/errors.js";
 import type { Door } from "../../engine/door.js";
 import { warnOnce } from "../../errors/options.js";
 import { encode } from "../../resp/text.js";
@@ -11,8 +12,6 @@ type Config = Readonly<Record<string, string | number>>;
 
 const DEFAULT_USER = "default";
 const INITIAL_DEFAULT_USER = "on nopass ~* &* +@all";
-
-const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
 /** A change that the engine reports. The value of a deleted user is empty, and so are those of a credential. */
 interface Change {

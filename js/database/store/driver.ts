@@ -218,8 +218,9 @@ export class StoreDriver {
   #report(error: unknown): void {
     this.error = error;
     if (error === undefined) return this.#owner.door.wrote(undefined, false);
-    if (isOverQuota(error)) this.quotaError = error;
-    this.#owner.door.wrote(messageOf(error), isOverQuota(error));
+    const isFull = isOverQuota(error);
+    if (isFull) this.quotaError = error;
+    this.#owner.door.wrote(messageOf(error), isFull);
     this.#owner.reap();
   }
 
