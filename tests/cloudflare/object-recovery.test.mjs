@@ -215,6 +215,32 @@ test("one shard, restored to a time during a resize, follows the finished layout
   assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("newest"), KEYS.length]);
 });
 
+test("shards that are restored while slots are moving keep the writes that follow", async () => {
+  const cache = await filledCluster("busy");
+  const point = await bookmark();
+  await runtime.pauseMoves(true);
+  await cache.reshard(4);
+  await restore(point, "busy:0");
+  await fill(cache, "new");
+  await runtime.pauseMoves(false);
+  await restore(point, "busy:1", "busy:2");
+  await fill(remote("cluster", "busy", { isolate: "busy" }), "newest");
+  await idle(cache);
+  assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("newest"), KEYS.length]);
+});
+
+test("a shard that is restored while the map is deleted follows the other shards, and the map is rebuilt", async () => {
+  const empty = await bookmark();
+  const cache = await filledCluster("mapless");
+  const point = await bookmark();
+  await resize(cache, 4);
+  await restore(empty, "mapless:map");
+  await restore(point, "mapless:0");
+  await fill(remote("cluster", "mapless", { isolate: "mapless" }), "new");
+  await resize(cache, 3);
+  assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("new"), KEYS.length]);
+});
+
 test("a shard asks the map once per wake, and runs nothing while the map is unavailable", async () => {
   const { cache, stranger } = await withRestoredGiver("down");
   for (const [failure, calls] of [

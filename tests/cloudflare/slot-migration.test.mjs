@@ -1,13 +1,22 @@
 // Simulates slot migration with the real map and shard code. Messages are lost, late or duplicated, objects restart and
 // lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, an idle
-// map loses its storage, and one shard is restored to an earlier time. Clients write and read back throughout.
+// map loses its storage, and shards are restored to earlier times. Clients write and read back throughout.
 // A seed replays exactly: `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
 import assert from "node:assert/strict";
 import { recoverTable } from "../../dist/cloudflare/cluster/map-recovery.js";
-import { committed, ownersOf, planned, rangesOf, SLOTS, initialTable } from "../../dist/cloudflare/cluster/table.js";
+import {
+  committed,
+  isWithin,
+  ownersOf,
+  planned,
+  rangesOf,
+  SLOTS,
+  initialTable,
+} from "../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./slot-migration/cluster.mjs";
 import { left } from "./slot-migration/engine.mjs";
 import { replicaScenarios } from "./slot-migration/replica.mjs";
+import { restoreScenarios } from "./slot-migration/restores.mjs";
 import { migrationScenarios } from "./slot-migration/scenarios.mjs";
 import { call, randomOf, World } from "./slot-migration/world.mjs";
 
@@ -83,11 +92,14 @@ async function play(seed) {
     const { table, nextMove } = map.disk.state;
     map.end();
     map.disk.state = undefined;
+    // An empty shard beside an empty map is a new cluster.
+    const used = bookmarks.filter(({ disk }) => disk.state);
+    if (used.length > 0 && world.chance(0.5)) await restoreOneShard(table, used);
     const tableOf = async (index) =>
       (await call(world, undefined, shard(index), (works) => works.request(-1, keys[0], 0))).table;
     let recovered;
     void (async () => {
-      while (!recovered) recovered = await recoverTable(tableOf).catch(() => undefined);
+      while (!recovered) recovered = await recoverTable(map.get().works.table(born), tableOf).catch(() => undefined);
     })();
     assert.ok(await world.run(() => recovered, 600_000), "the table is not recovered");
     assert.deepEqual(recovered.runs, table.runs);
@@ -100,10 +112,12 @@ async function play(seed) {
   const bookmarks = [];
   const restored = new Set();
   const copyOf = ({ state, keys }) => ({ state, keys: new Map(keys) });
-  async function restoreOneShard() {
-    const { index, disk } = bookmarks[world.upTo(bookmarks.length)];
-    const owners = ownersOf(map.disk.state.table);
-    for (const key of keys) if (owners[slotOf(key)] === index) undone.set(key, model.latest.get(key) ?? 0);
+  async function restoreOneShard(table, choices = bookmarks) {
+    const { index, disk } = choices[world.upTo(choices.length)];
+    const owners = ownersOf(table);
+    const incoming = table.moves.filter(({ to }) => to === index).flatMap(({ ranges }) => ranges);
+    const isAffected = (slot) => owners[slot] === index || isWithin([[slot, slot]], incoming);
+    for (const key of keys) if (isAffected(slotOf(key))) undone.set(key, model.latest.get(key) ?? 0);
     shard(index).end();
     shard(index).disk = copyOf(disk);
     restored.add(index);
@@ -112,6 +126,7 @@ async function play(seed) {
   }
 
   let rollbacks = 0;
+  const restoresDuringMoves = world.chance(0.3);
   for (let change = 0; change < 4; change++) {
     const size = 1 + world.upTo(7);
     // Whatever has failed before, a resharding succeeds once the engines accept it.
@@ -138,6 +153,8 @@ async function play(seed) {
         const places = [map, ...shards.filter(Boolean)];
         places[world.upTo(places.length)].end();
       }
+      if (restoresDuringMoves && map.disk.state && world.chance(0.1))
+        await restoreOneShard(map.get().works.table(born));
     }
     const isPatient = isLast || world.chance(0.7);
     assert.ok(
@@ -147,9 +164,9 @@ async function play(seed) {
     if (isPatient && map.get().works.failure) rollbacks++;
     const { table } = map.disk.state;
     if (!isPatient || isLast || table.epoch === 0 || table.moves.length > 0) continue;
-    // Only the map can tell a restored shard that it is behind, so the map must survive.
+    // Some shard must still know the current table when the map is deleted.
     if (restored.size === 0 && world.chance(0.15)) await deleteAndRebuildMap();
-    else if (world.chance(0.3)) await restoreOneShard();
+    else if (world.chance(0.3)) await restoreOneShard(table);
   }
   assert.equal(map.get().works.failure, undefined);
   isOver = true;
@@ -218,7 +235,7 @@ function plans() {
   }
 }
 
-const scenarios = { ...migrationScenarios, ...replicaScenarios };
+const scenarios = { ...migrationScenarios, ...restoreScenarios, ...replicaScenarios };
 
 plans();
 for (const [name, scenario] of Object.entries(scenarios)) {

@@ -13,7 +13,8 @@
 //
 // If a hold lasts too long, or A restarts during one, A asks the map to withdraw the attempt, which is called fencing.
 // The map replies with its table. Either B already owns R, or no delayed message can commit that attempt, so A can
-// safely accept writes again.
+// safely accept writes again. Point-in-time recovery can make A forget a hold, so A also withdraws all earlier attempts
+// whenever it wakes.
 //
 // If an engine refuses a move several times, the map plans moves back to the layout from before the resharding. If one
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
@@ -75,6 +76,13 @@ export interface MapState {
   readonly backoff?: Backoff | undefined;
 }
 
+/** Identifies a shard that has woken. */
+export interface Wake {
+  readonly shard: number;
+  /** The lowest attempt number that it may use from now on. */
+  readonly firstAttempt: number;
+}
+
 /** The calls that the map makes to a shard. */
 export interface ShardCalls {
   /**
@@ -118,9 +126,10 @@ export class ClusterMap {
 
   /** Returns the table. If the cluster does not exist yet, creates it with these options. */
   table(shards: number, ratelimitPrefix?: string): SlotTable {
-    if (!this.#state)
-      this.#save({ table: initialTable(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
-    return this.#state!.table;
+    if (this.#state) return this.#state.table;
+    const table = { ...initialTable(checkShards(shards), ratelimitPrefix), createdAt: this.#host.now() };
+    this.#save({ table, nextMove: 1, floors: {}, behind: {} });
+    return table;
   }
 
   /** Replaces the state of a map whose storage was deleted. `recovered` has no moves. */
@@ -195,6 +204,15 @@ export class ClusterMap {
       this.#save({ ...state, floors: { ...state.floors, [move]: attempt + 1 } });
     }
     return state.table;
+  }
+
+  /** Withdraws every attempt that a shard made before it woke. */
+  fenceBefore({ shard, firstAttempt }: Wake): void {
+    const state = this.#state;
+    const open = state?.table.moves.filter(({ id, from }) => from === shard && (state.floors[id] ?? 0) < firstAttempt);
+    if (!state || !open?.length) return;
+    const raised = Object.fromEntries(open.map(({ id }) => [id, firstAttempt]));
+    this.#save({ ...state, floors: { ...state.floors, ...raised } });
   }
 
   /** Assigns a move's slots to their new owner, unless the move was cancelled or the attempt withdrawn. */

@@ -16,7 +16,7 @@ import { ReplyError } from "../../errors/index.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { asRpcReplies } from "../object/replies.js";
 import type { RpcReplies } from "../rpc.js";
-import { ClusterMap, type MapState } from "./map.js";
+import { ClusterMap, type MapState, type Wake } from "./map.js";
 import { recoverTable } from "./map-recovery.js";
 import { decoded, withOwnKeys } from "./own-keys.js";
 import {
@@ -231,10 +231,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
         load: () => this.#stored.shard,
         save: (shard) => this.#save({ shard }),
         map: {
-          table: () => map().cacheletCluster(cluster, "table"),
+          table: (wake) => map().cacheletCluster(cluster, "table", wake),
           fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
         },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
+        storedTable: (shard) => this.#stubOf(shard).cacheletCluster(cluster, "storedTable"),
         random: () => crypto.randomUUID(),
       },
       first,
@@ -269,7 +270,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (this.#shard) return this.#shard;
     if (table) return (this.#shard = this.#makeShard({ index, table }));
     return (this.#creatingShard ??= this.#stubOf("map")
-      .cacheletCluster(this.#cluster, "table")
+      .cacheletCluster(this.#cluster, "table", { shard: index, firstAttempt: Date.now() })
       .then((table) => (this.#shard ??= this.#makeShard({ index, table }, true)))
       .finally(() => (this.#creatingShard = undefined)));
   }
@@ -449,14 +450,22 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
-    const batch = (await this.#forPeer(index, table)).give(table, pull);
+    const shard = await this.#asShard(index, table);
+    await this.#tableCheck!.beforeExporting(table.epoch);
+    const batch = shard.give(table, pull);
     return batch?.attempt === undefined
       ? batch
       : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
   }
 
-  async table(): Promise<SlotTable> {
-    return this.#asMap().table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
+  async table(wake?: Wake): Promise<SlotTable> {
+    const map = this.#asMap();
+    if (wake) map.fenceBefore(wake);
+    return map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
+  }
+
+  async storedTable(): Promise<SlotTable | undefined> {
+    return this.#shard?.table;
   }
 
   async fence(move: number, attempt: number): Promise<SlotTable> {
@@ -477,16 +486,16 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   /** The moves of a map that is behind its shards would never end, or would discard keys. */
   async #checkMap(map: ClusterMap): Promise<void> {
-    const epoch = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix).epoch;
+    const own = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
     // A map whose storage was deleted starts again at epoch 0.
-    if (epoch() === 0) {
-      const table = await recoverTable((shard) => this.#tableOf(shard));
+    if (own().epoch === 0) {
+      const table = await recoverTable(own(), (shard) => this.#tableOf(shard));
       if (table) map.rebuild(table);
       return;
     }
     // Shard 0 takes part in nearly every resharding. If it is unreachable, the moves report that and are retried.
     const known = await this.#tableOf(0).catch(() => undefined);
-    if (known && known.epoch > epoch())
+    if (known && known.epoch > own().epoch)
       throw new ReplyError(
         "ERR cannot reshard: this cluster's map object was restored without its shards. Undo that restore",
       );

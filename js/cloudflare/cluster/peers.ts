@@ -2,7 +2,7 @@
 import { ReplyError } from "../../errors/index.js";
 import type { Arg } from "../../resp/codec.js";
 import { type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
-import type { ReshardFailure } from "./map.js";
+import type { ReshardFailure, Wake } from "./map.js";
 import type { Region } from "./regions.js";
 import type { Position, Update } from "./replica.js";
 import type { Batch, Pull } from "./shard.js";
@@ -82,7 +82,9 @@ export interface MemberCalls {
   learn(index: number, table: SlotTable): Promise<boolean>;
   take(index: number, table: SlotTable, move: number): Promise<number | undefined>;
   pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
-  table(): Promise<SlotTable>;
+  /** Maps of earlier releases ignore `wake`. */
+  table(wake?: Wake): Promise<SlotTable>;
+  storedTable(): Promise<SlotTable | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
   progress(): Promise<Progress>;

@@ -1,8 +1,10 @@
 // The state machine of one shard. It routes by its own copy of the slot table, exports slots to other shards and
 // imports slots from them. map.ts lists the steps of a move.
 import { ExportProgress } from "./export-progress.js";
+import type { Wake } from "./map.js";
+import { newestTable } from "./map-recovery.js";
 import { moveFailure, moveFailureReason } from "./move-failure.js";
-import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
+import { changesSlots, CONFIRM_AFTER_MS, isMapBehind, mayReturnTo, type Provisional } from "./provisional.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
 
 interface Hold {
@@ -17,8 +19,10 @@ interface Taking {
   readonly source: string;
   /** The number of stored batches. */
   readonly batches: number;
-  /** The keys have never been complete, so the map cannot have committed them. Earlier releases omit it. */
+  /** The keys are incomplete, and the map cannot commit them. Earlier releases omit it. */
   readonly isPartial?: true;
+  /** The attempt that the keys completed. */
+  readonly attempt?: number;
 }
 
 /** The stored state of a shard. */
@@ -32,7 +36,7 @@ export interface ShardState {
    * commit.
    */
   readonly held?: Hold;
-  /** The number of the next attempt. Numbers are never reused. */
+  /** The lowest number for the next attempt. */
   readonly attempt: number;
   /** Set if the shard stores only keys that it owns or is importing. */
   readonly isClean?: true;
@@ -102,7 +106,8 @@ export interface ShardHost {
    */
   save(state: ShardState): void;
   map: {
-    table(): Promise<SlotTable>;
+    /** Withdraws the shard's attempts from before its wake, and returns the table. */
+    table(wake: Wake): Promise<SlotTable>;
     /** Withdraws an attempt, and returns the table. */
     fence(move: number, attempt: number): Promise<SlotTable>;
   };
@@ -111,6 +116,8 @@ export interface ShardHost {
    * new export yet.
    */
   pull(shard: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
+  /** Returns the table that another shard has stored, if any. That shard answers without calling any object. */
+  storedTable(shard: number): Promise<SlotTable | undefined>;
   /** Waits, which lets other requests run. */
   pause(milliseconds: number): Promise<void>;
   random(): string;
@@ -147,6 +154,9 @@ interface ActiveExport {
 export class Shard {
   readonly #host: ShardHost;
   #state: ShardState;
+  readonly #wake: Wake;
+  /** Slots cannot move while the map is behind, so the other shards are asked only once. */
+  #hasAskedShards = false;
   #export: ActiveExport | undefined;
   /** Counts exported batches. A hold lasts as long as this number rises. */
   #batchesExported = 0;
@@ -166,10 +176,13 @@ export class Shard {
     this.#state = known ?? {
       ...first!,
       // The storage may be empty because it was restored to a time before this shard existed.
-      ...(first!.table.epoch > 0 ? { provisional: { epoch: -1, ranges: [], since: host.now() } } : {}),
+      ...(first!.table.epoch > 0
+        ? { provisional: { epoch: -1, createdAt: first!.table.createdAt, ranges: [], since: host.now() } }
+        : {}),
       attempt: 1,
       isClean: true,
     };
+    this.#wake = { shard: this.index, firstAttempt: this.#nextAttempt() };
     if (!known) host.save(this.#state);
     this.#serve();
     const { held } = this.#state;
@@ -221,7 +234,12 @@ export class Shard {
   /** Fetches the map's table, follows it if possible, and returns it. */
   async checkTable(): Promise<SlotTable> {
     const before = this.table;
-    const table = await this.#host.map.table();
+    const confirmed = this.#state.provisional ?? before;
+    const table = await this.#host.map.table(this.#wake);
+    if (isMapBehind(table, confirmed)) {
+      await this.#askShards(table);
+      return table;
+    }
     this.#adoptProvisionally(table);
     const { provisional, index } = this.#state;
     // If the shard's table has changed meanwhile, the reply may simply be out of date.
@@ -234,6 +252,22 @@ export class Shard {
       this.learn(table).catch(() => {});
     }
     return table;
+  }
+
+  /** Follows the other shards, because this one may have been restored and the map does not know where the slots are. */
+  async #askShards(ofMap: SlotTable): Promise<void> {
+    if (this.#hasAskedShards) return;
+    const tableOf = async (shard: number) => (shard === this.index ? undefined : this.#host.storedTable(shard));
+    this.#adoptProvisionally(await newestTable(this.table, tableOf));
+    this.#hasAskedShards = true;
+    // The cluster has never been resized, so the new map is as good as the deleted one.
+    if (this.table.epoch === 0 && String(ofMap.runs) === String(this.table.runs))
+      this.#save({ table: { ...this.table, createdAt: ofMap.createdAt } });
+  }
+
+  /** Attempt numbers must never be reused. A restore turns the stored counter back, so they also follow the clock. */
+  #nextAttempt(): number {
+    return Math.max(this.#state.attempt, this.#host.now());
   }
 
   #move(id: number): Move | undefined {
@@ -273,7 +307,8 @@ export class Shard {
   #adoptProvisionally(table: SlotTable): void {
     const { provisional, table: current, index } = this.#state;
     if (table.epoch <= current.epoch) return;
-    const confirmed = provisional ?? { epoch: current.epoch, ranges: rangesOf(current, index) };
+    const { epoch, createdAt } = current;
+    const confirmed = provisional ?? { epoch, createdAt, ranges: rangesOf(current, index) };
     this.#switchTo(table, { ...confirmed, since: this.#host.now() });
   }
 
@@ -376,7 +411,8 @@ export class Shard {
   #nextBatch(active: ActiveExport): Batch {
     const { bytes, left, wasted } = this.#host.slots.pull();
     const { held } = this.#state;
-    this.#batchesExported++;
+    // A target that pulls again after a complete export shows that the map has not committed it, so the hold must expire.
+    if (!held || active.last?.attempt !== held.attempt) this.#batchesExported++;
     active.progress.record(left, wasted);
     return (active.last = {
       source: active.source,
@@ -389,7 +425,7 @@ export class Shard {
   }
 
   #hold(move: Move): void {
-    const held = { move: move.id, attempt: this.#state.attempt };
+    const held = { move: move.id, attempt: this.#nextAttempt() };
     this.#save({ held, attempt: held.attempt + 1 });
     this.#host.slots.hold(move.ranges);
     void this.#targetIdle(() => this.#isCurrent(held), HOLD_IDLE_CHECKS, HOLD_CHECK_MS).then(() => this.#settle(held));
@@ -446,7 +482,8 @@ export class Shard {
       return await this.#pullBatches(move);
     } catch (error) {
       // A source of an earlier release would continue its export without the key that it failed to send.
-      if (moveFailureReason(error) !== undefined && this.#state.taking?.move === move.id) this.#invalidateImport(move);
+      if (moveFailureReason(error) !== undefined && this.#state.taking?.move === move.id)
+        this.#invalidateImport(move, this.#state.taking);
       throw error;
     }
   }
@@ -455,8 +492,8 @@ export class Shard {
    * Makes the next pull start a new export. The imported keys stay until that export begins or the move is cancelled,
    * because the map may be about to commit an attempt that an earlier `take` reported.
    */
-  #invalidateImport(move: Move): void {
-    this.#save({ taking: { ...(this.#state.taking ?? { isPartial: true }), move: move.id, source: "", batches: 0 } });
+  #invalidateImport(move: Move, earlier: Taking | undefined): void {
+    this.#save({ taking: { ...(earlier ?? { isPartial: true }), move: move.id, source: "", batches: 0 } });
   }
 
   async #discardImport(): Promise<void> {
@@ -500,7 +537,9 @@ export class Shard {
   /** Applies and stores a batch. Returns false if the import was cancelled meanwhile. */
   async #apply(move: Move, { source, number, bytes, attempt }: Batch): Promise<boolean> {
     // Until the whole batch is stored, any error or restart must lead to a new export instead of the same batch.
-    this.#invalidateImport(move);
+    // Any batch outside the attempt that completed the keys shows that the source has withdrawn that attempt.
+    const earlier = this.#state.taking;
+    this.#invalidateImport(move, attempt !== undefined && attempt === earlier?.attempt ? earlier : undefined);
     const { taking } = this.#state;
     try {
       this.#host.slots.take(move.ranges, bytes);
@@ -510,7 +549,7 @@ export class Shard {
     }
     if (this.#state.taking !== taking) return false;
     const stored = { move: move.id, source, batches: number };
-    this.#save({ taking: attempt === undefined ? { ...taking, ...stored } : stored });
+    this.#save({ taking: attempt === undefined ? { ...taking, ...stored } : { ...stored, attempt } });
     return true;
   }
 }

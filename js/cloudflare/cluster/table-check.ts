@@ -52,6 +52,14 @@ export class TableCheck {
     return this.#shard.isProvisional && epoch < this.#shard.table.epoch ? this.#check() : undefined;
   }
 
+  /**
+   * The same for a pull. A new export makes the target delete its keys, so the attempts that a restored source has
+   * forgotten must be withdrawn first.
+   */
+  beforeExporting(epoch: number): Promise<void> | undefined {
+    return this.#checkedAt === undefined ? this.#check() : this.beforePeerCall(epoch);
+  }
+
   #check(): Promise<void> {
     return (this.#pending ??= this.#askMap().finally(() => (this.#pending = undefined)));
   }

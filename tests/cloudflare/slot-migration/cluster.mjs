@@ -72,22 +72,29 @@ export function simulatedCluster(world, born, shapes) {
         ...hostOf(object),
         slots,
         map: {
-          table: () => call(world, object, map, (works) => works.table(born)),
+          table: (wake) => call(world, object, map, (works) => (works.fenceBefore(wake), works.table(born))),
           fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)),
         },
-        pull: (other, table, pull) =>
-          call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
+        storedTable: (other) => call(world, object, shard(other), (works) => works.storedTable()),
+        pull: (other, table, pull) => call(world, object, shard(other), (works) => works.give(table, pull)),
       };
       let works = object.state && new Shard(host);
       let check;
+      const tableCheck = () => (check ??= new TableCheck(works, host, false));
       return {
+        async give(table, pull) {
+          works ??= new Shard(host, { index, table });
+          await tableCheck().beforeExporting(table.epoch);
+          return works.give(table, pull);
+        },
         shard: (table, index) => (works ??= new Shard(host, { index, table })),
+        storedTable: () => works?.table,
         async request(epoch, key, value) {
           if (!works) {
-            const table = await host.map.table();
+            const table = await host.map.table({ shard: index, firstAttempt: world.now });
             works ??= new Shard(host, { index, table });
           }
-          await (check ??= new TableCheck(works, host, false)).beforeServing(epoch);
+          await tableCheck().beforeServing(epoch);
           await works.meet(epoch);
           let reply = world.chance(0.3) ? await slots.runInSession(key, value) : slots.run(key, value);
           while (reply === "HELD") {

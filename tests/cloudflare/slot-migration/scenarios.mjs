@@ -4,10 +4,10 @@ import { ownersOf, SLOTS, initialTable } from "../../../dist/cloudflare/cluster/
 import { simulatedCluster } from "./cluster.mjs";
 import { World } from "./world.mjs";
 
-const HOUR = 3_600_000;
+export const HOUR = 3_600_000;
 
 /** A cluster with one key per `[slot, parts]`, named k0, k1 and so on. Each batch carries one part. */
-function prepared(born, ...keys) {
+export function prepared(born, ...keys) {
   const world = new World(1);
   world.isUnreliable = false;
   const shapes = new Map(keys.map(([slot, parts], index) => [`k${index}`, { slot, parts }]));
@@ -105,19 +105,6 @@ export const migrationScenarios = {
     };
     start(2);
     assert.equal((await finish()).failure, undefined);
-  },
-
-  async "a target that is restored to the middle of an import does not serve a truncated key"() {
-    const { world, model, shard, start, finish } = prepared(1, [LAST, 10]);
-    start(2);
-    await world.run(() => shard(1).disk.keys.get("k0")?.length === 3, HOUR);
-    const bookmark = structuredClone(shard(1).disk);
-    await finish();
-    shard(1).end();
-    shard(1).disk = bookmark;
-    const reading = shard(1).get().works.request(-1, "k0", 0);
-    await world.run(() => false, 1_000);
-    assert.deepEqual([(await reading).reply, model.problems], [0, []]);
   },
 
   async "a shrink that does not fit restores the previous layout, and can be repeated"() {

@@ -1,0 +1,156 @@
+// Fixed scenarios in which point-in-time recovery replaces the storage of one shard.
+import assert from "node:assert/strict";
+import { SLOTS } from "../../../dist/cloudflare/cluster/table.js";
+import { HOUR, prepared } from "./scenarios.mjs";
+
+const LAST = SLOTS - 1;
+
+function restore(place, bookmark) {
+  place.end();
+  place.disk = structuredClone(bookmark);
+}
+
+/** Sends a command for k0 to one shard, as a client without a table does. It is a read if `value` is 0. */
+async function ask({ world, shard }, index, value) {
+  let outcome;
+  shard(index)
+    .get()
+    .works.request(-1, "k0", value)
+    .then(
+      ({ reply }) => (outcome = reply),
+      (error) => (outcome = error.message),
+    );
+  assert.ok(await world.run(() => outcome !== undefined, HOUR));
+  return outcome;
+}
+
+/** Grows a cluster of one shard, and then deletes its map and restores that shard to the time before. */
+async function restoredWithoutMap({ createsMapFirst }) {
+  const cluster = prepared(1, [LAST, 1]);
+  const { world, map, shard, start, finish } = cluster;
+  await ask(cluster, 0, 1);
+  await world.run(() => false, 100);
+  const bookmark = structuredClone(shard(0).disk);
+  start(2);
+  await finish();
+  restore(map, { state: undefined, keys: new Map() });
+  if (createsMapFirst) map.get().works.table(1);
+  restore(shard(0), bookmark);
+  return cluster;
+}
+
+export const restoreScenarios = {
+  async "a target that is restored to the middle of an import does not serve a truncated key"() {
+    const cluster = prepared(1, [LAST, 10]);
+    const { world, model, shard, start, finish } = cluster;
+    start(2);
+    await world.run(() => shard(1).disk.keys.get("k0")?.length === 3, HOUR);
+    const bookmark = structuredClone(shard(1).disk);
+    await finish();
+    restore(shard(1), bookmark);
+    assert.deepEqual([await ask(cluster, 1, 0), model.problems], [0, []]);
+  },
+
+  async "a source that is restored just before its move is committed keeps its next write"() {
+    const cluster = prepared(1, [LAST, 4]);
+    const { world, hooks, shard, start, finish } = cluster;
+    await ask(cluster, 0, 1);
+    await world.run(() => false, 100);
+    const bookmark = structuredClone(shard(0).disk);
+    let commit;
+    hooks.beforeCommit = () => new Promise((resolve) => (commit = resolve));
+    start(2);
+    await world.run(() => commit, HOUR);
+    hooks.beforeCommit = undefined;
+    restore(shard(0), bookmark);
+    assert.equal(await ask(cluster, 0, 2), 2);
+    commit();
+    await finish();
+  },
+
+  async "a late take does not replace a complete import with the keys of a restored source"() {
+    const { world, model, hooks, shard, start, finish } = prepared(1, [LAST, 10]);
+    start(2);
+    await world.run(() => shard(0).disk.state, HOUR);
+    const bookmark = structuredClone(shard(0).disk);
+    hooks.beforeCommit = async (takeAgain) => {
+      hooks.beforeCommit = undefined;
+      restore(shard(0), bookmark);
+      void takeAgain().catch(() => {});
+      await new Promise((resolve) => (model.onBatch = resolve));
+      await world.sleep(60);
+    };
+    await finish();
+  },
+
+  async "a target that is restored to the time after a withdrawn attempt does not serve a truncated key"() {
+    const cluster = prepared(1, [LAST, 10]);
+    const { world, model, hooks, shard, start, finish } = cluster;
+    hooks.beforeCommit = async () => {
+      hooks.beforeCommit = undefined;
+      await world.sleep(3_000);
+      await shard(0).get().works.request(-1, "k0", 2);
+    };
+    start(2);
+    await world.run(() => String(shard(1).disk.keys.get("k0")) === "2,2,2", HOUR);
+    const bookmark = structuredClone(shard(1).disk);
+    await finish();
+    restore(shard(1), bookmark);
+    assert.deepEqual([await ask(cluster, 1, 0), model.problems], [0, []]);
+  },
+
+  async "a source that is restored after the map has withdrawn an attempt finishes its move"() {
+    const { world, map, model, shard, start, finish } = prepared(1, [LAST, 5]);
+    start(2);
+    await world.run(() => shard(0).disk.state, HOUR);
+    const bookmark = structuredClone(shard(0).disk);
+    await world.run(() => model.holds > 0, HOUR);
+    shard(1).isDown = true;
+    shard(1).end();
+    await world.run(() => Object.keys(map.disk.state.floors).length > 0, HOUR);
+    restore(shard(0), bookmark);
+    shard(1).isDown = false;
+    await finish();
+  },
+
+  async "a source whose clock has gone back finishes its move"() {
+    const { world, map, start, finish } = prepared(1, [LAST, 5]);
+    start(2);
+    map.get().works.fence(1, world.now + 20_000);
+    await finish();
+  },
+
+  async "a shard that is restored while the map is deleted redirects writes to its former slots"() {
+    for (const createsMapFirst of [false, true]) {
+      const cluster = await restoredWithoutMap({ createsMapFirst });
+      // The second time, the shard checks its provisional table again.
+      for (const _ of [1, 2]) {
+        assert.equal(await ask(cluster, 0, 2), "MOVED");
+        await cluster.world.run(() => false, 2_000);
+      }
+    }
+  },
+
+  async "such a shard serves nothing until the other shards have answered"() {
+    const cluster = await restoredWithoutMap({ createsMapFirst: false });
+    cluster.shard(1).isDown = true;
+    assert.match(await ask(cluster, 0, 2), /^CLUSTERDOWN/);
+    cluster.shard(1).isDown = false;
+    assert.equal(await ask(cluster, 0, 2), "MOVED");
+  },
+
+  async "a shard that is restored while the map is at an even earlier time follows the other shards"() {
+    const cluster = prepared(1, [SLOTS / 2 - 1, 1]);
+    const { map, shard, start, finish } = cluster;
+    await ask(cluster, 0, 1);
+    const early = structuredClone(map.disk);
+    start(2);
+    await finish();
+    const bookmark = structuredClone(shard(0).disk);
+    start(3);
+    await finish();
+    restore(map, early);
+    restore(shard(0), bookmark);
+    assert.equal(await ask(cluster, 0, 2), "MOVED");
+  },
+};
