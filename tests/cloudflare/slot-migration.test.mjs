@@ -81,6 +81,8 @@ async function play(seed) {
       const read = await command(key, 0);
       if (read !== undefined) check(read, "reading");
     }
+    // The owner may have been restored since the last read, and deletes a partial import only when it wakes.
+    while ((await command(key, 0)) === undefined);
     return { key, done, tried };
   });
   const mapped = (work) => call(world, undefined, map, work);
