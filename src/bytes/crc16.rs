@@ -79,8 +79,11 @@ fn may_have_brace(key: &[u8]) -> bool {
         let word = word ^ (ONES * b'{' as u64);
         word.wrapping_sub(ONES) & !word & (ONES << 7) != 0
     };
-    // A short key is searched directly.
-    let Some(&last) = key.last_chunk() else { return true };
+    let Some(&last) = key.last_chunk() else {
+        // Two overlapping halves cover four to seven bytes. A shorter key is searched directly.
+        let (Some(&head), Some(&tail)) = (key.first_chunk(), key.last_chunk()) else { return true };
+        return found((u32::from_le_bytes(head) as u64) << 32 | u32::from_le_bytes(tail) as u64);
+    };
     let mut rest = key;
     while let Some((&block, after)) = rest.split_first_chunk() {
         if found(u64::from_le_bytes(block)) {
@@ -148,6 +151,9 @@ mod tests {
         for at in 0..20 {
             let key = [&b"0123456789abcdefghij"[..at], b"{tag}", &b"0123456789abcdefghij"[at..]].concat();
             assert_eq!(hash_tag(&key), b"tag", "a tag at {at}");
+        }
+        for key in ["{a}", "{a}b", "b{a}", "bb{a}", "bbbb{a}", "{a}bbbb"] {
+            assert_eq!(hash_tag(key.as_bytes()), b"a", "{key}");
         }
         assert_eq!(key_slot(b"foo"), 12182);
     }

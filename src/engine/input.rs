@@ -35,11 +35,14 @@ fn prefetch(keyspace: &mut crate::keyspace::Keyspace, db: usize, input: &[u8]) -
 
 impl Engine {
     /// Runs a client's input, and buffers the part that cannot run yet.
+    #[inline(always)]
     pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
         let Some(session) = self.sessions.get(id) else { return };
         if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
             let taken = self.process(id, input, usize::MAX);
-            self.keep(id, &input[taken..]);
+            if taken < input.len() {
+                self.keep(id, &input[taken..]);
+            }
         } else if self.keep(id, input) {
             self.go_on(id);
         }
@@ -208,8 +211,11 @@ impl Engine {
             {
                 break;
             }
+            if at == bytes.len() && at > 0 {
+                break;
+            }
             let Some(session) = self.sessions.get_mut(id) else { break };
-            if at >= max_bytes && at < bytes.len() {
+            if at >= max_bytes {
                 self.sessions.yield_turn(id);
                 break;
             }

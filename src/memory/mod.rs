@@ -167,8 +167,10 @@ thread_local! {
 }
 
 /// Records how many bytes were found to be available for the running command.
+#[inline(always)]
 pub fn promise(bytes: usize) {
-    PROMISED.set(bytes);
+    // `LocalKey::set` is not inlined in a build for size, and every command gets here.
+    PROMISED.replace(bytes);
 }
 
 /// The value set by [`promise`]. Other work that allocates during the command must leave this much free.

@@ -232,8 +232,9 @@ pub fn note_later_need(need: Need) {
 }
 
 /// States that the running command holds a list of `bytes`, which is contiguous, and briefly needs `indexes` to sort it.
+#[inline(always)]
 pub fn note_list(bytes: usize, indexes: usize) {
-    LIST.set((bytes, indexes));
+    LIST.replace((bytes, indexes));
 }
 
 /// The size of the list that the running command holds, or 0.
@@ -249,7 +250,7 @@ pub fn missed() -> usize {
 
 /// Sets whether the next command may use the memory that the writes of clients must leave free.
 pub fn waive_margin(is_waived: bool) {
-    IS_MARGIN_WAIVED.set(is_waived);
+    IS_MARGIN_WAIVED.replace(is_waived);
 }
 
 /// The value set by [`waive_margin`].

@@ -172,6 +172,14 @@ impl Parser {
         let mut missing = self.missing.unwrap_or_default();
         let mut at = self.at;
         while missing > 0 {
+            #[cfg(feature = "fast-paths")]
+            if let Some(span) = short_argument(input, at).filter(|span| span.len as usize <= max_bulk) {
+                if self.spans.len() < self.spans.capacity() {
+                    self.spans.push(span);
+                    (at, missing, self.searched) = ((span.start + span.len) as usize + 2, missing - 1, 0);
+                    continue;
+                }
+            }
             let line = match input.get(at) {
                 None => None,
                 Some(b'$') => self.number_line(input, at, "too big bulk count string")?,
@@ -367,6 +375,7 @@ impl Parser {
 
     /// Frees buffers that an unusually large request has grown, including any larger than `max_bytes`. Does nothing in
     /// the middle of a request.
+    #[inline(always)]
     pub fn trim(&mut self, max_bytes: usize) {
         if self.missing.is_some() {
             return;
@@ -383,6 +392,19 @@ impl Parser {
     pub fn heap_bytes(&self) -> usize {
         self.spans.capacity() * size_of::<Span>() + self.unquoted.capacity()
     }
+}
+
+/// The argument whose length line is at `at`, if it is shorter than 100 bytes and has arrived in full.
+#[cfg(feature = "fast-paths")]
+#[inline(always)]
+fn short_argument(input: &[u8], at: usize) -> Option<Span> {
+    let rest = input.get(at..)?;
+    let (header, len) = match *rest.first_chunk()? {
+        [b'$', ones @ b'0'..=b'9', b'\r', b'\n', _] => (4, ones - b'0'),
+        [b'$', tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n'] => (5, (tens - b'0') * 10 + (ones - b'0')),
+        _ => return None,
+    };
+    (rest.len() >= header + len as usize + 2).then_some(Span { start: (at + header) as u32, len: len as u32 })
 }
 
 /// Splits a line into arguments at whitespace, as redis-cli and inline requests do. Double quotes allow the escapes `\n

@@ -181,7 +181,7 @@ impl Default for Memory {
 
 impl Memory {
     /// A fast check for whether a command can skip the full admission check.
-    #[inline]
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     pub(crate) fn suffices(&self, command: &Command, args: Args) -> bool {
         match self.source {
             Some(_) if is_large(args) => false,

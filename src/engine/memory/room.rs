@@ -48,7 +48,7 @@ pub(super) fn is_large(args: Args) -> bool {
 }
 
 /// How a command's reply shares the memory that was admitted for the command.
-#[inline]
+#[inline(always)]
 pub(in crate::engine) fn reply_bounds(command: Command, args: Args) -> ReplyBounds {
     let is_for_write = command.spec.has(flags::WRITE);
     let listed = if args.size() > LARGE { LISTED * args.len() } else { 0 };

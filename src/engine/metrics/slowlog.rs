@@ -129,7 +129,7 @@ struct Batch {
 }
 
 impl Batch {
-    #[inline]
+    #[inline(always)]
     fn add(&mut self, index: u16) {
         let at = index as usize;
         if self.counts.len() <= at {
@@ -223,7 +223,7 @@ impl Metrics {
 
     /// Returns the start time if the command is timed individually. Otherwise adds it to the current batch, if batches
     /// are timed.
-    #[inline]
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     pub(crate) fn start_timing(&mut self, command: Command) -> Option<(Stopwatch, u64)> {
         let log = &mut self.slowlog;
         let wanted = match log.timed {
@@ -251,11 +251,12 @@ impl Metrics {
         let (stopwatch, batch) = (self.slowlog.stopwatch, &mut self.slowlog.batch);
         let now = stopwatch.map_or(batch.since, |stopwatch| stopwatch());
         let each = now.saturating_sub(batch.since) / std::mem::take(&mut batch.count).max(1);
-        for index in batch.commands.drain(..) {
+        for &index in &batch.commands {
             let count = std::mem::take(&mut batch.counts[index as usize]) as u64;
             self.command_stats[index as usize].nanos += each * count;
             self.latency.count(index, each, count);
         }
+        batch.commands.clear();
         now
     }
 

@@ -273,6 +273,7 @@ impl Session {
     }
 
     /// Takes the unsent output, so that commands can append to it. Meanwhile `out` collects pushes.
+    #[inline(always)]
     pub(crate) fn take_output(&mut self) -> Vec<u8> {
         if self.out_sent > 0 {
             self.out.drain(..self.out_sent);

@@ -445,11 +445,14 @@ impl Sessions {
     }
 
     /// Schedules a sweep for when a session would exceed `timeout`. Call it when a session may have become idle.
-    #[inline]
+    #[inline(always)]
     pub(in crate::engine) fn watch_idle(&mut self, id: SessionId) {
-        if self.limits.idle == 0 {
-            return;
+        if self.limits.idle != 0 {
+            self.sweep_by_idle_deadline(id);
         }
+    }
+
+    fn sweep_by_idle_deadline(&mut self, id: SessionId) {
         if let Some(session) = self.get(id).filter(|session| !session.internal && !session.is_waiting()) {
             self.next_sweep = self.next_sweep.min(session.idle_deadline(self.limits.idle));
         }

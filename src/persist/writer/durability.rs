@@ -109,7 +109,7 @@ impl Persistence {
     }
 
     /// Whether writes are refused with MISCONF.
-    #[inline]
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     pub(crate) fn refuses(&self) -> bool {
         let saves = &self.history.saves;
         self.log.has_failed()
