@@ -8,8 +8,10 @@ import { until } from "../support/wait.mjs";
 const executablePath = locate("chromium");
 if (!executablePath) throw new Error("Chromium is not installed (Debian: apt-get install chromium)");
 const quiet = ["quic", "background-networking", "component-update", "sync"].map((name) => `--disable-${name}`);
+// Loading the address bar's popup takes half the time of a start. This flag replaces Playwright's, so it repeats some of that list.
+const unused = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "DestroyProfileOnBrowserClose", "HttpsUpgrades", "MediaRouter", "OptimizationHints", "PaintHolding"];
 
-export const args = [...(process.getuid?.() === 0 ? ["--no-sandbox"] : []), "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet];
+export const args = [...(process.getuid?.() === 0 ? ["--no-sandbox"] : []), "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet, `--disable-features=${unused}`];
 
 /** Chromium now and then crashes while it starts, before it has seen a page. */
 const started = (start) =>
