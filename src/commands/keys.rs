@@ -6,6 +6,8 @@ mod object;
 mod tests;
 mod walk;
 
+pub use walk::page_of_scan;
+
 use super::{database, Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::parse_i64;
 use crate::keyspace::{Class, Entry, Keys};
@@ -150,7 +152,7 @@ crate::commands! {
         args "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type] [WITHTYPE]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output request_policy:special response_policy:special",
-        marks [ALL_KEYS],
+        marks [ALL_KEYS SCANS_KEYS],
         run scan,
     }
     /// Returns the name of a key chosen at random.

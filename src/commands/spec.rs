@@ -89,7 +89,7 @@ pub mod marks {
     pub const RUNS_FUNCTION: u32 = 1 << 13;
 
     /// The command may use keys that its arguments do not name, so a database that loads on demand loads everything
-    /// first. [`ALL_KEYS`] implies this.
+    /// first. [`ALL_KEYS`] implies this, except with [`SCANS_KEYS`].
     pub const WHOLE_KEYSPACE: u32 = 1 << 14;
     /// The command may use its keys in a database other than the selected one.
     pub const OTHER_DATABASE: u32 = 1 << 15;
@@ -101,6 +101,8 @@ pub mod marks {
     pub const DELETES_KEYS: u32 = 1 << 18;
     /// The reply counts keys, so keys whose expiration was deferred are removed first.
     pub const COUNTS_KEYS: u32 = 1 << 19;
+    /// The command has the arguments of SCAN, so a database that loads on demand loads only the keys of its page.
+    pub const SCANS_KEYS: u32 = 1 << 20;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

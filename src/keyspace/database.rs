@@ -357,13 +357,36 @@ impl Database {
     /// throughout the scan is visited, whatever is written in between. The cursor has the segment's number in its high
     /// bits and the position in its table below. These 52 bits survive clients that store them in a double.
     pub fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
-        self.scan_segments(Dict::scan, cursor, count, visit)
+        self.scan_segments(Dict::scan, cursor, count, &|_| false, visit)
     }
 
     /// Like [`Database::scan`], for clients: a cursor from another engine instance restarts its segment. A key's segment
     /// does not depend on the seed, so earlier segments are not repeated. See [`Dict::scan_tagged`].
-    pub fn scan_tagged(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
-        self.scan_segments(Dict::scan_tagged, cursor, count, visit)
+    ///
+    /// The page ends before a later segment that `is_unloaded`, so that its keys are not skipped.
+    pub(super) fn scan_tagged(
+        &self,
+        cursor: u64,
+        count: usize,
+        is_unloaded: &dyn Fn(usize) -> bool,
+        visit: &mut dyn FnMut(&Entry),
+    ) -> u64 {
+        self.scan_segments(Dict::scan_tagged, cursor, count, is_unloaded, visit)
+    }
+
+    /// The segments that a page of `count` entries from `cursor` can reach, judging by the entries that are in memory.
+    pub(super) fn segments_of_page(&self, cursor: u64, count: usize) -> impl Iterator<Item = usize> + '_ {
+        let first = (cursor >> CURSOR_BITS).min(SEGMENTS as u64) as usize;
+        let starts_inside = cursor & ((1 << CURSOR_BITS) - 1) != 0;
+        let mut seen = 0;
+        (first..SEGMENTS).take_while(move |&segment| {
+            let is_reached = seen < count;
+            // Earlier pages may have visited all of the first segment.
+            if segment > first || !starts_inside {
+                seen += self.segment_len(segment);
+            }
+            is_reached
+        })
     }
 
     fn scan_segments<'a>(
@@ -371,6 +394,7 @@ impl Database {
         scan: ScanTable<'a>,
         cursor: u64,
         count: usize,
+        is_unloaded: &dyn Fn(usize) -> bool,
         visit: &mut dyn FnMut(&Entry),
     ) -> u64 {
         let (mut segment, mut inside) = (cursor >> CURSOR_BITS, cursor & ((1 << CURSOR_BITS) - 1));
@@ -387,7 +411,7 @@ impl Database {
             }
             inside = 0;
             segment += 1;
-            if seen >= count && segment < SEGMENTS as u64 {
+            if segment < SEGMENTS as u64 && (seen >= count || is_unloaded(segment as usize)) {
                 return segment << CURSOR_BITS;
             }
         }

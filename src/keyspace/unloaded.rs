@@ -225,6 +225,18 @@ impl Keyspace {
         }
     }
 
+    /// Visits a page of SCAN, and returns the next cursor. The cursor's own segment must be loaded.
+    pub fn scan_page(&self, db: usize, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
+        let is_unloaded = |segment| cfg!(feature = "on-demand") && self.tracker.is_unloaded(db * SEGMENTS + segment);
+        self.databases[db].scan_tagged(cursor, count, &is_unloaded, visit)
+    }
+
+    /// The position of the first unloaded segment that [`Keyspace::scan_page`] would reach.
+    pub fn unloaded_in_page(&self, db: usize, cursor: u64, count: usize) -> Option<usize> {
+        let mut positions = self.databases[db].segments_of_page(cursor, count).map(|segment| db * SEGMENTS + segment);
+        positions.find(|&position| self.tracker.is_unloaded(position))
+    }
+
     /// Sets the totals of a database's unloaded keys.
     pub fn set_unloaded_totals(&mut self, db: usize, totals: Summary) {
         self.databases[db].unloaded = totals;

@@ -112,6 +112,38 @@ test("the first command reads one chunk, also after many scattered writes and re
   }
 });
 
+test("SCAN loads only the chunks of its page, and fills the page", () => {
+  const place = filled.copy();
+  assert.throws(() => place.wake().call("SCAN", "0", "COUNT", "0"), /syntax/);
+  assert.equal(place.chunks.size, 0);
+  assert.ok(place.wake().call("SCAN", "0", "COUNT", "100")[1].length >= 100);
+  assert.equal(place.chunks.size, 1);
+  const [end, all] = place.wake().call("SCAN", "0", "COUNT", KEYS + 1);
+  assert.deepEqual([end, all.length], ["0", KEYS]);
+  assert.ok(place.chunks.size > 10);
+
+  const seen = new Set();
+  let cursor = "0";
+  do {
+    const [next, keys] = place.wake().call("SCAN", cursor, "COUNT", "500");
+    assert.ok(place.chunks.size <= 3, `a page loaded ${place.chunks.size} chunks`);
+    assert.ok(next === "0" || keys.length >= 500, `a page has ${keys.length} keys`);
+    for (const key of keys) seen.add(key);
+    cursor = next;
+  } while (cursor !== "0");
+  assert.equal(seen.size, KEYS);
+});
+
+test("SCAN reports a chunk that cannot be read, and the same cursor works afterwards", () => {
+  const place = filled.copy();
+  const db = place.wake();
+  const [cursor, first] = db.call("SCAN", "0", "COUNT", "10");
+  place.failure = "the disk is busy";
+  assert.throws(() => db.call("SCAN", cursor, "COUNT", KEYS), /cannot load stored keys/);
+  place.failure = undefined;
+  assert.equal(new Set([...first, ...db.call("SCAN", cursor, "COUNT", KEYS)[1]]).size, KEYS);
+});
+
 test("commands over the whole keyspace, undeclared keys and exports see every key", async () => {
   const place = filled.copy();
   assert.equal(place.wake().keys("key:*").length, KEYS);

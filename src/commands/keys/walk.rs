@@ -21,6 +21,11 @@ pub(super) fn keys(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
+/// The cursor and the count of a SCAN, unless its arguments are invalid.
+pub fn page_of_scan(args: Args) -> Option<(u64, usize)> {
+    Some((cursor(args.at(1)).ok()?, ScanOptions::read(args, Scanned::Keys).ok()?.count))
+}
+
 pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(1))?;
     let options = ScanOptions::read(args, Scanned::Keys)?;
@@ -28,7 +33,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let (mark, found, mut count) = (ctx.reply.defer(), &mut ctx.reply, 0);
     let mut due: Vec<Box<[u8]>> = Vec::new();
     let mut copier = ctx.keys.space().changes.key_copier();
-    let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
+    let next = ctx.keys.space().scan_page(db, from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
             // Expired keys whose names cannot be copied are removed later.
             if copier.add(entry.key()) {

@@ -5,6 +5,7 @@
 //! Loading happens before a command runs, including one in a script or a transaction. If it fails, the command returns
 //! the error and has changed nothing.
 
+use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context};
 use crate::engine::memory::Eviction;
@@ -258,6 +259,13 @@ impl Engine {
     pub(in crate::engine) fn load_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
         if !self.persist.on_demand.is_some() || unloaded == 0 {
+            return Ok(());
+        }
+        if spec.is_marked(marks::SCANS_KEYS) {
+            let Some((cursor, count)) = page_of_scan(args) else { return Ok(()) };
+            while let Some(position) = self.keyspace.unloaded_in_page(db, cursor, count) {
+                self.load_segment(position)?;
+            }
             return Ok(());
         }
         if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE) {
