@@ -6,6 +6,7 @@ import traceback
 from celery import Celery, chain, chord
 from celery.contrib.testing.worker import start_worker
 from redis import Redis
+from redis.client import PubSub
 from rq import Queue, SimpleWorker
 from rq.registry import FailedJobRegistry
 
@@ -39,6 +40,9 @@ def celery():
 
 
 def rq():
+    # RQ's listener can enter another wait of 60 seconds just before it is stopped, and the worker then waits for it.
+    run_in_thread = PubSub.run_in_thread
+    PubSub.run_in_thread = lambda self, **options: run_in_thread(self, **{**options, "sleep_time": 0.1})
     redis = Redis.from_url(f"{URL}/2")
     queue = Queue(connection=redis)
     first = queue.enqueue(divmod, 7, 2)
