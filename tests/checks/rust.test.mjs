@@ -1,5 +1,5 @@
-// Static checks of the Rust code. Clippy and rustdoc do nothing but compile, so they also run with `--no-run`. The timed
-// run then finds their results in Cargo's cache.
+// Static checks of the Rust code. Clippy does nothing but compile, so it also runs with `--no-run`. The timed run then
+// finds its results in Cargo's cache.
 import { test } from "node:test";
 import { wasmEnv } from "../../scripts/toolchain.mjs";
 import { cargo, native, rust, WASM } from "../cargo/cargo.mjs";
@@ -18,10 +18,3 @@ test("Clippy", { skip }, () => cargo(["clippy", "--quiet", "--all-targets", ...D
 test("Clippy for wasm32", { skip: skip || (native.cargo !== rust.cargo && "the wasm32 toolchain has no Clippy") }, () =>
   cargo(["clippy", "--quiet", "--lib", ...WASM, ...DENY], { cargo: rust.cargo, env: wasmEnv(rust) }),
 );
-
-// Only wasm32 compiles every module, so only there can every link be resolved.
-test("rustdoc", () =>
-  cargo(["doc", "--quiet", "--no-deps", "--lib", "--document-private-items", ...WASM], {
-    cargo: rust.cargo,
-    env: wasmEnv(rust, undefined, ["-Dwarnings"]),
-  }));

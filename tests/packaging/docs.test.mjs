@@ -3,7 +3,8 @@
 //   in Deno if it says `ts deno`, in Chromium if it says `ts browser` or the block is JSX, and otherwise in Node.
 // - A result is shown on one line as `expression; // => value`, and is compared.
 // - Relative links resolve. Those of a shipped page resolve inside the package.
-// To test one page: node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
+// Only the README's examples run in the integration tier. tests/soak/docs.test.mjs runs all of them.
+// To test one page: CACHELET_ALL_CASES=1 node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
 // needs: chromium
 import { strict as assert } from "node:assert";
 import { execFileSync, execSync, spawnSync } from "node:child_process";
@@ -98,6 +99,7 @@ for (const page of [...manual, ...repositoryPages]) {
   });
   test(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
   if (examples.length > 0) test(`${page}: examples compile under strict`, () => assertCompiles(page, examples));
+  if (page !== "README.md" && process.env.CACHELET_ALL_CASES !== "1") continue;
   for (const example of examples) test(`${page}:${example.line} runs`, () => run(example));
 }
 
