@@ -241,6 +241,15 @@ test("a shard that is restored while the map is deleted follows the other shards
   assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("new"), KEYS.length]);
 });
 
+test("a removed shard that is emptied while the map is deleted does not serve its initial slots", async () => {
+  const empty = await bookmark();
+  const cache = await filledCluster("emptied");
+  await resize(cache, 1);
+  await restore(empty, "emptied:map", "emptied:1");
+  await fill(remote("cluster", "emptied", { isolate: "emptied" }), "new");
+  assert.deepEqual(await cache.mget(KEYS), all("new"));
+});
+
 test("a shard asks the map once per wake, and runs nothing while the map is unavailable", async () => {
   const { cache, stranger } = await withRestoredGiver("down");
   for (const [failure, calls] of [
@@ -389,6 +398,15 @@ test("a restored map reshards although its stored alarm has already run", async 
   await restore(point, ...objectsOf("overdue"));
   await resize(cache, 2);
   assert.deepEqual(await cache.mget(KEYS), all("old"));
+});
+
+test("the map and the targets, restored to a time during a resize, report why the moves cannot finish", async () => {
+  const cache = await filledCluster("targets");
+  const point = await bookmarkDuringResize(cache);
+  await restore(point, "targets:map", "targets:2", "targets:3");
+  await runtime.runAlarm("targets:map");
+  const isReported = async () => (await cache.status()).moves.some(({ problem }) => /restored/.test(problem));
+  await until("the problem is reported", isReported, { timeoutMs: 15_000 });
 });
 
 test("the map alone, restored to a time during a resize, reports why its moves cannot finish", async () => {

@@ -101,7 +101,7 @@ const scenarios = {
     for (const shards of sizes) {
       await eraseMap(env, name);
       refused.set(name + ":1", 0);
-      await rejects(cache.reshard(shards), /shard 1 did not report its slots .*the object is down.* Call reshard\\(\\) again/);
+      await rejects(cache.reshard(shards), /shard 1 did not report its slots .*the object is down.* Try again/);
       refused.clear();
       await Promise.all([cache.reshard(shards), cache.reshard(shards)]);
       const status = await idle(cache);
@@ -142,6 +142,7 @@ const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTI
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
 test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
-test("reshard() rebuilds a map whose storage was deleted", () => run("deletedMap", "erased", [4, 5, 3, 2]));
+test("a map whose storage was deleted is rebuilt once all shards answer", () =>
+  run("deletedMap", "erased", [4, 5, 3, 2]));
 test("a map that was deleted during a move is not rebuilt, and the keys stay readable", () => run("deletedDuringMove"));
 test("a 28 MB list moves to its new shard", () => run("largeList"));

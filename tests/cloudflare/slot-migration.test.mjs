@@ -3,7 +3,6 @@
 // map loses its storage, and shards are restored to earlier times. Clients write and read back throughout.
 // A seed replays exactly: `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
 import assert from "node:assert/strict";
-import { recoverTable } from "../../dist/cloudflare/cluster/map-recovery.js";
 import {
   committed,
   isWithin,
@@ -32,7 +31,7 @@ async function play(seed) {
     keys.map((key) => [key, { slot: world.upTo(SLOTS), parts: world.chance(0.2) ? 2 + world.upTo(10) : 1 }]),
   );
   const slotOf = (key) => shapes.get(key).slot;
-  const { map, shard, shards, model } = simulatedCluster(world, born, shapes);
+  const { map, askMap, shard, shards, model } = simulatedCluster(world, born, shapes);
   const { problems } = model;
   model.failureRate = world.chance(0.6) ? 0.15 * world.random() : 0;
   model.capacity = world.chance(0.3) ? 4 + world.upTo(16) : Infinity;
@@ -85,7 +84,6 @@ async function play(seed) {
     while ((await command(key, 0)) === undefined);
     return { key, done, tried };
   });
-  const mapped = (work) => call(world, undefined, map, work);
   const isSettled = () => map.disk.state !== undefined && !map.get().works.isBusy;
 
   let moves = 0;
@@ -94,18 +92,11 @@ async function play(seed) {
     const { table, nextMove } = map.disk.state;
     map.end();
     map.disk.state = undefined;
-    // An empty shard beside an empty map is a new cluster.
-    const used = bookmarks.filter(({ disk }) => disk.state);
-    if (used.length > 0 && world.chance(0.5)) await restoreOneShard(table, used);
-    const tableOf = async (index) =>
-      (await call(world, undefined, shard(index), (works) => works.request(-1, keys[0], 0))).table;
-    let recovered;
-    void (async () => {
-      while (!recovered) recovered = await recoverTable(map.get().works.table(born), tableOf).catch(() => undefined);
-    })();
-    assert.ok(await world.run(() => recovered, 600_000), "the table is not recovered");
-    assert.deepEqual(recovered.runs, table.runs);
-    map.get().works.rebuild(recovered);
+    if (world.chance(0.5)) await restoreOneShard(table);
+    // The clients' commands rebuild it, once a shard wakes.
+    shard(ownersOf(table)[slotOf(keys[0])]).end();
+    assert.ok(await world.run(() => map.disk.state, 600_000), "the table is not recovered");
+    assert.deepEqual(map.disk.state.table.runs, table.runs);
     await world.run(() => false, 10);
     moves += nextMove - firstMove;
     firstMove = map.disk.state.nextMove;
@@ -114,8 +105,8 @@ async function play(seed) {
   const bookmarks = [];
   const restored = new Set();
   const copyOf = ({ state, keys }) => ({ state, keys: new Map(keys) });
-  async function restoreOneShard(table, choices = bookmarks) {
-    const { index, disk } = choices[world.upTo(choices.length)];
+  async function restoreOneShard(table) {
+    const { index, disk } = bookmarks[world.upTo(bookmarks.length)];
     const owners = ownersOf(table);
     const incoming = table.moves.filter(({ to }) => to === index).flatMap(({ ranges }) => ranges);
     const isAffected = (slot) => owners[slot] === index || isWithin([[slot, slot]], incoming);
@@ -137,7 +128,7 @@ async function play(seed) {
     const asked = (async () => {
       for (;;) {
         try {
-          await mapped((works) => (works.table(born), works.reshard(size)));
+          await askMap(undefined, (works) => works.reshard(size));
           return;
         } catch {
           // Retry.

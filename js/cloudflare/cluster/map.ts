@@ -20,6 +20,7 @@
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
 import { ReplyError } from "../../errors/index.js";
+import { newestTable, type TableOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
 import {
   checkShards,
@@ -74,6 +75,8 @@ export interface MapState {
   readonly refusals?: Readonly<Record<number, number>> | undefined;
   readonly failure?: ReshardFailure | undefined;
   readonly backoff?: Backoff | undefined;
+  /** The storage was deleted while slots were moving. The table is the newest that a shard had, and never changes. */
+  readonly isFrozen?: true;
 }
 
 /** Identifies a shard that has woken. */
@@ -100,6 +103,7 @@ export interface MapHost {
   /** The state is written at the end of the current turn of the event loop, before any message leaves the object. */
   save(state: MapState): void;
   shard(index: number): ShardCalls;
+  readonly storedTable: TableOf;
   /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
@@ -108,6 +112,7 @@ export interface MapHost {
 export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
+  #recovering: Promise<void> | undefined;
   /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
   /** The calls of the current round that have succeeded and failed. */
@@ -126,25 +131,49 @@ export class ClusterMap {
 
   /** Returns the table. If the cluster does not exist yet, creates it with these options. */
   table(shards: number, ratelimitPrefix?: string): SlotTable {
-    if (this.#state) return this.#state.table;
-    const table = { ...initialTable(checkShards(shards), ratelimitPrefix), createdAt: this.#host.now() };
-    this.#save({ table, nextMove: 1, floors: {}, behind: {} });
-    return table;
+    if (!this.#state)
+      this.#save({ table: initialTable(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
+    return this.#state!.table;
   }
 
-  /** Replaces the state of a map whose storage was deleted. `recovered` has no moves. */
-  rebuild(recovered: SlotTable): void {
+  /**
+   * Like {@link table}, but first asks the shards if the map has no state. Its storage may have been deleted, and a
+   * shard that trusted the initial table would then serve slots that have moved.
+   */
+  async open(shards: number, ratelimitPrefix?: string): Promise<SlotTable> {
+    if (!this.#state) await this.recover(initialTable(checkShards(shards), ratelimitPrefix));
+    return this.table(shards, ratelimitPrefix);
+  }
+
+  /** Takes the newest table of the shards, if they have been resized. `initial` is the table at epoch 0. */
+  recover(initial: SlotTable): Promise<void> {
+    const tableOf = (shard: number) =>
+      this.#host.storedTable(shard).catch((error: unknown) => {
+        throw new ReplyError(
+          `ERR shard ${shard} did not report its slots to the cluster's map (${String(error)}). No data was moved. Try again when it is available`,
+        );
+      });
+    return (this.#recovering ??= newestTable(initial, tableOf)
+      .then((table) => void (table.epoch > 0 && this.#rebuild(table)))
+      .finally(() => (this.#recovering = undefined)));
+  }
+
+  /** Replaces the state of a map whose storage was deleted. */
+  #rebuild(recovered: SlotTable): void {
+    // A commit by the deleted map may still reach a shard, so these moves can be neither finished nor cancelled.
+    if (recovered.moves.length > 0)
+      return this.#save({ table: recovered, nextMove: 0, floors: {}, behind: {}, isFrozen: true });
     const table = { ...recovered, epoch: recovered.epoch + REBUILD_EPOCH_GAP };
     const behind = Object.fromEntries(shardsOf(table).map((shard) => [shard, table.epoch]));
     // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
     this.#save({ table, nextMove: this.#host.now(), floors: {}, behind });
+    this.#host.wake();
   }
 
   /** Whether moves are pending, or a shard has yet to acknowledge the table. */
   get isBusy(): boolean {
-    return (
-      this.#state !== undefined && (this.#state.table.moves.length > 0 || Object.keys(this.#state.behind).length > 0)
-    );
+    const state = this.#state;
+    return state !== undefined && !state.isFrozen && state.table.moves.length + Object.keys(state.behind).length > 0;
   }
 
   /** Why the latest resharding was abandoned, if it was. */
@@ -162,6 +191,10 @@ export class ClusterMap {
     checkShards(shards);
     const state = this.#state;
     if (!state) throw new ReplyError("ERR this cluster does not exist yet. Send a command to create it");
+    if (state.isFrozen)
+      throw new ReplyError(
+        "ERR cannot reshard: the storage of this cluster's map object was deleted while slots were moving, so it cannot be rebuilt. Copy the keys to a cluster with another name, for example with cachelet export and cachelet import",
+      );
     const { table } = state;
     // After a failure, the slots can be uneven even if the number of shards is right.
     if (table.shards !== shards || state.failure) {
@@ -233,12 +266,12 @@ export class ClusterMap {
 
   /** Delivers the table to shards that are behind, and advances the moves. Returns whether work remains. */
   async round(): Promise<boolean> {
-    if (!this.#state) return false;
+    if (!this.isBusy) return false;
     this.#calls = { succeeded: 0, failed: 0 };
-    await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#deliverTable(Number(shard))));
+    await Promise.all(Object.keys(this.#state!.behind).map((shard) => this.#deliverTable(Number(shard))));
     // Each shard takes part in one move at a time. Moves between other shards run concurrently.
-    const busy = new Set(Object.keys(this.#state.behind).map(Number));
-    const moves = this.#state.table.moves.filter(({ from, to }) => {
+    const busy = new Set(Object.keys(this.#state!.behind).map(Number));
+    const moves = this.#state!.table.moves.filter(({ from, to }) => {
       if (busy.has(from) || busy.has(to)) return false;
       busy.add(from).add(to);
       return true;

@@ -17,7 +17,6 @@ import type { ObjectStorage } from "../../storage/durable-object.js";
 import { asRpcReplies } from "../object/replies.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
-import { recoverTable } from "./map-recovery.js";
 import { decoded, withOwnKeys } from "./own-keys.js";
 import {
   checkRouting,
@@ -130,6 +129,12 @@ const isTryAgain = (reply: Uint8Array) => startsWith(reply, TRY_AGAIN);
 const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Array[]) =>
   table.epoch !== epoch || replies.some((reply) => startsWith(reply, MOVED));
 
+/** Refuses a call for a move that has ended. Without an error, a restored map would repeat it forever, with no backoff. */
+function checkIsOpen(move: number, ofCaller: SlotTable, own: SlotTable): void {
+  if (ofCaller.epoch < own.epoch && !own.moves.some(({ id }) => id === move))
+    throw new ReplyError("ERR this move has already ended. If this persists, the map object was restored alone");
+}
+
 /** A session, such as a subscription, that must reconnect to another shard when its slots move. */
 interface SlotSession {
   /** The slots that the session depends on. */
@@ -208,6 +213,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       save: (map) => this.#save({ map }),
       wake: () => this.#host.ringBy(Date.now()),
       now: () => Date.now(),
+      // Otherwise the call would create objects that no client uses.
+      storedTable: async (index) =>
+        this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "storedTable", index) : undefined,
       shard: (index) => {
         const stub = this.#stubOf(index);
         return {
@@ -235,7 +243,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
           fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
         },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
-        storedTable: (shard) => this.#stubOf(shard).cacheletCluster(cluster, "storedTable"),
+        storedTable: (shard) => this.#stubOf(shard).cacheletCluster(cluster, "storedTable", shard),
         random: () => crypto.randomUUID(),
       },
       first,
@@ -297,6 +305,22 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #asMap(): ClusterMap {
     if (this.#shard) throw new ReplyError("ERR this object is a shard of a cluster. Access it through cluster()");
     return (this.#map ??= this.#makeMap());
+  }
+
+  async #openMap(): Promise<ClusterMap> {
+    const map = this.#asMap();
+    const { shards, ratelimitPrefix } = this.#cluster;
+    await map.open(shards, ratelimitPrefix).catch((error: unknown) => {
+      // During a deploy, a shard may run a release without `storedTable`. `#checkMap` covers that case.
+      if (!/is not a function|unknown cluster call/.test(String(error))) throw error;
+      map.table(shards, ratelimitPrefix);
+    });
+    return map;
+  }
+
+  /** Whether the map reaches itself by its name, and therefore the shards that clients use. */
+  #derivesOwnId(): boolean {
+    return String(this.#stubOf("map").id) === String(this.#host.id);
   }
 
   async #run(caller: ClusterName, index: number, run: Run, acceptsBare?: true): Promise<Ran | RpcReplies> {
@@ -443,15 +467,14 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   async take(index: number, table: SlotTable, move: number): Promise<number | undefined> {
     const shard = await this.#forPeer(index, table);
-    // Without an error, a restored map would repeat this call forever, with no backoff.
-    if (table.epoch < shard.table.epoch && !shard.table.moves.some(({ id }) => id === move))
-      throw new ReplyError("ERR this move has already ended. If this persists, the map object was restored alone");
+    checkIsOpen(move, table, shard.table);
     return shard.take(table, move);
   }
 
   async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const shard = await this.#asShard(index, table);
     await this.#tableCheck!.beforeExporting(table.epoch);
+    checkIsOpen(pull.move, table, shard.table);
     const batch = shard.give(table, pull);
     return batch?.attempt === undefined
       ? batch
@@ -459,7 +482,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async table(wake?: Wake): Promise<SlotTable> {
-    const map = this.#asMap();
+    const map = await this.#openMap();
     if (wake) map.fenceBefore(wake);
     return map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
   }
@@ -469,13 +492,13 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async fence(move: number, attempt: number): Promise<SlotTable> {
-    return this.#asMap().fence(move, attempt);
+    return (await this.#openMap()).fence(move, attempt);
   }
 
   async reshard(shards: number): Promise<SlotTable> {
     const map = this.#asMap();
     // If the map cannot derive its own ID, the keys would move to objects that no client reads.
-    if (String(this.#stubOf("map").id) !== String(this.#host.id))
+    if (!this.#derivesOwnId())
       throw new ReplyError(
         "ERR cannot reshard: the namespace given to cluster() derives other IDs than the objects' own binding. Pass the binding itself, with the name and jurisdiction options. No data was moved",
       );
@@ -487,14 +510,13 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   /** The moves of a map that is behind its shards would never end, or would discard keys. */
   async #checkMap(map: ClusterMap): Promise<void> {
     const own = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
-    // A map whose storage was deleted starts again at epoch 0.
-    if (own().epoch === 0) {
-      const table = await recoverTable(own(), (shard) => this.#tableOf(shard));
-      if (table) map.rebuild(table);
-      return;
-    }
-    // Shard 0 takes part in nearly every resharding. If it is unreachable, the moves report that and are retried.
-    const known = await this.#tableOf(0).catch(() => undefined);
+    await this.#openMap();
+    // Shard 0 takes part in nearly every resharding, and in every first one.
+    const first = this.#tableOf(0);
+    // Earlier releases started again at epoch 0 if the map's storage was deleted.
+    if (own().epoch === 0) return (await first).epoch > 0 ? map.recover(own()) : undefined;
+    // If it is unreachable, the moves report that and are retried.
+    const known = await first.catch(() => undefined);
     if (known && known.epoch > own().epoch)
       throw new ReplyError(
         "ERR cannot reshard: this cluster's map object was restored without its shards. Undo that restore",

@@ -84,7 +84,7 @@ export interface MemberCalls {
   pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
   /** Maps of earlier releases ignore `wake`. */
   table(wake?: Wake): Promise<SlotTable>;
-  storedTable(): Promise<SlotTable | undefined>;
+  storedTable(index: number): Promise<SlotTable | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
   progress(): Promise<Progress>;

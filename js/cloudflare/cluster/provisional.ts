@@ -12,8 +12,6 @@ export interface Provisional {
   readonly epoch: number;
   /** The shard's slots in that table. */
   readonly ranges: readonly Range[];
-  /** The `createdAt` of that table, or else of the shard's first one. */
-  readonly createdAt?: number | undefined;
   /** When the shard fetched its current table, in Unix milliseconds. */
   readonly since: number;
 }
@@ -24,10 +22,6 @@ export const CONFIRM_AFTER_MS = 3_600_000;
 /** Whether `table` gives a shard other slots than its last confirmed table did. */
 export const changesSlots = ({ ranges }: Provisional, table: SlotTable, index: number): boolean =>
   String(ranges) !== String(rangesOf(table, index));
-
-/** Whether the map was deleted, or restored to a time before a shard's last confirmed table. */
-export const isMapBehind = (map: SlotTable, confirmed: Pick<Provisional, "epoch" | "createdAt">): boolean =>
-  map.epoch < confirmed.epoch || (map.epoch === 0 && map.createdAt !== confirmed.createdAt);
 
 /** Whether a shard may return to an older table. After a restore, one epoch can name two layouts. */
 export const mayReturnTo = (provisional: Provisional, table: SlotTable, index: number): boolean =>

@@ -2,9 +2,9 @@
 // imports slots from them. map.ts lists the steps of a move.
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
-import { newestTable } from "./map-recovery.js";
+import { newestTable, type TableOf } from "./map-recovery.js";
 import { moveFailure, moveFailureReason } from "./move-failure.js";
-import { changesSlots, CONFIRM_AFTER_MS, isMapBehind, mayReturnTo, type Provisional } from "./provisional.js";
+import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
 
 interface Hold {
@@ -116,8 +116,7 @@ export interface ShardHost {
    * new export yet.
    */
   pull(shard: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
-  /** Returns the table that another shard has stored, if any. That shard answers without calling any object. */
-  storedTable(shard: number): Promise<SlotTable | undefined>;
+  readonly storedTable: TableOf;
   /** Waits, which lets other requests run. */
   pause(milliseconds: number): Promise<void>;
   random(): string;
@@ -176,9 +175,7 @@ export class Shard {
     this.#state = known ?? {
       ...first!,
       // The storage may be empty because it was restored to a time before this shard existed.
-      ...(first!.table.epoch > 0
-        ? { provisional: { epoch: -1, createdAt: first!.table.createdAt, ranges: [], since: host.now() } }
-        : {}),
+      ...(first!.table.epoch > 0 ? { provisional: { epoch: -1, ranges: [], since: host.now() } } : {}),
       attempt: 1,
       isClean: true,
     };
@@ -236,8 +233,8 @@ export class Shard {
     const before = this.table;
     const confirmed = this.#state.provisional ?? before;
     const table = await this.#host.map.table(this.#wake);
-    if (isMapBehind(table, confirmed)) {
-      await this.#askShards(table);
+    if (table.epoch < confirmed.epoch) {
+      await this.#askShards();
       return table;
     }
     this.#adoptProvisionally(table);
@@ -254,15 +251,12 @@ export class Shard {
     return table;
   }
 
-  /** Follows the other shards, because this one may have been restored and the map does not know where the slots are. */
-  async #askShards(ofMap: SlotTable): Promise<void> {
+  /** Follows the other shards, because the map was restored alone, and this shard may have been restored too. */
+  async #askShards(): Promise<void> {
     if (this.#hasAskedShards) return;
     const tableOf = async (shard: number) => (shard === this.index ? undefined : this.#host.storedTable(shard));
     this.#adoptProvisionally(await newestTable(this.table, tableOf));
     this.#hasAskedShards = true;
-    // The cluster has never been resized, so the new map is as good as the deleted one.
-    if (this.table.epoch === 0 && String(ofMap.runs) === String(this.table.runs))
-      this.#save({ table: { ...this.table, createdAt: ofMap.createdAt } });
   }
 
   /** Attempt numbers must never be reused. A restore turns the stored counter back, so they also follow the clock. */
@@ -307,8 +301,7 @@ export class Shard {
   #adoptProvisionally(table: SlotTable): void {
     const { provisional, table: current, index } = this.#state;
     if (table.epoch <= current.epoch) return;
-    const { epoch, createdAt } = current;
-    const confirmed = provisional ?? { epoch, createdAt, ranges: rangesOf(current, index) };
+    const confirmed = provisional ?? { epoch: current.epoch, ranges: rangesOf(current, index) };
     this.#switchTo(table, { ...confirmed, since: this.#host.now() });
   }
 

@@ -2,7 +2,7 @@
 //
 // Point-in-time recovery restarts an object with older storage, and leaves no other trace. A shard that trusted its stored
 // table would acknowledge writes to slots that now belong to another shard. So it asks the map once after each wake, and
-// serves nothing until it has the answer. The map answers without calling any shard, so this cannot deadlock.
+// serves nothing until it has the answer.
 import { asStartFailure } from "../rpc.js";
 import type { Shard, ShardHost } from "./shard.js";
 

@@ -28,11 +28,6 @@ export interface SlotTable {
   readonly moves: readonly Move[];
   /** Set when the cluster is created. Every client must use the same one. */
   readonly ratelimitPrefix?: string;
-  /**
-   * When the map was created, in Unix milliseconds. It distinguishes a map that was deleted from one that has never
-   * been resized. Earlier releases omit it.
-   */
-  readonly createdAt?: number | undefined;
 }
 
 /** An assignment of slots to shards. */

@@ -45,6 +45,7 @@ export function simulatedCluster(world, born, shapes) {
     const works = new ClusterMap({
       ...host,
       wake,
+      storedTable: (index) => call(world, object, shard(index), (works) => works.storedTable()),
       shard: (index) => ({
         take: (table, move) =>
           ask(index, table, async (shard) => {
@@ -65,6 +66,8 @@ export function simulatedCluster(world, born, shapes) {
   };
   ring();
 
+  const askMap = (from, work) => call(world, from, map, async (works) => (await works.open(born), work(works)));
+
   const shard = (index) =>
     (shards[index] ??= new Place(world, (object) => {
       const slots = new Engine(object, model);
@@ -72,8 +75,8 @@ export function simulatedCluster(world, born, shapes) {
         ...hostOf(object),
         slots,
         map: {
-          table: (wake) => call(world, object, map, (works) => (works.fenceBefore(wake), works.table(born))),
-          fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)),
+          table: (wake) => askMap(object, (works) => (works.fenceBefore(wake), works.table(born))),
+          fence: (move, attempt) => askMap(object, (works) => works.fence(move, attempt)),
         },
         storedTable: (other) => call(world, object, shard(other), (works) => works.storedTable()),
         pull: (other, table, pull) => call(world, object, shard(other), (works) => works.give(table, pull)),
@@ -106,5 +109,5 @@ export function simulatedCluster(world, born, shapes) {
       };
     }));
 
-  return { map, shard, shards, model, counts, hooks };
+  return { map, askMap, shard, shards, model, counts, hooks };
 }

@@ -4,6 +4,7 @@ import { SLOTS } from "../../../dist/cloudflare/cluster/table.js";
 import { HOUR, prepared } from "./scenarios.mjs";
 
 const LAST = SLOTS - 1;
+const EMPTY = { state: undefined, keys: new Map() };
 
 function restore(place, bookmark) {
   place.end();
@@ -25,7 +26,7 @@ async function ask({ world, shard }, index, value) {
 }
 
 /** Grows a cluster of one shard, and then deletes its map and restores that shard to the time before. */
-async function restoredWithoutMap({ createsMapFirst }) {
+async function restoredWithoutMap({ isEmpty }) {
   const cluster = prepared(1, [LAST, 1]);
   const { world, map, shard, start, finish } = cluster;
   await ask(cluster, 0, 1);
@@ -33,9 +34,8 @@ async function restoredWithoutMap({ createsMapFirst }) {
   const bookmark = structuredClone(shard(0).disk);
   start(2);
   await finish();
-  restore(map, { state: undefined, keys: new Map() });
-  if (createsMapFirst) map.get().works.table(1);
-  restore(shard(0), bookmark);
+  restore(map, EMPTY);
+  restore(shard(0), isEmpty ? EMPTY : bookmark);
   return cluster;
 }
 
@@ -121,8 +121,8 @@ export const restoreScenarios = {
   },
 
   async "a shard that is restored while the map is deleted redirects writes to its former slots"() {
-    for (const createsMapFirst of [false, true]) {
-      const cluster = await restoredWithoutMap({ createsMapFirst });
+    for (const isEmpty of [false, true]) {
+      const cluster = await restoredWithoutMap({ isEmpty });
       // The second time, the shard checks its provisional table again.
       for (const _ of [1, 2]) {
         assert.equal(await ask(cluster, 0, 2), "MOVED");
@@ -131,8 +131,19 @@ export const restoreScenarios = {
     }
   },
 
-  async "such a shard serves nothing until the other shards have answered"() {
-    const cluster = await restoredWithoutMap({ createsMapFirst: false });
+  async "a source does not resume a move that its target knows from a deleted map to be committed"() {
+    const cluster = prepared(1, [LAST, 4]);
+    const { world, map, hooks, shard, start } = cluster;
+    hooks.beforeCommit = () => void (shard(0).isDown = true);
+    start(2);
+    await world.run(() => shard(1).disk.state?.table.moves.length === 0, HOUR);
+    restore(map, EMPTY);
+    shard(0).isDown = false;
+    assert.deepEqual([await ask(cluster, 0, 2), await ask(cluster, 1, 2)], ["MOVED", 2]);
+  },
+
+  async "a shard without a map serves nothing until the other shards have answered"() {
+    const cluster = await restoredWithoutMap({ isEmpty: false });
     cluster.shard(1).isDown = true;
     assert.match(await ask(cluster, 0, 2), /^CLUSTERDOWN/);
     cluster.shard(1).isDown = false;
