@@ -306,18 +306,10 @@ impl Parser {
         at: usize,
         too_big: &str,
     ) -> Result<Option<(Option<i64>, usize)>, ProtocolFault> {
-        // Nearly every length has one or two digits, which need no search. `searched` must still be reset, because the
-        // line may have arrived in two parts.
-        if let Some(&[_, first, second, third, fourth]) = input.get(at..).and_then(|line| line.first_chunk::<5>()) {
-            let (tens, ones) = (first.wrapping_sub(b'0'), second.wrapping_sub(b'0'));
-            if tens <= 9 && (second, third) == (b'\r', b'\n') {
-                self.searched = 0;
-                return Ok(Some((Some(tens as i64), at + 4)));
-            }
-            if matches!(tens, 1..=9) && ones <= 9 && (third, fourth) == (b'\r', b'\n') {
-                self.searched = 0;
-                return Ok(Some((Some((tens * 10 + ones) as i64), at + 5)));
-            }
+        if let Some((number, next)) = short_number_line(input, at) {
+            // The line may have arrived in two parts.
+            self.searched = 0;
+            return Ok(Some((Some(number as i64), next)));
         }
         self.number_line_slowly(input, at, too_big)
     }
@@ -394,17 +386,24 @@ impl Parser {
     }
 }
 
+/// The number in the line whose type byte is at `at`, and the position after the line, if the number has one or two
+/// digits. Nearly every length does, and needs no search.
+#[inline(always)]
+fn short_number_line(input: &[u8], at: usize) -> Option<(u8, usize)> {
+    match *input.get(at..)?.first_chunk()? {
+        [_, ones @ b'0'..=b'9', b'\r', b'\n', _] => Some((ones - b'0', at + 4)),
+        [_, tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n'] => Some(((tens - b'0') * 10 + (ones - b'0'), at + 5)),
+        _ => None,
+    }
+}
+
 /// The argument whose length line is at `at`, if it is shorter than 100 bytes and has arrived in full.
 #[cfg(feature = "fast-paths")]
 #[inline(always)]
 fn short_argument(input: &[u8], at: usize) -> Option<Span> {
-    let rest = input.get(at..)?;
-    let (header, len) = match *rest.first_chunk()? {
-        [b'$', ones @ b'0'..=b'9', b'\r', b'\n', _] => (4, ones - b'0'),
-        [b'$', tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n'] => (5, (tens - b'0') * 10 + (ones - b'0')),
-        _ => return None,
-    };
-    (rest.len() >= header + len as usize + 2).then_some(Span { start: (at + header) as u32, len: len as u32 })
+    let (len, start) = short_number_line(input, at)?;
+    let is_complete = input.len() >= start + len as usize + 2;
+    (input[at] == b'$' && is_complete).then_some(Span { start: start as u32, len: len as u32 })
 }
 
 /// Splits a line into arguments at whitespace, as redis-cli and inline requests do. Double quotes allow the escapes `\n

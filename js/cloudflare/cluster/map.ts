@@ -266,12 +266,12 @@ export class ClusterMap {
 
   /** Delivers the table to shards that are behind, and advances the moves. Returns whether work remains. */
   async round(): Promise<boolean> {
-    if (!this.isBusy) return false;
+    if (!this.#state || this.#state.isFrozen) return false;
     this.#calls = { succeeded: 0, failed: 0 };
-    await Promise.all(Object.keys(this.#state!.behind).map((shard) => this.#deliverTable(Number(shard))));
+    await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#deliverTable(Number(shard))));
     // Each shard takes part in one move at a time. Moves between other shards run concurrently.
-    const busy = new Set(Object.keys(this.#state!.behind).map(Number));
-    const moves = this.#state!.table.moves.filter(({ from, to }) => {
+    const busy = new Set(Object.keys(this.#state.behind).map(Number));
+    const moves = this.#state.table.moves.filter(({ from, to }) => {
       if (busy.has(from) || busy.has(to)) return false;
       busy.add(from).add(to);
       return true;
