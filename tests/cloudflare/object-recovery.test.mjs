@@ -229,7 +229,7 @@ test("shards that are restored while slots are moving keep the writes that follo
   assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("newest"), KEYS.length]);
 });
 
-test("a shard that is restored while the map is deleted follows the other shards, and the map is rebuilt", async () => {
+test("a shard that is restored while the map is deleted follows the rebuilt map", async () => {
   const empty = await bookmark();
   const cache = await filledCluster("mapless");
   const point = await bookmark();
