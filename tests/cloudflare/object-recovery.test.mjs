@@ -400,13 +400,29 @@ test("a restored map reshards although its stored alarm has already run", async 
   assert.deepEqual(await cache.mget(KEYS), all("old"));
 });
 
+test("the map and only some shards, restored to one layout, keep the current layout until the restore is complete", async () => {
+  const cache = await filledCluster("partial");
+  const point = await bookmark();
+  await resize(cache, 1);
+  await restore(point, "partial:map", "partial:1");
+  const stranger = remote("cluster", "partial", { isolate: "partial" });
+  await fill(stranger, "new");
+  assert.deepEqual(await cache.mget(KEYS), all("new"));
+  const { shards, problem } = await stranger.status();
+  assert.equal(shards.length, 1);
+  assert.match(problem, /restored without its shards, or with only some/);
+
+  await restore(point, "partial:0");
+  await until(async () => count(await cache.mget(KEYS).catch(() => []), "old") === KEYS.length);
+  assert.equal((await cache.status()).problem, undefined);
+});
+
 test("the map and the targets, restored to a time during a resize, report why the moves cannot finish", async () => {
   const cache = await filledCluster("targets");
   const point = await bookmarkDuringResize(cache);
   await restore(point, "targets:map", "targets:2", "targets:3");
   await runtime.runAlarm("targets:map");
-  const isReported = async () => (await cache.status()).moves.some(({ problem }) => /restored/.test(problem));
-  await until("the problem is reported", isReported, { timeoutMs: 15_000 });
+  assert.match((await cache.status()).problem, /restored/);
 });
 
 test("the map alone, restored to a time during a resize, reports why its moves cannot finish", async () => {
@@ -415,7 +431,6 @@ test("the map alone, restored to a time during a resize, reports why its moves c
   await fill(cache, "new");
   await restore(point, "stuck:map");
   await runtime.runAlarm("stuck:map");
-  const isReported = async () => (await cache.status()).moves.some(({ problem }) => /restored/.test(problem));
-  await until("the problem is reported", isReported, { timeoutMs: 15_000 });
+  assert.match((await cache.status()).problem, /restored/);
   assert.deepEqual(await cache.mget(KEYS), all("new"));
 });

@@ -120,7 +120,9 @@ const scenarios = {
     await until(async () => (await cache.status()).moves.length === 1);
     await eraseMap(env, "interrupted");
     refused.clear();
-    await rejects(cache.reshard(2), /deleted while slots were moving.* Copy the keys to a cluster with another name/);
+    same((await idle(cache)).shards.map(({ slots }) => slots), [4_096, 4_096, 4_096, 4_096]);
+    await cache.reshard(3);
+    await idle(cache);
     // A wrapper of the namespace has no cached table, like the client of a new isolate.
     const namespace = { idFromName: (name) => env.CACHE.idFromName(name), get: (id) => env.CACHE.get(id) };
     const found = new Set(await Array.fromAsync(cluster(namespace, options).scanIterator()));
@@ -144,5 +146,5 @@ test("a shard with an eviction policy evicts instead of refusing a move", () => 
 test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
 test("a map whose storage was deleted is rebuilt once all shards answer", () =>
   run("deletedMap", "erased", [4, 5, 3, 2]));
-test("a map that was deleted during a move is not rebuilt, and the keys stay readable", () => run("deletedDuringMove"));
+test("a map that was deleted during a move is rebuilt, and finishes the resharding", () => run("deletedDuringMove"));
 test("a 28 MB list moves to its new shard", () => run("largeList"));

@@ -1,5 +1,5 @@
 // Simulates slot migration with the real map and shard code. Messages are lost, late or duplicated, objects restart and
-// lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, an idle
+// lose unwritten changes, keys span several batches, exports and imports fail, shards run out of memory, the
 // map loses its storage, and shards are restored to earlier times. Clients write and read back throughout.
 // A seed replays exactly: `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/cloudflare/slot-migration.test.mjs`.
 import assert from "node:assert/strict";
@@ -90,13 +90,14 @@ async function play(seed) {
   let firstMove = 1;
   async function deleteAndRebuildMap() {
     const { table, nextMove } = map.disk.state;
+    const wasIdle = isSettled();
     map.end();
     map.disk.state = undefined;
-    if (world.chance(0.5)) await restoreOneShard(table);
+    if (wasIdle && world.chance(0.5)) await restoreOneShard(table);
     // The clients' commands rebuild it, once a shard wakes.
     shard(ownersOf(table)[slotOf(keys[0])]).end();
     assert.ok(await world.run(() => map.disk.state, 600_000), "the table is not recovered");
-    assert.deepEqual(map.disk.state.table.runs, table.runs);
+    if (wasIdle) assert.deepEqual(map.disk.state.table.runs, table.runs);
     await world.run(() => false, 10);
     moves += nextMove - firstMove;
     firstMove = map.disk.state.nextMove;
@@ -120,6 +121,7 @@ async function play(seed) {
 
   let rollbacks = 0;
   const restoresDuringMoves = world.chance(0.3);
+  const deletesDuringMoves = !restoresDuringMoves && world.chance(0.4);
   for (let change = 0; change < 4; change++) {
     const size = 1 + world.upTo(7);
     // Whatever has failed before, a resharding succeeds once the engines accept it.
@@ -148,6 +150,10 @@ async function play(seed) {
       }
       if (restoresDuringMoves && map.disk.state && world.chance(0.1))
         await restoreOneShard(map.get().works.table(born));
+      // A plan that no shard has stored is lost with the map.
+      const isPlanStored = shards.some((place) => place?.disk.state?.table.epoch > 0);
+      if (deletesDuringMoves && !isLast && restored.size === 0 && isPlanStored && world.chance(0.05))
+        await deleteAndRebuildMap();
     }
     const isPatient = isLast || world.chance(0.7);
     assert.ok(

@@ -65,6 +65,8 @@ export interface ClusterStatus {
   moves: { from: number; to: number; slots: number; problem?: string }[];
   /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
   failure?: { shards: number; reason: string };
+  /** Present while point-in-time recovery has restored the map, but not all shards. */
+  problem?: string;
 }
 
 function executorOf(view: View, resp2: boolean, limits?: ReadCacheLimits, sync?: SyncState): CachingExecutor {
@@ -134,7 +136,7 @@ export class Cluster extends AsyncClient {
   /** Returns each shard's slots, keys and memory, and the progress of a resharding. */
   async status(): Promise<ClusterStatus> {
     const { cluster, namespace, cost } = this.#view;
-    const [table, { isBusy, problems, failure }] = await Promise.all([
+    const [table, { isBusy, problems, failure, problem }] = await Promise.all([
       this.#view.refresh(),
       this.#view.ask("progress"),
     ]);
@@ -154,7 +156,14 @@ export class Cluster extends AsyncClient {
       const problem = problems.find(([shard]) => shard === to || shard === from)?.[1];
       return { from, to, slots: count(ranges), ...(problem === undefined ? {} : { problem }) };
     });
-    return { epoch: table.epoch, isBusy, shards, moves, ...(failure ? { failure } : {}) };
+    return {
+      epoch: table.epoch,
+      isBusy,
+      shards,
+      moves,
+      ...(failure ? { failure } : {}),
+      ...(problem ? { problem } : {}),
+    };
   }
 
   /** Returns the number of requests and commands that this client has sent. */

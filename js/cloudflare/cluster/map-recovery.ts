@@ -1,24 +1,70 @@
 // Finds a cluster's slot table when the map has lost it. Every shard stores the latest table it saw.
 //
 // Slots leave a shard only under a plan that it has stored. So if all shards of a table without moves report no newer
-// one, no slot has moved since, and that table is the cluster's.
-import { shardsOf, type SlotTable } from "./table.js";
+// one, no slot has moved since, and that table is the cluster's. If the table has moves, the deleted map may have
+// committed one in a message that has not arrived yet. The shards are then sealed, which makes them refuse that message.
+import { planned, shardsOf, type SlotTable } from "./table.js";
 
-/** Returns the table that a shard has stored, if any. The shard answers without calling any object, so this cannot deadlock. */
-export type TableOf = (shard: number) => Promise<SlotTable | undefined>;
+/** A shard's answer to the map. The shard calls no object for it, so asking cannot deadlock. */
+export interface Report {
+  readonly table: SlotTable;
+  /** The epoch of its last confirmed table. See provisional.ts. */
+  readonly confirmedEpoch: number;
+}
+
+/**
+ * Asks a shard for its report, which it lacks if it stores nothing. With `sealBelow`, the shard first stores that it will
+ * accept no new table with a lower epoch.
+ */
+export type ReportOf = (shard: number, sealBelow?: number) => Promise<Report | undefined>;
 
 /** A first resharding involves shard 0 and nearly always the next ones, so a large new cluster need not ask them all. */
 const MAX_ASKED_AT_EPOCH_0 = 16;
 
+/** The deleted map may have sent tables that no shard has stored. A rebuilt map skips this many epochs to outrank them. */
+const REBUILD_EPOCH_GAP = 1_000;
+
+/** A cancelled plan may have reached only some of its new shards, so the search for them does not stop at the first gap. */
+const REMOVED_PER_ROUND = 8;
+
 /** Asks the shards that a table names for their tables, and repeats this with the newest one. */
-export async function newestTable(known: SlotTable, tableOf: TableOf): Promise<SlotTable> {
+async function newestTable(known: SlotTable, reportOf: ReportOf, sealBelow?: number): Promise<SlotTable> {
   let newest = known;
   for (let asked; asked !== newest;) {
     asked = newest;
     const named = shardsOf(asked).slice(0, asked.epoch === 0 ? MAX_ASKED_AT_EPOCH_0 : undefined);
     // If the only shard was restored, shard 1 is the one that knows of a later resharding.
-    for (const table of await Promise.all(Array.from(new Set([...named, 1]), (shard) => tableOf(shard))))
-      if (table && table.epoch > newest.epoch) newest = table;
+    for (const report of await Promise.all(Array.from(new Set([...named, 1]), (shard) => reportOf(shard, sealBelow))))
+      if (report && report.table.epoch > newest.epoch) newest = report.table;
   }
   return newest;
+}
+
+/**
+ * Returns the table for a rebuilt map, or undefined if the cluster has never been resized. Pending moves are planned
+ * again, with IDs from `firstMove` on.
+ *
+ * @param initial the table at epoch 0
+ */
+export async function rebuiltTable(
+  initial: SlotTable,
+  reportOf: ReportOf,
+  firstMove: number,
+): Promise<SlotTable | undefined> {
+  let newest = await newestTable(initial, reportOf);
+  if (newest.epoch === 0) return undefined;
+  if (newest.moves.length > 0) newest = await newestTable(newest, reportOf, newest.epoch + REBUILD_EPOCH_GAP);
+  const table = newest.moves.length > 0 ? planned(newest, newest.shards, firstMove) : newest;
+  return { ...table, epoch: newest.epoch + REBUILD_EPOCH_GAP };
+}
+
+/** Finds the shards beyond a table's that store anything. The deleted map may have had yet to make them delete their keys. */
+export async function removedShards(table: SlotTable, reportOf: ReportOf): Promise<number[]> {
+  const found: number[] = [];
+  for (let first = table.shards; ; first += REMOVED_PER_ROUND) {
+    const shards = Array.from({ length: REMOVED_PER_ROUND }, (_, at) => first + at);
+    const reports = await Promise.all(shards.map((shard) => reportOf(shard)));
+    if (!reports.some(Boolean)) return found;
+    found.push(...shards.filter((_, at) => reports[at]));
+  }
 }

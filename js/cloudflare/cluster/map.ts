@@ -20,7 +20,8 @@
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
 import { ReplyError } from "../../errors/index.js";
-import { newestTable, type TableOf } from "./map-recovery.js";
+import { MapCheck } from "./map-check.js";
+import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
 import {
   checkShards,
@@ -41,8 +42,8 @@ const MAX_MOVE_FAILURES = 3;
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 60_000;
 
-/** Clients may know plans of a deleted map that never reached a shard. A rebuilt map skips this many epochs to outrank them. */
-const REBUILD_EPOCH_GAP = 1_000;
+const INCOMPLETE_RESTORE =
+  "this cluster's map object was restored without its shards, or with only some. Restore the other shards and empty those that were added later, or undo the restore";
 
 /** Why a resharding was abandoned. */
 export interface ReshardFailure {
@@ -75,8 +76,6 @@ export interface MapState {
   readonly refusals?: Readonly<Record<number, number>> | undefined;
   readonly failure?: ReshardFailure | undefined;
   readonly backoff?: Backoff | undefined;
-  /** The storage was deleted while slots were moving. The table is the newest that a shard had, and never changes. */
-  readonly isFrozen?: true;
 }
 
 /** Identifies a shard that has woken. */
@@ -84,6 +83,8 @@ export interface Wake {
   readonly shard: number;
   /** The lowest attempt number that it may use from now on. */
   readonly firstAttempt: number;
+  /** The epoch of its last confirmed table, if it has one. */
+  readonly confirmedEpoch?: number;
 }
 
 /** The calls that the map makes to a shard. */
@@ -103,7 +104,9 @@ export interface MapHost {
   /** The state is written at the end of the current turn of the event loop, before any message leaves the object. */
   save(state: MapState): void;
   shard(index: number): ShardCalls;
-  readonly storedTable: TableOf;
+  readonly reportOf: ReportOf;
+  /** Rejects if a report takes longer than waking shards should wait. */
+  withTimeout<T>(report: Promise<T>): Promise<T>;
   /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
@@ -113,6 +116,7 @@ export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
   #recovering: Promise<void> | undefined;
+  readonly #check: MapCheck;
   /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
   /** The calls of the current round that have succeeded and failed. */
@@ -121,6 +125,11 @@ export class ClusterMap {
   constructor(host: MapHost) {
     this.#host = host;
     this.#state = host.load();
+    this.#check = new MapCheck({
+      table: () => this.#state!.table,
+      reportOf: (shard) => host.withTimeout(host.reportOf(shard)),
+      now: host.now,
+    });
     this.problems = new Map(this.#state?.backoff?.problems);
   }
 
@@ -147,33 +156,50 @@ export class ClusterMap {
 
   /** Takes the newest table of the shards, if they have been resized. `initial` is the table at epoch 0. */
   recover(initial: SlotTable): Promise<void> {
-    const tableOf = (shard: number) =>
-      this.#host.storedTable(shard).catch((error: unknown) => {
+    return (this.#recovering ??= this.#rebuild(initial).finally(() => (this.#recovering = undefined)));
+  }
+
+  async #rebuild(initial: SlotTable): Promise<void> {
+    const reportOf: ReportOf = (shard, sealBelow) =>
+      this.#host.reportOf(shard, sealBelow).catch((error: unknown) => {
         throw new ReplyError(
           `ERR shard ${shard} did not report its slots to the cluster's map (${String(error)}). No data was moved. Try again when it is available`,
         );
       });
-    return (this.#recovering ??= newestTable(initial, tableOf)
-      .then((table) => void (table.epoch > 0 && this.#rebuild(table)))
-      .finally(() => (this.#recovering = undefined)));
+    // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
+    const firstMove = this.#host.now();
+    const table = await rebuiltTable(initial, reportOf, firstMove);
+    const shards = table ? [...shardsOf(table), ...(await removedShards(table, reportOf))] : [];
+    this.#check.skip();
+    if (!table) return;
+    const behind = Object.fromEntries(shards.map((shard) => [shard, table.epoch]));
+    this.#save({ table, nextMove: firstMove + table.moves.length, floors: {}, behind });
+    this.#host.wake();
   }
 
-  /** Replaces the state of a map whose storage was deleted. */
-  #rebuild(recovered: SlotTable): void {
-    // A commit by the deleted map may still reach a shard, so these moves can be neither finished nor cancelled.
-    if (recovered.moves.length > 0)
-      return this.#save({ table: recovered, nextMove: 0, floors: {}, behind: {}, isFrozen: true });
-    const table = { ...recovered, epoch: recovered.epoch + REBUILD_EPOCH_GAP };
-    const behind = Object.fromEntries(shardsOf(table).map((shard) => [shard, table.epoch]));
-    // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
-    this.#save({ table, nextMove: this.#host.now(), floors: {}, behind });
-    this.#host.wake();
+  /**
+   * Returns the table that the cluster routes by. It is the map's own, except during a restore: see map-check.ts. The map
+   * must be open.
+   */
+  async currentTable(wake?: Wake): Promise<SlotTable> {
+    if (wake) this.#fenceBefore(wake);
+    const table = (await this.#check.laterTable()) ?? this.#state!.table;
+    if (wake?.confirmedEpoch === undefined || wake.confirmedEpoch <= table.epoch) return table;
+    const later = await this.#check.refresh();
+    // If the map and its shards agree on a layout, they already serve this shard's slots.
+    if (!later) throw new ReplyError(`ERR shard ${wake.shard} has a later layout than the map: ${INCOMPLETE_RESTORE}`);
+    return later;
+  }
+
+  /** Describes an incomplete restore, if there is one. The map must be open. */
+  async restoreProblem(): Promise<string | undefined> {
+    return (await this.#check.laterTable()) && INCOMPLETE_RESTORE;
   }
 
   /** Whether moves are pending, or a shard has yet to acknowledge the table. */
   get isBusy(): boolean {
     const state = this.#state;
-    return state !== undefined && !state.isFrozen && state.table.moves.length + Object.keys(state.behind).length > 0;
+    return state !== undefined && state.table.moves.length + Object.keys(state.behind).length > 0;
   }
 
   /** Why the latest resharding was abandoned, if it was. */
@@ -186,15 +212,17 @@ export class ClusterMap {
     return this.#state?.backoff?.until ?? 0;
   }
 
+  /** Throws if the map is behind a shard that a resharding to this number would involve. Its moves would discard keys. */
+  async checkBeforeResharding(shards: number): Promise<void> {
+    if (await this.#check.refresh(initialTable(checkShards(shards))))
+      throw new ReplyError(`ERR cannot reshard: ${INCOMPLETE_RESTORE}`);
+  }
+
   /** Plans the moves from the current layout to this number of shards. They replace any pending moves. */
   reshard(shards: number): SlotTable {
     checkShards(shards);
     const state = this.#state;
     if (!state) throw new ReplyError("ERR this cluster does not exist yet. Send a command to create it");
-    if (state.isFrozen)
-      throw new ReplyError(
-        "ERR cannot reshard: the storage of this cluster's map object was deleted while slots were moving, so it cannot be rebuilt. Copy the keys to a cluster with another name, for example with cachelet export and cachelet import",
-      );
     const { table } = state;
     // After a failure, the slots can be uneven even if the number of shards is right.
     if (table.shards !== shards || state.failure) {
@@ -240,7 +268,7 @@ export class ClusterMap {
   }
 
   /** Withdraws every attempt that a shard made before it woke. */
-  fenceBefore({ shard, firstAttempt }: Wake): void {
+  #fenceBefore({ shard, firstAttempt }: Wake): void {
     const state = this.#state;
     const open = state?.table.moves.filter(({ id, from }) => from === shard && (state.floors[id] ?? 0) < firstAttempt);
     if (!state || !open?.length) return;
@@ -266,7 +294,12 @@ export class ClusterMap {
 
   /** Delivers the table to shards that are behind, and advances the moves. Returns whether work remains. */
   async round(): Promise<boolean> {
-    if (!this.#state || this.#state.isFrozen) return false;
+    if (!this.#state) return false;
+    if (await this.#check.laterTableForMoves()) {
+      this.#calls = { succeeded: 0, failed: 1 };
+      this.#updateBackoff();
+      return this.isBusy;
+    }
     this.#calls = { succeeded: 0, failed: 0 };
     await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#deliverTable(Number(shard))));
     // Each shard takes part in one move at a time. Moves between other shards run concurrently.

@@ -17,6 +17,7 @@ import type { ObjectStorage } from "../../storage/durable-object.js";
 import { asRpcReplies } from "../object/replies.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
+import type { Report } from "./map-recovery.js";
 import { decoded, withOwnKeys } from "./own-keys.js";
 import {
   checkRouting,
@@ -117,6 +118,16 @@ const CLOCK = {
   pause: (milliseconds: number) => new Promise<void>((wake) => setTimeout(wake, milliseconds)),
 };
 
+/** Waking shards wait for the map, so the map does not wait longer than this for a busy shard. */
+const REPORT_TIMEOUT_MS = 3_000;
+
+function withTimeout<T>(report: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`no reply in ${REPORT_TIMEOUT_MS} ms`)), REPORT_TIMEOUT_MS);
+    void report.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
 const TRY_AGAIN = encode("-TRYAGAIN ");
 
 const MOVED = encode("-MOVED ");
@@ -154,7 +165,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
   #creatingShard: Promise<Shard> | undefined;
-  #checkingMap: Promise<void> | undefined;
+  #resharding: Promise<unknown> = Promise.resolve();
   readonly #sessions = new Set<SlotSession>();
 
   constructor(host: MemberHost, stored: Membership) {
@@ -214,8 +225,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       wake: () => this.#host.ringBy(Date.now()),
       now: () => Date.now(),
       // Otherwise the call would create objects that no client uses.
-      storedTable: async (index) =>
-        this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "storedTable", index) : undefined,
+      reportOf: async (index, sealBelow) =>
+        this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
+      withTimeout,
       shard: (index) => {
         const stub = this.#stubOf(index);
         return {
@@ -243,7 +255,6 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
           fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
         },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
-        storedTable: (shard) => this.#stubOf(shard).cacheletCluster(cluster, "storedTable", shard),
         random: () => crypto.randomUUID(),
       },
       first,
@@ -311,7 +322,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const map = this.#asMap();
     const { shards, ratelimitPrefix } = this.#cluster;
     await map.open(shards, ratelimitPrefix).catch((error: unknown) => {
-      // During a deploy, a shard may run a release without `storedTable`. `#checkMap` covers that case.
+      // During a deploy, a shard may run a release without `report`. `#checkMap` covers that case.
       if (!/is not a function|unknown cluster call/.test(String(error))) throw error;
       map.table(shards, ratelimitPrefix);
     });
@@ -482,13 +493,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async table(wake?: Wake): Promise<SlotTable> {
-    const map = await this.#openMap();
-    if (wake) map.fenceBefore(wake);
-    return map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
+    return (await this.#openMap()).currentTable(wake);
   }
 
-  async storedTable(): Promise<SlotTable | undefined> {
-    return this.#shard?.table;
+  async report(_index: number, sealBelow?: number): Promise<Report | undefined> {
+    return this.#shard?.report(sealBelow);
   }
 
   async fence(move: number, attempt: number): Promise<SlotTable> {
@@ -502,25 +511,19 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       throw new ReplyError(
         "ERR cannot reshard: the namespace given to cluster() derives other IDs than the objects' own binding. Pass the binding itself, with the name and jurisdiction options. No data was moved",
       );
-    // Concurrent calls share the check, so that they stay in order.
-    await (this.#checkingMap ??= this.#checkMap(map).finally(() => (this.#checkingMap = undefined)));
-    return map.reshard(shards);
+    // Concurrent calls stay in order.
+    const planned = this.#resharding.then(() => this.#checkMap(map, shards)).then(() => map.reshard(shards));
+    this.#resharding = planned.catch(() => {});
+    return planned;
   }
 
   /** The moves of a map that is behind its shards would never end, or would discard keys. */
-  async #checkMap(map: ClusterMap): Promise<void> {
+  async #checkMap(map: ClusterMap, shards: number): Promise<void> {
     const own = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
     await this.#openMap();
-    // Shard 0 takes part in nearly every resharding, and in every first one.
-    const first = this.#tableOf(0);
-    // Earlier releases started again at epoch 0 if the map's storage was deleted.
-    if (own().epoch === 0) return (await first).epoch > 0 ? map.recover(own()) : undefined;
-    // If it is unreachable, the moves report that and are retried.
-    const known = await first.catch(() => undefined);
-    if (known && known.epoch > own().epoch)
-      throw new ReplyError(
-        "ERR cannot reshard: this cluster's map object was restored without its shards. Undo that restore",
-      );
+    // Earlier releases started again at epoch 0 if the map's storage was deleted. Shard 0 takes part in every first resharding.
+    if (own().epoch === 0 && (await this.#tableOf(0)).epoch > 0) await map.recover(own());
+    await map.checkBeforeResharding(shards);
   }
 
   /** A shard of any release returns its table to a caller whose epoch is lower. */
@@ -530,8 +533,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async progress(): Promise<Progress> {
-    const { isBusy, problems, failure } = this.#asMap();
-    return { isBusy, problems: [...problems], ...(failure ? { failure } : {}) };
+    const map = await this.#openMap();
+    const problem = await map.restoreProblem();
+    const { isBusy, problems, failure } = map;
+    return { isBusy, problems: [...problems], ...(failure ? { failure } : {}), ...(problem ? { problem } : {}) };
   }
 
   /** Handles the alarm. If this object is the map, it advances the moves. */

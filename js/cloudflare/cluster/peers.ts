@@ -3,6 +3,7 @@ import { ReplyError } from "../../errors/index.js";
 import type { Arg } from "../../resp/codec.js";
 import { type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
 import type { ReshardFailure, Wake } from "./map.js";
+import type { Report } from "./map-recovery.js";
 import type { Region } from "./regions.js";
 import type { Position, Update } from "./replica.js";
 import type { Batch, Pull } from "./shard.js";
@@ -70,6 +71,8 @@ export interface Progress {
   /** The latest error of each shard whose move is not progressing. */
   readonly problems: [shard: number, why: string][];
   readonly failure?: ReshardFailure;
+  /** Describes an incomplete restore. */
+  readonly problem?: string;
 }
 
 /** The calls that an object of a cluster accepts. */
@@ -84,7 +87,7 @@ export interface MemberCalls {
   pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
   /** Maps of earlier releases ignore `wake`. */
   table(wake?: Wake): Promise<SlotTable>;
-  storedTable(index: number): Promise<SlotTable | undefined>;
+  report(index: number, sealBelow?: number): Promise<Report | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
   progress(): Promise<Progress>;

@@ -2,7 +2,7 @@
 // imports slots from them. map.ts lists the steps of a move.
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
-import { newestTable, type TableOf } from "./map-recovery.js";
+import type { Report } from "./map-recovery.js";
 import { moveFailure, moveFailureReason } from "./move-failure.js";
 import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
@@ -40,6 +40,8 @@ export interface ShardState {
   readonly attempt: number;
   /** Set if the shard stores only keys that it owns or is importing. */
   readonly isClean?: true;
+  /** New tables with a lower epoch come from a deleted map, and are refused. See map-recovery.ts. */
+  readonly sealedBelow?: number;
 }
 
 /** One part of an export. */
@@ -116,7 +118,6 @@ export interface ShardHost {
    * new export yet.
    */
   pull(shard: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
-  readonly storedTable: TableOf;
   /** Waits, which lets other requests run. */
   pause(milliseconds: number): Promise<void>;
   random(): string;
@@ -154,8 +155,6 @@ export class Shard {
   readonly #host: ShardHost;
   #state: ShardState;
   readonly #wake: Wake;
-  /** Slots cannot move while the map is behind, so the other shards are asked only once. */
-  #hasAskedShards = false;
   #export: ActiveExport | undefined;
   /** Counts exported batches. A hold lasts as long as this number rises. */
   #batchesExported = 0;
@@ -231,12 +230,7 @@ export class Shard {
   /** Fetches the map's table, follows it if possible, and returns it. */
   async checkTable(): Promise<SlotTable> {
     const before = this.table;
-    const confirmed = this.#state.provisional ?? before;
-    const table = await this.#host.map.table(this.#wake);
-    if (table.epoch < confirmed.epoch) {
-      await this.#askShards();
-      return table;
-    }
+    const table = await this.#host.map.table({ ...this.#wake, confirmedEpoch: this.#confirmedEpoch });
     this.#adoptProvisionally(table);
     const { provisional, index } = this.#state;
     // If the shard's table has changed meanwhile, the reply may simply be out of date.
@@ -251,12 +245,14 @@ export class Shard {
     return table;
   }
 
-  /** Follows the other shards, because the map was restored alone, and this shard may have been restored too. */
-  async #askShards(): Promise<void> {
-    if (this.#hasAskedShards) return;
-    const tableOf = async (shard: number) => (shard === this.index ? undefined : this.#host.storedTable(shard));
-    this.#adoptProvisionally(await newestTable(this.table, tableOf));
-    this.#hasAskedShards = true;
+  get #confirmedEpoch(): number {
+    return (this.#state.provisional ?? this.table).epoch;
+  }
+
+  /** Answers the map. With `sealBelow`, the shard refuses new tables with a lower epoch from now on. */
+  report(sealBelow?: number): Report {
+    if (sealBelow !== undefined && sealBelow > this.table.epoch) this.#save({ sealedBelow: sealBelow });
+    return { table: this.table, confirmedEpoch: this.#confirmedEpoch };
   }
 
   /** Attempt numbers must never be reused. A restore turns the stored counter back, so they also follow the clock. */
@@ -307,7 +303,9 @@ export class Shard {
 
   /** Routes by another table, and ends the holds, exports and imports of moves that it does not contain. */
   #switchTo(table: SlotTable, provisional: Provisional | undefined): void {
-    const { taking, held } = this.#state;
+    const { taking, held, sealedBelow = 0 } = this.#state;
+    if (table.epoch > this.table.epoch && table.epoch < sealedBelow)
+      throw new Error(`shard ${this.index} refuses a slot table from a map object that was deleted`);
     const isOpen = (move: number) => table.moves.some(({ id }) => id === move);
     const kept = this.#retainedRanges;
     if (table.epoch > this.table.epoch) this.#dropLeftoversGainedBy(table);
@@ -318,6 +316,7 @@ export class Shard {
     this.#save({
       table,
       provisional,
+      ...(table.epoch >= sealedBelow ? { sealedBelow: undefined } : {}),
       ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}),
       ...(held && !isOpen(held.move) ? { held: undefined } : {}),
     });

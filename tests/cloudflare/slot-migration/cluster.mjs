@@ -10,8 +10,11 @@ export function simulatedCluster(world, born, shapes) {
   const model = new Model(shapes);
   const shards = [];
   const counts = { mapCalls: 0 };
-  /** `beforeCommit` is awaited when a target has reported a complete import, before the map hears of it. */
-  const hooks = { beforeCommit: undefined };
+  /**
+   * `beforeCommit` is awaited when a target has reported a complete import, before the map hears of it. `beforeLearn` is
+   * awaited before the map sends a table.
+   */
+  const hooks = { beforeCommit: undefined, beforeLearn: undefined };
 
   const hostOf = (object) => ({
     load: () => object.state,
@@ -45,7 +48,8 @@ export function simulatedCluster(world, born, shapes) {
     const works = new ClusterMap({
       ...host,
       wake,
-      storedTable: (index) => call(world, object, shard(index), (works) => works.storedTable()),
+      reportOf: (index, sealBelow) => call(world, object, shard(index), (works) => works.report(sealBelow)),
+      withTimeout: (report) => report,
       shard: (index) => ({
         take: (table, move) =>
           ask(index, table, async (shard) => {
@@ -53,7 +57,10 @@ export function simulatedCluster(world, born, shapes) {
             if (attempt !== undefined) await hooks.beforeCommit?.(() => shard.take(table, move));
             return attempt;
           }),
-        learn: (table) => ask(index, table, (shard) => shard.learn(table)),
+        async learn(table) {
+          await hooks.beforeLearn?.(index, table);
+          return ask(index, table, (shard) => shard.learn(table));
+        },
       }),
     });
     if (works.isBusy) void wake();
@@ -75,10 +82,9 @@ export function simulatedCluster(world, born, shapes) {
         ...hostOf(object),
         slots,
         map: {
-          table: (wake) => askMap(object, (works) => (works.fenceBefore(wake), works.table(born))),
+          table: (wake) => askMap(object, (works) => works.currentTable(wake)),
           fence: (move, attempt) => askMap(object, (works) => works.fence(move, attempt)),
         },
-        storedTable: (other) => call(world, object, shard(other), (works) => works.storedTable()),
         pull: (other, table, pull) => call(world, object, shard(other), (works) => works.give(table, pull)),
       };
       let works = object.state && new Shard(host);
@@ -91,7 +97,7 @@ export function simulatedCluster(world, born, shapes) {
           return works.give(table, pull);
         },
         shard: (table, index) => (works ??= new Shard(host, { index, table })),
-        storedTable: () => works?.table,
+        report: (sealBelow) => works?.report(sealBelow),
         async request(epoch, key, value) {
           if (!works) {
             const table = await host.map.table({ shard: index, firstAttempt: world.now });

@@ -1,7 +1,8 @@
-// Fixed scenarios in which point-in-time recovery replaces the storage of one shard.
+// Fixed scenarios in which point-in-time recovery replaces the storage of some objects.
 import assert from "node:assert/strict";
 import { SLOTS } from "../../../dist/cloudflare/cluster/table.js";
 import { HOUR, prepared } from "./scenarios.mjs";
+import { never } from "./world.mjs";
 
 const LAST = SLOTS - 1;
 const EMPTY = { state: undefined, keys: new Map() };
@@ -140,6 +141,66 @@ export const restoreScenarios = {
     restore(map, EMPTY);
     shard(0).isDown = false;
     assert.deepEqual([await ask(cluster, 0, 2), await ask(cluster, 1, 2)], ["MOVED", 2]);
+  },
+
+  async "a commit of a deleted map that arrives after the rebuild does not hand slots over"() {
+    const cluster = prepared(1, [LAST, 4]);
+    const { world, map, model, hooks, shard, start } = cluster;
+    let late;
+    hooks.beforeLearn = (_, table) => ((late = table), never);
+    start(2);
+    await world.run(() => late, HOUR);
+    restore(map, EMPTY);
+    assert.equal(await ask(cluster, 0, 2), 2);
+    await assert.rejects(shard(1).get().works.shard().learn(late), /a map object that was deleted/);
+    assert.equal(await ask(cluster, 1, 3), "MOVED");
+    hooks.beforeLearn = undefined;
+    map.end();
+    assert.ok(await world.run(() => !map.get().works.isBusy, HOUR));
+    assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 0), model.problems], ["MOVED", 2, []]);
+  },
+
+  async "the map and some shards, restored in any order, accept no write for another shard's slots"() {
+    for (const [born, size, members] of [
+      [3, 2, ["map", 2]],
+      [3, 2, [2, "map"]],
+      [3, 2, [0, "map", 2]],
+      [2, 3, ["map", 0, 1]],
+      [1, 2, [0, "map"]],
+    ]) {
+      const cluster = prepared(born, [LAST, 1]);
+      const { world, map, shard, start, finish } = cluster;
+      const places = members.map((member) => (member === "map" ? map : shard(member)));
+      await ask(cluster, born - 1, 1);
+      await world.run(() => false, 100);
+      const bookmarks = places.map(({ disk }) => structuredClone(disk));
+      start(size);
+      await finish();
+      for (const [at, place] of places.entries()) {
+        restore(place, bookmarks[at]);
+        await world.run(() => false, 2_000);
+        assert.equal(
+          await ask(cluster, born - 1, 2),
+          "MOVED",
+          `${born} to ${size} shards, ${members[at]} of ${members}`,
+        );
+      }
+    }
+  },
+
+  async "a later shard that a restore has left out refuses commands"() {
+    const cluster = prepared(1, [LAST / 2 + 0.5, 1]);
+    const { world, map, shard, start, finish } = cluster;
+    await ask(cluster, 0, 1);
+    await world.run(() => false, 100);
+    const bookmarks = [map, shard(0)].map(({ disk }) => structuredClone(disk));
+    start(3);
+    await finish();
+    restore(map, bookmarks[0]);
+    restore(shard(0), bookmarks[1]);
+    restore(shard(1), EMPTY);
+    shard(2).end();
+    assert.match(await ask(cluster, 2, 0), /^CLUSTERDOWN .* empty those that were added later/);
   },
 
   async "a shard without a map serves nothing until the other shards have answered"() {
