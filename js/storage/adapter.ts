@@ -26,6 +26,35 @@ export interface Limits {
   readonly bytes: number;
 }
 
+/**
+ * @internal Holds the values that `maxstorage` moves out of memory. Every method is synchronous, and throws
+ * {@link StorageError} on failure. Nothing is read or created before the first call.
+ *
+ * A value has a positive integer ID below 2^40, and one or more parts of at most 1 MiB. It never changes. The engine
+ * checks its length and checksum.
+ */
+export interface ValueStore {
+  /**
+   * Stores a part. IDs ascend, and a value's parts follow each other from 0 on. After a failure, the engine deletes the value.
+   * `bytes` is valid only during the call.
+   */
+  put(id: number, part: number, bytes: Uint8Array): void;
+  /** Returns a part, or undefined if it does not exist. The result is valid until the next call. */
+  get(id: number, part: number): Uint8Array | undefined;
+  /** Deletes a value, if it exists. The value may reappear after a restart, but only in a store that has {@link size}. */
+  delete(id: number): void;
+  /** Returns up to `limit` IDs from `first` on, in ascending order. */
+  list(first: number, limit: number): number[];
+  /** Returns a number that no stored ID exceeds, and above which {@link put} accepts IDs. It is 0 for a new store. */
+  last(): number;
+  /** Returns the total length of all parts. */
+  size?(): number;
+  /** Makes all parts durable. It is called before every write to the store, so it must cost nothing if there are no new ones. */
+  sync(): void;
+  /** Deletes all values. The store's objects may have been deleted already. */
+  clear(): void;
+}
+
 /** A store that is open, and this program's until it is closed. */
 export interface Store {
   /** What it is, for messages: `IndexedDB "app"`. */
@@ -56,6 +85,9 @@ export interface Store {
   readonly writeTimeout?: number;
   /** @deprecated Use {@link writeTimeout}. */
   readonly patience?: number;
+
+  /** @internal Present if the store supports `maxstorage`. */
+  readonly values?: ValueStore;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;
