@@ -486,14 +486,20 @@ class OpfsStore implements Store {
 
   /** What the index has left is free, once it is flushed. */
   #settle(): void {
-    for (const left of this.#leaving) {
-      if (typeof left === "number") this.#clearLog(left);
-      else this.#space.release(left);
-    }
-    if (this.#objects.getSize() > this.#space.end) this.#objects.truncate(this.#space.end);
     const freed = this.#leaving.filter((left) => typeof left !== "number");
-    this.#leaving = [];
+    // If a truncation fails, the next call must not free the same log or extent again: it may be in use by then.
+    let done = 0;
+    try {
+      for (const left of this.#leaving) {
+        if (typeof left === "number") this.#clearLog(left);
+        else this.#space.release(left);
+        done++;
+      }
+    } finally {
+      this.#leaving = this.#leaving.slice(done);
+    }
     this.#leavingBytes = 0;
+    if (this.#objects.getSize() > this.#space.end) this.#objects.truncate(this.#space.end);
     this.#scrub(this.#needsScrub ? this.#space.free : freed);
   }
 
@@ -679,6 +685,8 @@ class OpfsStore implements Store {
     if (log === undefined) return writeAnew();
     const file = this.#logs[log]!;
     try {
+      // The cleanup after an earlier failure may have failed too.
+      if (file.getSize() > 0) file.truncate(0);
       copyTo(file, 0);
       file.flush();
       this.#change([name, log]);
