@@ -21,13 +21,17 @@ import { dirname } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { StorageError, StorageTakenError } from "../errors/index.js";
-import type { InstantStorage, Operation, Store } from "./adapter.js";
+import type { InstantStorage, Operation, Store, ValueStore } from "./adapter.js";
 import { check, closed, isName } from "./internal/contract.js";
 import { limits } from "./internal/file-limits.js";
 import { Lock } from "./internal/lock.js";
+import { PACK_PREFIX, PackedValues } from "./internal/packed-values.js";
 
 /** Most logs that are kept open. */
 const OPEN = 8;
+
+/** Maximum number of packs of values that stay open for reading. */
+const MAX_READERS = 64;
 
 /** Most bytes that are handed to the system at once: it takes no more than 2 GB. */
 const PIECE = 2 ** 30;
@@ -85,6 +89,9 @@ class FileStore implements Store {
   readonly #doubtful = new Map<string, unknown>();
   /** What is put and not in its place yet, in order. */
   readonly #puts: Put[] = [];
+  /** File descriptors of packs, oldest first. */
+  readonly #readers = new Map<string, number>();
+  #values: PackedValues | undefined;
   #count = 0;
   #backgroundFlushes = 0;
   /** What went wrong with one of them while nobody was there to be told. */
@@ -142,6 +149,10 @@ class FileStore implements Store {
     if (!this.#lock.isMine()) throw new StorageTakenError(`${this.description} was taken over by another instance`);
   }
 
+  get values(): ValueStore {
+    return (this.#values ??= new PackedValues(this));
+  }
+
   get flushing(): number {
     return this.#puts.length;
   }
@@ -160,14 +171,21 @@ class FileStore implements Store {
   /** Opens an object for reading. Returns undefined if it does not exist. */
   #withFile<T>(name: string, use: (fd: number) => T): T | undefined {
     this.#checkOpen();
-    const path = this.#pending(name)?.path ?? this.#file(name);
+    const pending = this.#pending(name);
+    const path = pending?.path ?? this.#file(name);
     return this.#do("read", path, () => {
-      let fd;
+      let fd = pending ? undefined : this.#readers.get(name);
+      if (fd !== undefined) return use(fd);
       try {
         fd = openSync(path, "r");
       } catch (error) {
         if (codeOf(error) === "ENOENT") return undefined;
         throw error;
+      }
+      if (!pending && name.startsWith(PACK_PREFIX)) {
+        this.#readers.set(name, fd);
+        if (this.#readers.size > MAX_READERS) this.#closeReader(this.#readers.keys().next().value!);
+        return use(fd);
       }
       try {
         return use(fd);
@@ -175,6 +193,18 @@ class FileStore implements Store {
         closeSync(fd);
       }
     });
+  }
+
+  /** Must precede replacing or deleting the file: an open descriptor would keep its old bytes readable and on the disk. */
+  #closeReader(name: string): void {
+    const fd = this.#readers.get(name);
+    if (fd === undefined) return;
+    this.#readers.delete(name);
+    try {
+      closeSync(fd);
+    } catch {
+      // Nothing was written through it.
+    }
   }
 
   list(prefix: string): string[] {
@@ -321,6 +351,7 @@ class FileStore implements Store {
         if (isUnderWay) fsyncSync(fd);
       });
       if (this.#logs.has(name)) this.#forget(name);
+      this.#closeReader(name);
       this.#checkMine();
       this.#do("write", this.#file(name), () => renameSync(path, this.#file(name)));
     } catch (error) {
@@ -364,6 +395,7 @@ class FileStore implements Store {
     this.#settle();
     // What is deleted with it, or was before, need not be on the disk first.
     if (this.#hasNew) this.#syncDirectory();
+    this.#closeReader(name);
     this.#unlink(this.#file(name));
     const log = this.#logs.get(name);
     if (log) closeSync(log.fd);
@@ -417,6 +449,7 @@ class FileStore implements Store {
       }
       for (const { fd } of this.#logs.values()) closeSync(fd);
       this.#logs.clear();
+      for (const name of this.#readers.keys()) this.#closeReader(name);
       if (this.#directory !== undefined) closeSync(this.#directory);
       this.#lock.release(isFlushed);
     }

@@ -1,7 +1,8 @@
 // A store in this program's memory: for tests, and for handing a database from one instance to the next. It survives
 // what the program survives and nothing else, whatever `durable` asks for.
-import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
+import type { InstantStorage, Limits, Operation, Store, ValueStore } from "./adapter.js";
 import { check, closed, Owners } from "./internal/contract.js";
+import { PackedValues } from "./internal/packed-values.js";
 
 const limits: Limits = { object: 2 ** 30, operations: 1_000_000, bytes: 2 ** 31 };
 
@@ -27,10 +28,15 @@ class MemoryStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly #objects: Map<string, Uint8Array>;
+  #values: PackedValues | undefined;
   #isClosed = false;
 
   constructor(objects: Map<string, Uint8Array>) {
     this.#objects = objects;
+  }
+
+  get values(): ValueStore {
+    return (this.#values ??= new PackedValues(this));
   }
 
   #checkOpen(): void {

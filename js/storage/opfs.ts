@@ -28,9 +28,10 @@
 // Chromium 148 also keeps the new files locked when that worker has ended, until the browser is started again.
 import { checkOptions } from "../errors/options.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
-import type { Limits, Operation, Storage, Store } from "./adapter.js";
+import type { Limits, Operation, Storage, Store, ValueStore } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS, takenError } from "./internal/browser.js";
 import { check, closed } from "./internal/contract.js";
+import { PackedValues } from "./internal/packed-values.js";
 
 const limits: Limits = { object: 2 ** 30, operations: 100_000, bytes: 2 ** 31 };
 
@@ -223,6 +224,7 @@ class OpfsStore implements Store {
   /** Free space may hold old bytes. */
   #needsScrub = false;
   #files: Files;
+  #values: PackedValues | undefined;
   readonly #channel: BroadcastChannel;
   readonly #owner: Owner;
   readonly #places = new Map<string, Place>();
@@ -265,6 +267,11 @@ class OpfsStore implements Store {
     heldHere.set(description, this);
   }
 
+  /** An object that was appended to occupies one of the few logs until it is replaced. */
+  get values(): ValueStore {
+    return (this.#values ??= new PackedValues(this, { rewritesFinished: true }));
+  }
+
   get #objects(): File {
     return this.#files.objects;
   }
@@ -283,6 +290,7 @@ class OpfsStore implements Store {
 
   /** Reads the index that counts, and from it what is free. */
   #load(discard = false): void {
+    this.#values?.reset();
     this.#places.clear();
     this.#dirty.clear();
     [this.#freeLogs, this.#leaving, this.#leavingBytes] = [[], [], 0];
@@ -651,6 +659,8 @@ class OpfsStore implements Store {
 
   #append(name: string, bytes: Uint8Array): void {
     const old = this.#places.get(name);
+    // An empty append must succeed over quota, so it must not move the object to a log.
+    if (old && bytes.length === 0) return;
     if (!old || !("log" in old)) return this.#begin(name, old, bytes);
     const file = this.#logs[old.log]!;
     try {
