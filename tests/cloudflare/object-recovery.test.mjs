@@ -378,7 +378,7 @@ test("the map alone, restored to a time before a resize, refuses to reshard unti
   await fill(cache, "new");
   const undo = await bookmark();
   await restore(point, "map:map");
-  await assert.rejects(cache.reshard(1), /cannot reshard: .* map object was restored without its shards/);
+  await assert.rejects(cache.reshard(1), /cannot reshard: .* map object was restored without shards /);
   for (const client of [cache, remote("cluster", "map", { isolate: "map" })]) {
     assert.deepEqual(await client.mget(KEYS), all("new"));
     assert.equal(await client.dbsize(), KEYS.length);
@@ -410,7 +410,8 @@ test("the map and only some shards, restored to one layout, keep the current lay
   assert.deepEqual(await cache.mget(KEYS), all("new"));
   const { shards, problem } = await stranger.status();
   assert.equal(shards.length, 1);
-  assert.match(problem, /restored without its shards, or with only some/);
+  assert.match(problem, /restored without shard 0\./);
+  await assert.rejects(cache.reshard(3), /cannot reshard: .* without shard 0\./);
 
   await restore(point, "partial:0");
   await until(async () => count(await cache.mget(KEYS).catch(() => []), "old") === KEYS.length);

@@ -1,16 +1,16 @@
 // Detects that point-in-time recovery has restored the map, but not all shards.
 //
 // A restored map and restored shards agree with each other, and would accept writes to slots that other shards still
-// serve. So once per wake, the map asks shards for their tables. While one has confirmed a later table than the map's,
+// serve. So once per wake, the map asks some shards for their tables. While one has confirmed a later table than the map's,
 // the map hands out that table instead of its own. The earlier layout returns only when the restore is complete.
-import type { ReportOf } from "./map-recovery.js";
+//
+// For an operator, and before a resharding, the map audits all shards. That changes no routing.
+import { removedShards, type Report, type ReportOf } from "./map-recovery.js";
+import { RECHECK_MS } from "./provisional.js";
 import { shardsOf, type SlotTable } from "./table.js";
 
 /** This limits the requests per wake. A resharding involves nearly every shard, so one unrestored shard among them suffices. */
 const MAX_ASKED = 16;
-
-/** The shards are asked again after this long if one was ahead of the map, or did not answer. */
-const RECHECK_MS = 1_000;
 
 /** The shards to ask about a table: its own, evenly sampled, and the first one that a later resharding would add. */
 function witnessesOf(table: SlotTable): number[] {
@@ -24,7 +24,14 @@ export interface MapCheckHost {
   /** The map's own table. */
   table(): SlotTable;
   readonly reportOf: ReportOf;
+  pause(milliseconds: number): Promise<void>;
   now(): number;
+}
+
+/** The shards that have a later table than the map, and those that did not answer. */
+export interface Audit {
+  readonly ahead: readonly number[];
+  readonly silent: readonly number[];
 }
 
 export class MapCheck {
@@ -41,13 +48,12 @@ export class MapCheck {
 
   /** Records that the map has just taken its table from the shards. */
   skip(): void {
-    this.#dueAt = Infinity;
+    [this.#later, this.#dueAt] = [undefined, Infinity];
   }
 
   /** Returns a later table than the map's, if a shard has one. Asks the shards only if that is due. */
   async laterTable(): Promise<SlotTable | undefined> {
-    if (this.#pending) await this.#pending;
-    else if (this.#host.now() >= this.#dueAt) await this.#check([]);
+    await (this.#pending ?? (this.#host.now() >= this.#dueAt && this.#check()));
     return this.#later;
   }
 
@@ -56,36 +62,56 @@ export class MapCheck {
     return this.#dueAt === -Infinity || this.#later ? this.laterTable() : undefined;
   }
 
-  /** Asks the shards now, including those that a `planned` table adds. */
-  async refresh(planned?: SlotTable): Promise<SlotTable | undefined> {
+  /** The same, but always asks. */
+  async refresh(): Promise<SlotTable | undefined> {
     while (this.#pending) await this.#pending;
-    await this.#check(planned ? witnessesOf(planned) : []);
+    await this.#check();
     return this.#later;
   }
 
-  #check(others: readonly number[]): Promise<void> {
-    return (this.#pending = this.#ask(others).finally(() => (this.#pending = undefined)));
+  /** Asks all shards of the map's table, the first `count` in any case, and any further ones that store something. */
+  async audit(count = 0): Promise<Audit> {
+    const reports = new Map<number, Report | undefined>();
+    const silent: number[] = [];
+    const ask: ReportOf = async (shard) => {
+      reports.set(shard, await this.#host.reportOf(shard).catch(() => void silent.push(shard)));
+      return reports.get(shard);
+    };
+    const length = Math.max(count, shardsOf(this.#host.table()).at(-1)! + 1);
+    await Promise.all([...Array.from({ length }, (_, shard) => ask(shard)), removedShards(length, ask)]);
+    const { epoch } = this.#host.table();
+    const ahead = [...reports].filter(([, report]) => report && report.confirmedEpoch > epoch).map(([shard]) => shard);
+    return { ahead: ahead.sort((a, b) => a - b), silent: silent.sort((a, b) => a - b) };
   }
 
-  async #ask(others: readonly number[]): Promise<void> {
+  #check(): Promise<void> {
+    return (this.#pending = this.#ask().finally(() => (this.#pending = undefined)));
+  }
+
+  async #ask(): Promise<void> {
     const asked = new Set<number>();
     let later: SlotTable | undefined;
     let isComplete = true;
-    for (let next = [...witnessesOf(this.#host.table()), ...others]; next.length > 0;) {
-      const shards = [...new Set(next)];
+    /** The highest epoch of a provisional table that a shard is serving by. */
+    let leased = -1;
+    for (let shards = witnessesOf(this.#host.table()); shards.length > 0;) {
       for (const shard of shards) asked.add(shard);
       // An unreachable shard must not stop the others from waking.
       const failed = () => void (isComplete = false);
       const reports = await Promise.all(shards.map((shard) => this.#host.reportOf(shard).catch(failed)));
       // The map may have committed a move meanwhile.
       const { epoch } = this.#host.table();
-      for (const report of reports)
-        if (report && report.confirmedEpoch > epoch && report.table.epoch > (later?.epoch ?? epoch))
-          later = report.table;
-      next = later ? witnessesOf(later).filter((shard) => !asked.has(shard)) : [];
+      for (const { table, confirmedEpoch, hasLease } of reports.filter((report) => report !== undefined)) {
+        if (confirmedEpoch > epoch && table.epoch > (later?.epoch ?? epoch)) later = table;
+        if (hasLease) leased = Math.max(leased, table.epoch);
+      }
+      shards = later ? witnessesOf(later).filter((shard) => !asked.has(shard)) : [];
     }
     // The shard that had the later table may be among those that did not answer.
-    if (isComplete || (later?.epoch ?? -1) > (this.#later?.epoch ?? -1)) this.#later = later;
+    if (!isComplete && (later?.epoch ?? -1) < (this.#later?.epoch ?? -1)) later = this.#later;
+    // No shard may return to an earlier layout while another still serves the later one without asking.
+    if (leased > (later ?? this.#host.table()).epoch) await this.#host.pause(RECHECK_MS);
+    this.#later = later;
     this.#dueAt = isComplete && !later ? Infinity : this.#host.now() + RECHECK_MS;
   }
 }

@@ -10,6 +10,8 @@ export interface Report {
   readonly table: SlotTable;
   /** The epoch of its last confirmed table. See provisional.ts. */
   readonly confirmedEpoch: number;
+  /** See `TableCheck.hasLease`. */
+  readonly hasLease?: boolean;
 }
 
 /**
@@ -58,10 +60,10 @@ export async function rebuiltTable(
   return { ...table, epoch: newest.epoch + REBUILD_EPOCH_GAP };
 }
 
-/** Finds the shards beyond a table's that store anything. The deleted map may have had yet to make them delete their keys. */
-export async function removedShards(table: SlotTable, reportOf: ReportOf): Promise<number[]> {
+/** Finds the shards from `from` on that store anything. */
+export async function removedShards(from: number, reportOf: ReportOf): Promise<number[]> {
   const found: number[] = [];
-  for (let first = table.shards; ; first += REMOVED_PER_ROUND) {
+  for (let first = from; ; first += REMOVED_PER_ROUND) {
     const shards = Array.from({ length: REMOVED_PER_ROUND }, (_, at) => first + at);
     const reports = await Promise.all(shards.map((shard) => reportOf(shard)));
     if (!reports.some(Boolean)) return found;

@@ -21,7 +21,7 @@
 // backoff.
 import { ReplyError } from "../../errors/index.js";
 import { MapCheck } from "./map-check.js";
-import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
+import { rebuiltTable, removedShards, type Report, type ReportOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
 import {
   checkShards,
@@ -42,8 +42,10 @@ const MAX_MOVE_FAILURES = 3;
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 60_000;
 
-const INCOMPLETE_RESTORE =
-  "this cluster's map object was restored without its shards, or with only some. Restore the other shards and empty those that were added later, or undo the restore";
+const named = (shards: readonly number[]) => `shard${shards.length > 1 ? "s" : ""} ${shards.join(", ")}`;
+
+const incompleteRestore = (shards: readonly number[]) =>
+  `this cluster's map object was restored without ${named(shards)}. Restore the shards that existed at that time and empty those that were added later, or undo the restore`;
 
 /** Why a resharding was abandoned. */
 export interface ReshardFailure {
@@ -76,6 +78,8 @@ export interface MapState {
   readonly refusals?: Readonly<Record<number, number>> | undefined;
   readonly failure?: ReshardFailure | undefined;
   readonly backoff?: Backoff | undefined;
+  /** At epoch 0: the shards knew no later table when this one was created. */
+  readonly hasAskedShards?: true;
 }
 
 /** Identifies a shard that has woken. */
@@ -105,18 +109,23 @@ export interface MapHost {
   save(state: MapState): void;
   shard(index: number): ShardCalls;
   readonly reportOf: ReportOf;
-  /** Rejects if a report takes longer than waking shards should wait. */
-  withTimeout<T>(report: Promise<T>): Promise<T>;
+  /** Rejects if a report takes longer than waking shards should wait. A shard of an earlier release has none. */
+  promptly(report: Promise<Report | undefined>): Promise<Report | undefined>;
+  pause(milliseconds: number): Promise<void>;
   /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
 }
+
+const newState = (table: SlotTable): MapState => ({ table, nextMove: 1, floors: {}, behind: {} });
 
 export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
   #recovering: Promise<void> | undefined;
   readonly #check: MapCheck;
+  /** An audit since the wake has found all shards in order. */
+  #isAudited = false;
   /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
   /** The calls of the current round that have succeeded and failed. */
@@ -127,7 +136,8 @@ export class ClusterMap {
     this.#state = host.load();
     this.#check = new MapCheck({
       table: () => this.#state!.table,
-      reportOf: (shard) => host.withTimeout(host.reportOf(shard)),
+      reportOf: (shard) => host.promptly(host.reportOf(shard)),
+      pause: host.pause,
       now: host.now,
     });
     this.problems = new Map(this.#state?.backoff?.problems);
@@ -140,8 +150,7 @@ export class ClusterMap {
 
   /** Returns the table. If the cluster does not exist yet, creates it with these options. */
   table(shards: number, ratelimitPrefix?: string): SlotTable {
-    if (!this.#state)
-      this.#save({ table: initialTable(checkShards(shards), ratelimitPrefix), nextMove: 1, floors: {}, behind: {} });
+    if (!this.#state) this.#save(newState(initialTable(checkShards(shards), ratelimitPrefix)));
     return this.#state!.table;
   }
 
@@ -154,7 +163,7 @@ export class ClusterMap {
     return this.table(shards, ratelimitPrefix);
   }
 
-  /** Takes the newest table of the shards, if they have been resized. `initial` is the table at epoch 0. */
+  /** Takes the newest table of the shards, if they have been resized. `initial` is the oldest that is known. */
   recover(initial: SlotTable): Promise<void> {
     return (this.#recovering ??= this.#rebuild(initial).finally(() => (this.#recovering = undefined)));
   }
@@ -169,9 +178,10 @@ export class ClusterMap {
     // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
     const firstMove = this.#host.now();
     const table = await rebuiltTable(initial, reportOf, firstMove);
-    const shards = table ? [...shardsOf(table), ...(await removedShards(table, reportOf))] : [];
+    // The deleted map may have had yet to make removed shards delete their keys.
+    const shards = table ? [...shardsOf(table), ...(await removedShards(table.shards, reportOf))] : [];
     this.#check.skip();
-    if (!table) return;
+    if (!table) return void (this.#state ?? this.#save({ ...newState(initial), hasAskedShards: true }));
     const behind = Object.fromEntries(shards.map((shard) => [shard, table.epoch]));
     this.#save({ table, nextMove: firstMove + table.moves.length, floors: {}, behind });
     this.#host.wake();
@@ -183,17 +193,37 @@ export class ClusterMap {
    */
   async currentTable(wake?: Wake): Promise<SlotTable> {
     if (wake) this.#fenceBefore(wake);
-    const table = (await this.#check.laterTable()) ?? this.#state!.table;
-    if (wake?.confirmedEpoch === undefined || wake.confirmedEpoch <= table.epoch) return table;
-    const later = await this.#check.refresh();
+    let later = await this.#check.laterTable();
+    const confirmed = wake?.confirmedEpoch ?? -1;
+    if (confirmed > (later ?? this.#state!.table).epoch) later = await this.#check.refresh();
+    const own = this.#state!.table;
+    // A plan of a deleted map has arrived after the rebuild. No slot has moved, so this map can take the plan over.
+    if (later && later.moves.length > 0 && own.moves.length === 0 && String(later.runs) === String(own.runs)) {
+      await this.recover(own);
+      return this.#state!.table;
+    }
     // If the map and its shards agree on a layout, they already serve this shard's slots.
-    if (!later) throw new ReplyError(`ERR shard ${wake.shard} has a later layout than the map: ${INCOMPLETE_RESTORE}`);
-    return later;
+    if (!later && confirmed > own.epoch) throw new ReplyError(`ERR ${incompleteRestore([wake!.shard])}`);
+    return later ?? own;
   }
 
-  /** Describes an incomplete restore, if there is one. The map must be open. */
+  /** Describes a restore that is incomplete, or may be. The map must be open. */
   async restoreProblem(): Promise<string | undefined> {
-    return (await this.#check.laterTable()) && INCOMPLETE_RESTORE;
+    await this.currentTable();
+    if (this.#isAudited && !(await this.#check.laterTable())) return undefined;
+    const { ahead, silent } = await this.#check.audit();
+    this.#isAudited = ahead.length + silent.length === 0;
+    if (ahead.length > 0) return incompleteRestore(ahead);
+    if (silent.length > 0)
+      return `${named(silent)} did not answer the map, which cannot rule out an incomplete restore`;
+    // The restore may have been completed a moment ago.
+    if (await this.#check.laterTable()) await this.#check.refresh();
+    return undefined;
+  }
+
+  /** Whether an earlier release may have created the map anew after its storage was deleted, without asking the shards. */
+  get mayBeRecreated(): boolean {
+    return !this.#state?.hasAskedShards;
   }
 
   /** Whether moves are pending, or a shard has yet to acknowledge the table. */
@@ -212,10 +242,11 @@ export class ClusterMap {
     return this.#state?.backoff?.until ?? 0;
   }
 
-  /** Throws if the map is behind a shard that a resharding to this number would involve. Its moves would discard keys. */
+  /** Throws if the map is behind a shard, because its moves would then discard keys. */
   async checkBeforeResharding(shards: number): Promise<void> {
-    if (await this.#check.refresh(initialTable(checkShards(shards))))
-      throw new ReplyError(`ERR cannot reshard: ${INCOMPLETE_RESTORE}`);
+    await this.currentTable();
+    const { ahead } = await this.#check.audit(checkShards(shards));
+    if (ahead.length > 0) throw new ReplyError(`ERR cannot reshard: ${incompleteRestore(ahead)}`);
   }
 
   /** Plans the moves from the current layout to this number of shards. They replace any pending moves. */

@@ -128,6 +128,9 @@ function withTimeout<T>(report: Promise<T>): Promise<T> {
   });
 }
 
+/** Whether an object runs a release that lacks a call. */
+const isUnknownCall = (error: unknown) => /is not a function|unknown cluster call/.test(String(error));
+
 const TRY_AGAIN = encode("-TRYAGAIN ");
 
 const MOVED = encode("-MOVED ");
@@ -223,11 +226,12 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       load: () => this.#stored.map,
       save: (map) => this.#save({ map }),
       wake: () => this.#host.ringBy(Date.now()),
-      now: () => Date.now(),
+      ...CLOCK,
       // Otherwise the call would create objects that no client uses.
       reportOf: async (index, sealBelow) =>
         this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
-      withTimeout,
+      promptly: (report) =>
+        withTimeout(report).catch((error: unknown) => (isUnknownCall(error) ? undefined : Promise.reject(error))),
       shard: (index) => {
         const stub = this.#stubOf(index);
         return {
@@ -323,7 +327,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const { shards, ratelimitPrefix } = this.#cluster;
     await map.open(shards, ratelimitPrefix).catch((error: unknown) => {
       // During a deploy, a shard may run a release without `report`. `#checkMap` covers that case.
-      if (!/is not a function|unknown cluster call/.test(String(error))) throw error;
+      if (!isUnknownCall(error)) throw error;
       map.table(shards, ratelimitPrefix);
     });
     return map;
@@ -497,7 +501,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async report(_index: number, sealBelow?: number): Promise<Report | undefined> {
-    return this.#shard?.report(sealBelow);
+    return this.#shard && { ...this.#shard.report(sealBelow), hasLease: this.#tableCheck!.hasLease };
   }
 
   async fence(move: number, attempt: number): Promise<SlotTable> {
@@ -521,8 +525,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async #checkMap(map: ClusterMap, shards: number): Promise<void> {
     const own = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
     await this.#openMap();
-    // Earlier releases started again at epoch 0 if the map's storage was deleted. Shard 0 takes part in every first resharding.
-    if (own().epoch === 0 && (await this.#tableOf(0)).epoch > 0) await map.recover(own());
+    // Shard 0 takes part in every first resharding.
+    if (own().epoch === 0 && (await this.#tableOf(0)).epoch > 0 && map.mayBeRecreated) await map.recover(own());
     await map.checkBeforeResharding(shards);
   }
 

@@ -16,6 +16,9 @@ export interface Provisional {
   readonly since: number;
 }
 
+/** While a provisional table is in use, the map may be restored at any moment. It is asked again after this long. */
+export const RECHECK_MS = 1_000;
+
 /** The time that an operator has to restore the rest of the cluster. */
 export const CONFIRM_AFTER_MS = 3_600_000;
 

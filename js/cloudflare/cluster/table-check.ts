@@ -4,10 +4,8 @@
 // table would acknowledge writes to slots that now belong to another shard. So it asks the map once after each wake, and
 // serves nothing until it has the answer.
 import { asStartFailure } from "../rpc.js";
+import { RECHECK_MS } from "./provisional.js";
 import type { Shard, ShardHost } from "./shard.js";
-
-/** While a provisional table is in use, the map may be restored at any moment. It is asked again after this long. */
-const RECHECK_MS = 1_000;
 
 /** The delays before the second and third attempt to reach the map. */
 const RETRY_DELAYS_MS = [50, 250];
@@ -47,7 +45,12 @@ export class TableCheck {
     return undefined;
   }
 
-  /** The same for a call from another object of the cluster. Its table is older if it is late, or the map was restored. */
+  /** Whether the shard serves provisional slots for now without asking the map. */
+  get hasLease(): boolean {
+    return this.#shard.hasProvisionalSlots && this.#clock.now() - (this.#checkedAt ?? -Infinity) < RECHECK_MS;
+  }
+
+  /** Like {@link beforeServing}, for a call from another object of the cluster. Its table is older if it is late, or the map was restored. */
   beforePeerCall(epoch: number): Promise<void> | undefined {
     return this.#shard.isProvisional && epoch < this.#shard.table.epoch ? this.#check() : undefined;
   }

@@ -49,7 +49,7 @@ export function simulatedCluster(world, born, shapes) {
       ...host,
       wake,
       reportOf: (index, sealBelow) => call(world, object, shard(index), (works) => works.report(sealBelow)),
-      withTimeout: (report) => report,
+      promptly: (report) => report,
       shard: (index) => ({
         take: (table, move) =>
           ask(index, table, async (shard) => {
@@ -97,7 +97,7 @@ export function simulatedCluster(world, born, shapes) {
           return works.give(table, pull);
         },
         shard: (table, index) => (works ??= new Shard(host, { index, table })),
-        report: (sealBelow) => works?.report(sealBelow),
+        report: (sealBelow) => works && { ...works.report(sealBelow), hasLease: tableCheck().hasLease },
         async request(epoch, key, value) {
           if (!works) {
             const table = await host.map.table({ shard: index, firstAttempt: world.now });

@@ -188,7 +188,40 @@ export const restoreScenarios = {
     }
   },
 
-  async "a later shard that a restore has left out refuses commands"() {
+  async "a plan of a deleted map that arrives after the rebuild is carried out"() {
+    const cluster = prepared(1, [LAST, 4]);
+    const { world, map, shard, start } = cluster;
+    await ask(cluster, 0, 1);
+    start(2);
+    const plan = map.get().works.table(1);
+    restore(map, EMPTY);
+    shard(0).end();
+    assert.equal(await ask(cluster, 0, 2), 2);
+    void shard(1).get().works.shard(plan, 1).take(plan, plan.moves[0].id);
+    await world.run(() => false, 5_000);
+    map.end();
+    shard(0).end();
+    await ask(cluster, 0, 0);
+    assert.ok(await world.run(() => !map.get().works.isBusy, HOUR));
+    assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 0)], ["MOVED", 2]);
+  },
+
+  async "no shard serves the later layout once a restore has taken effect"() {
+    const cluster = prepared(1, [LAST, 1]);
+    const { world, map, shard, start, finish } = cluster;
+    await ask(cluster, 0, 1);
+    await world.run(() => false, 100);
+    const bookmarks = [map, shard(0)].map(({ disk }) => structuredClone(disk));
+    start(2);
+    await finish();
+    restore(shard(0), bookmarks[1]);
+    restore(shard(1), EMPTY);
+    assert.equal(await ask(cluster, 1, 0), 0);
+    restore(map, bookmarks[0]);
+    assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 2)], [1, "MOVED"]);
+  },
+
+  async "a later shard that a restore has left out refuses commands, and blocks a resharding"() {
     const cluster = prepared(1, [LAST / 2 + 0.5, 1]);
     const { world, map, shard, start, finish } = cluster;
     await ask(cluster, 0, 1);
@@ -201,6 +234,14 @@ export const restoreScenarios = {
     restore(shard(1), EMPTY);
     shard(2).end();
     assert.match(await ask(cluster, 2, 0), /^CLUSTERDOWN .* empty those that were added later/);
+    const { works } = map.get();
+    let problems;
+    const refusal = works.checkBeforeResharding(3).catch(String);
+    void Promise.all([works.restoreProblem(), refusal]).then((both) => (problems = both));
+    await world.run(() => problems, HOUR);
+    for (const problem of problems) assert.match(problem, /restored without shard 2\./);
+    shard(0).end();
+    assert.equal(await ask(cluster, 0, 0), 1);
   },
 
   async "a shard without a map serves nothing until the other shards have answered"() {
