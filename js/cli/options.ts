@@ -137,7 +137,7 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
   // What asks for persistence gets it; a Redis user names no folder for that.
   const saves = ({ name, args: words }: Given) => name.startsWith("shutdown-on-") && /\bsave\b/i.test(words.join(" "));
   const isKept = settings.given["save"] || settings.given["appendonly"]?.toLowerCase() === "yes" || engine.some(saves);
-  settings.needsStorage = settings.storage !== "" || !!isKept;
+  settings.needsStorage = settings.storage !== "" || !!isKept || /[1-9]/.test(settings.given["maxstorage"] ?? "");
   settings.hasDefaultSave = from === 1 && !save;
   if (settings.aclFile !== "" && engine.some(({ name }) => name === "user")) {
     throw new UsageError("users cannot be defined in both the configuration and an aclfile. Move them all to one of the two");

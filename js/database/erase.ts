@@ -5,6 +5,11 @@ import type { Steps } from "./steps.js";
 
 /** The manifest is replaced first, so a crash leaves all data or none. The next open removes the remaining objects. */
 export function* erase(store: Store): Steps<void> {
+  yield* eraseObjects(store);
+  store.values?.clear();
+}
+
+function* eraseObjects(store: Store): Steps<void> {
   if (store.clear) return void (yield store.clear());
   const names = ((yield store.list("")) as string[]).filter((name) => name !== MANIFEST_NAME);
   try {

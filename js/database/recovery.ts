@@ -7,6 +7,7 @@ import { inTime, isPromise, now, type Steps } from "./steps.js";
 import { AttachedStore, type Cleared, isInBrowser } from "./store/attached.js";
 import type { StoreOwner } from "./store/driver.js";
 import { messageOf } from "./store/errors.js";
+import { openValues, provideValues } from "./store/values.js";
 import { readOnDemand, readStore } from "./store-reader.js";
 
 /** Options for loading a database from its store. */
@@ -67,6 +68,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     // The defaults depend on the store, and must be set before recovery, or the stored log could not be continued.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in config)) door.configure(name, [value]);
     if (loadOnDemand) readOnDemand(door, store);
+    provideValues(door, store.values);
     door.beginRecovery(store, listed, recover === "salvage", recover === "evict", isInBrowser(store));
   };
   try {
@@ -114,6 +116,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
       }
     }
     const recovered = door.endRecovery();
+    openValues(door);
     // A store that exists only while it has data, like a Durable Object's, is not created before the first write.
     if (store.onEmptied && !store.present && listed.length === 0) door.rarely((engine) => engine.make_store_dormant());
     recovered.ms = Date.now() - begun;

@@ -475,6 +475,7 @@ export class Door {
       if (length === NO_ROOM) throw new RangeError("out of memory for the next chunk of the file");
       if (length === NO_ROOM - 1) throw new RangeError("a large key was written during its export, and its previous value could not be kept");
       const at = exports.door_reply(this.address) >>> 0;
+      if (length < 0) throw new RangeError(new TextDecoder().decode(this.bytes.slice(at, at + NO_ROOM - 1 - length)));
       return this.bytes.slice(at, at + length);
     });
   }

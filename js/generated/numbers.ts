@@ -125,6 +125,29 @@ export const OPERATION_CLEAR = 3;
 /** Reads an object. */
 export const OPERATION_GET = 4;
 
+// The calls of the store for `maxstorage`. Each has an ID, an offset and a buffer, and returns a number.
+
+/** Appends the buffer to a new value. */
+export const VALUE_OPERATION_WRITE = 0;
+
+/** The same, and completes the value. */
+export const VALUE_OPERATION_FINISH = 1;
+
+/** Fills the buffer from the offset on, and returns the number of bytes. */
+export const VALUE_OPERATION_READ = 2;
+
+/** Deletes a value. */
+export const VALUE_OPERATION_DELETE = 3;
+
+/** Fills the buffer with the IDs from this one on, as doubles, and returns their number. */
+export const VALUE_OPERATION_LIST = 4;
+
+/** Returns the highest ID. */
+export const VALUE_OPERATION_LAST = 5;
+
+/** Returns the size of all values, or -1. */
+export const VALUE_OPERATION_SIZE = 6;
+
 // Steps of `door_file`.
 
 /** Begins an import, or its next file, in the session whose ID is `count`. */

@@ -21,6 +21,7 @@ import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
 import { check, closed, Owners } from "./internal/contract.js";
 import { HEAD, ObjectTable } from "./internal/object-table.js";
 import { RowReader } from "./internal/row-reader.js";
+import { ValueTable } from "./internal/value-table.js";
 
 const limits: Limits = { object: 8 << 20, operations: 1_000, bytes: 32 << 20 };
 
@@ -83,6 +84,7 @@ class SqlStore implements Store {
   readonly appends = true;
   readonly logs = true;
   readonly eventual = false;
+  readonly values: ValueTable;
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
   /** The last part of objects that were appended to. */
@@ -98,6 +100,7 @@ class SqlStore implements Store {
     this.#onRollback = onRollback;
     this.#storage = storage;
     this.#table = new ObjectTable(storage.sql);
+    this.values = new ValueTable(storage.sql, (work) => (this.sync(), this.#try(work)));
     // What `deleteAll` takes was not rolled back.
     this.onEmptied(() => {});
   }

@@ -118,6 +118,23 @@ numbers! {
         /// Reads an object.
         GET = 4,
     }
+    /// The calls of the store for `maxstorage`. Each has an ID, an offset and a buffer, and returns a number.
+    value_operation: u32 {
+        /// Appends the buffer to a new value.
+        WRITE = 0,
+        /// The same, and completes the value.
+        FINISH = 1,
+        /// Fills the buffer from the offset on, and returns the number of bytes.
+        READ = 2,
+        /// Deletes a value.
+        DELETE = 3,
+        /// Fills the buffer with the IDs from this one on, as doubles, and returns their number.
+        LIST = 4,
+        /// Returns the highest ID.
+        LAST = 5,
+        /// Returns the size of all values, or -1.
+        SIZE = 6,
+    }
     /// Steps of `door_file`.
     file: u32 {
         /// Begins an import, or its next file, in the session whose ID is `count`.

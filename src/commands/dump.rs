@@ -17,6 +17,7 @@ crate::commands! {
         args "key@RO.access",
         reply "raw?",
         tips "nondeterministic_output",
+        marks [BULK],
         run dump,
     }
     /// Creates a key from a DUMP payload.
@@ -26,7 +27,7 @@ crate::commands! {
         args "key@OW.update ttl:int serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:int] [FREQ frequency:int]",
         reply "ok",
         also "dangerous",
-        marks [BUILDS],
+        marks [BUILDS BULK],
         run restore,
     }
     /// Creates a key from a DUMP payload in a slot that is being imported.
@@ -36,7 +37,7 @@ crate::commands! {
         reply "ok",
         also "keyspace dangerous",
         group "server",
-        marks [BUILDS NO_METHOD],
+        marks [BUILDS NO_METHOD BULK],
         run restore,
     }
 }
@@ -138,7 +139,10 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     };
     // As in Redis, a sum that overflows 64 bits wraps around to the distant past.
     let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(ctx.keys.now()) });
-    let value = rdb::restore_version(body, version, &ctx.keys.space().limits);
+    let space = ctx.keys.space();
+    // A client could otherwise make a key refer to the value of another.
+    let reference = (space.replays && space.stored.disk().is_some()).then(|| rdb::restore_reference(body)).flatten();
+    let value = reference.map_or_else(|| rdb::restore_version(body, version, &space.limits), Ok);
     // Validating the rest of an expired value is not worth an eviction.
     let is_corrupt = value.as_ref().is_err_and(|error| error.kind != rdb::Kind::NoMemory);
     if !is_corrupt && expire_at.is_some_and(|at| ctx.keys.is_past(at)) {

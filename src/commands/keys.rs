@@ -26,7 +26,7 @@ crate::commands! {
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
-        marks [DELETES_KEYS],
+        marks [DELETES_KEYS IGNORES_VALUES],
         run del,
     }
     /// Deletes keys and frees their memory in the background.
@@ -35,7 +35,7 @@ crate::commands! {
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
-        marks [DELETES_KEYS],
+        marks [DELETES_KEYS IGNORES_VALUES],
         run del,
     }
     /// Counts how many of the named keys exist; a key named twice counts twice.
@@ -44,6 +44,7 @@ crate::commands! {
         args "key@RO...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
+        marks [IGNORES_VALUES],
         run exists,
     }
     /// Updates the last access time of keys and counts those that exist.
@@ -52,6 +53,7 @@ crate::commands! {
         args "key@RO...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
+        marks [IGNORES_VALUES],
         run touch,
     }
     /// Returns the type of the value that a key holds.
@@ -59,6 +61,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "simple",
+        marks [IGNORES_VALUES],
         run type_of,
     }
     /// Renames a key, replacing any key with the new name.
@@ -66,7 +69,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE],
         args "key@RW.access.delete newkey@OW.update",
         reply "ok",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run rename,
     }
     /// Renames a key unless the new name exists.
@@ -74,7 +77,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.delete newkey@OW.insert",
         reply "int",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run renamenx,
     }
     /// Copies a key's value and TTL to another key.
@@ -90,7 +93,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.update db:int",
         reply "int",
-        marks [KEEPS OTHER_DATABASE],
+        marks [KEEPS OTHER_DATABASE IGNORES_VALUES],
         run move_key,
     }
     /// Exchanges two databases.
@@ -169,7 +172,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run expire,
     }
     /// Sets the time to live (TTL) of a key in milliseconds.
@@ -177,7 +180,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run pexpire,
     }
     /// Expires a key at a Unix time in seconds.
@@ -185,7 +188,7 @@ crate::commands! {
         since "1.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run expireat,
     }
     /// Expires a key at a Unix time in milliseconds.
@@ -193,7 +196,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS],
+        marks [KEEPS IGNORES_VALUES],
         run pexpireat,
     }
     /// Returns the TTL of a key in seconds: -1 if there is none, -2 if the key is missing.
@@ -202,6 +205,7 @@ crate::commands! {
         args "key@RO.access",
         reply "int",
         tips "nondeterministic_output",
+        marks [IGNORES_VALUES],
         run ttl,
     }
     /// Returns the TTL of a key in milliseconds: -1 if there is none, -2 if the key is missing.
@@ -210,6 +214,7 @@ crate::commands! {
         args "key@RO.access",
         reply "int",
         tips "nondeterministic_output",
+        marks [IGNORES_VALUES],
         run pttl,
     }
     /// Returns when a key expires, as a Unix time in seconds: -1 if never, -2 if the key is missing.
@@ -217,6 +222,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
+        marks [IGNORES_VALUES],
         run expiretime,
     }
     /// Returns when a key expires, as a Unix time in milliseconds: -1 if never, -2 if the key is missing.
@@ -224,6 +230,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
+        marks [IGNORES_VALUES],
         run pexpiretime,
     }
     /// Removes the TTL of a key.
@@ -231,6 +238,7 @@ crate::commands! {
         since "2.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update",
         reply "int",
+        marks [IGNORES_VALUES],
         run persist,
     }
     /// Inspects how keys are stored.
@@ -253,6 +261,7 @@ crate::commands! {
         args "key@RO",
         reply "int?",
         tips "nondeterministic_output",
+        marks [IGNORES_VALUES],
         run object_freq,
     }
     /// Lists the subcommands.
@@ -269,6 +278,7 @@ crate::commands! {
         args "key@RO",
         reply "int?",
         tips "nondeterministic_output",
+        marks [IGNORES_VALUES],
         run object_idletime,
     }
     /// Returns the reference count of a key's value.

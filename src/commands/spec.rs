@@ -103,6 +103,12 @@ pub mod marks {
     pub const COUNTS_KEYS: u32 = 1 << 19;
     /// The command has the arguments of SCAN, so a database that loads on demand loads only the keys of its page.
     pub const SCANS_KEYS: u32 = 1 << 20;
+    /// The command uses at most the names, types and TTLs of its keys, so their stored values are not loaded.
+    pub const IGNORES_VALUES: u32 = 1 << 21;
+    /// The command reads a value, but its effects can be replayed without it.
+    pub const EFFECT_IGNORES_VALUE: u32 = 1 << 22;
+    /// The command copies data to or from elsewhere, so its values must not displace hot ones from memory.
+    pub const BULK: u32 = 1 << 23;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

@@ -21,7 +21,7 @@ use lcs::lcs;
 pub(super) use ranges::grow;
 use ranges::{append, getrange, setrange, strlen};
 use values::{get, getdel, getex, getset, mget, mset, msetex, msetnx, psetex, set, setex, setnx};
-pub use values::{use_of_old_value, OldValue};
+pub use values::{reads_old_value, use_of_old_value, OldValue};
 
 crate::commands! {
     /// The string commands.
@@ -82,6 +82,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.delete",
         reply "bytes?",
+        marks [EFFECT_IGNORES_VALUE],
         run getdel,
     }
     /// Returns the value of a string key and sets or removes its TTL.
@@ -89,7 +90,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.update [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)]",
         reply "bytes?",
-        marks [KEEPS],
+        marks [KEEPS EFFECT_IGNORES_VALUE],
         run getex,
     }
     /// Returns the bytes of a string between two offsets, inclusive. Negative offsets count from the end.

@@ -111,7 +111,7 @@ impl Rule {
     fn clearly_accepts(self, engine: &Engine, session: &Session, command: &Command, args: Args) -> bool {
         match self {
             Rule::Routing => engine.cluster.serves_locally(session, command, args),
-            Rule::Memory => engine.memory.suffices(command, args),
+            Rule::Memory => engine.memory.suffices(command, args) && !engine.keyspace.stored.is_full(),
             Rule::Shared => !command.spec.has(flags::ADMIN),
             _ => false,
         }

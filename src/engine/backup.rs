@@ -37,7 +37,7 @@ crate::commands! {
         args "key@RO.access cursor:int",
         reply "any",
         tips "nondeterministic_output",
-        marks [NO_METHOD],
+        marks [NO_METHOD IGNORES_VALUES],
         run dump_part,
     }
     /// Serializes a small value or reports the size of a large one, for cachelet export.
@@ -46,7 +46,7 @@ crate::commands! {
         args "key@RO.access max-bytes:int",
         reply "any",
         tips "nondeterministic_output",
-        marks [NO_METHOD],
+        marks [NO_METHOD BULK],
         run dump_up_to,
     }
 }
@@ -99,13 +99,14 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
     let mut header = None;
     if cursor == 0 {
         let mut keys = engine.keyspace.keys(db);
-        header = keys.peek(key).map(|entry| (type_and_version(entry.value()), entry.expire_at()));
+        header = keys.peek(key).map(|entry| (type_and_version(entry), entry.expire_at()));
         if header.is_none() {
             call.reply().null();
             return Ok(Outcome::Done);
         }
         let name = crate::memory::copy_sparing(key).ok_or(Fault::NO_MEMORY)?;
-        cursor = engine.keyspace.begin_reading(db, name.into(), part_encoder()).ok_or(Fault::NoSuchKey)?;
+        let encoder = part_encoder(&engine.keyspace, engine.keyspace.find(db, key).ok_or(Fault::NoSuchKey)?);
+        cursor = engine.keyspace.begin_reading(db, name.into(), encoder).ok_or(Fault::NoSuchKey)?;
     }
     let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of);
     let part = match read(limit)? {
@@ -114,7 +115,11 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
     };
     let Some((mut part, next)) = part else {
         engine.keyspace.tracker.readings.end(cursor);
-        return Err(Fault::NO_MEMORY);
+        return Err(engine
+            .keyspace
+            .stored
+            .take_failure()
+            .map_or(Fault::NO_MEMORY, |why| Fault::made(format!("IOERR {why}"))));
     };
     if let Some(((kind, _), _)) = header {
         part.bytes.insert(0, kind);

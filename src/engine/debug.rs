@@ -1,6 +1,7 @@
 //! The DEBUG command, on which the test suites of servers and clients rely. It requires `enable-debug-command`.
 
 use super::config::parse_memory;
+use super::memory::Eviction;
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
@@ -34,6 +35,7 @@ const SUBCOMMANDS: &[(&str, &str)] = &[
     ("SEGFAULT", "Alias of PANIC."),
     ("SET-ACTIVE-EXPIRE (0|1)", "Disables or enables background deletion of expired keys."),
     ("SLEEP <seconds>", "Blocks the server for the given time."),
+    ("UNLOAD-VALUES", "With maxstorage, moves the values of all keys out of memory."),
     ("HELP", "Lists the subcommands."),
 ];
 
@@ -123,7 +125,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"digest", 2) => {
-            let digest = digest::of_all(&engine.keyspace);
+            let digest = digest::of_all(&engine.keyspace)?;
             call.reply().simple(&digest.text());
         }
         (b"digest-value", _) => {
@@ -131,8 +133,8 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             let mut reply = call.reply();
             reply.array(args.len() - 2);
             for key in args.iter_from(2) {
-                let value = engine.keyspace.find(db, key).map(digest::of_value).unwrap_or_default();
-                reply.simple(&value.text());
+                let value = engine.keyspace.find(db, key).map(|entry| digest::of_value(&engine.keyspace, db, entry));
+                reply.simple(&value.transpose()?.unwrap_or_default().text());
             }
         }
         (b"error", 3) => {
@@ -162,6 +164,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;
+            engine.load_value(engine.keyspace.handle(db, args.at(2)), true, Eviction::None)?;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
@@ -222,12 +225,19 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             })?;
             call.reply().ok();
         }
+        (b"unload-values", 2) if crate::keyspace::STORES_VALUES => {
+            engine.offloader().unload_all();
+            call.reply().ok();
+        }
         _ => return Err(Fault::bad_subcommand(args)),
     }
     Ok(Outcome::Done)
 }
 
 fn reload(engine: &mut Engine) -> Result<(), Fault> {
+    if engine.keyspace.stored.is_active() {
+        return Err(Fault::Text("ERR DEBUG RELOAD is not available with maxstorage"));
+    }
     if !crate::memory::is_room_for(engine.memory.usage().map_or(0, |usage| usage.used)) {
         return Err(Fault::NO_MEMORY);
     }
@@ -247,6 +257,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let db = engine.sessions.caller(call.session).db;
+    engine.load_value(engine.keyspace.handle(db, call.args.at(2)), true, Eviction::None)?;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;

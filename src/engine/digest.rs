@@ -3,9 +3,11 @@
 //!
 //! Ordered elements are hashed in sequence, and unordered ones are combined with XOR. See [`Digest`].
 
+use super::loading::read_value;
 use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
 use crate::bytes::sha1::{hex, sha1};
-use crate::keyspace::{Entry, Keyspace, ValueRef};
+use crate::keyspace::{Entry, Keyspace, Value, ValueRef};
+use crate::resp::Fault;
 use crate::structures::listpack::Item;
 use crate::structures::stream::StreamId;
 
@@ -36,7 +38,7 @@ impl Digest {
 }
 
 /// The digest of all databases. O(bytes).
-pub(super) fn of_all(space: &Keyspace) -> Digest {
+pub(super) fn of_all(space: &Keyspace) -> Result<Digest, Fault> {
     let mut all = Digest::default();
     for (number, database) in (0..space.databases()).map(|db| (db, space.database(db))) {
         if database.is_empty() {
@@ -46,18 +48,17 @@ pub(super) fn of_all(space: &Keyspace) -> Digest {
         for entry in database.iter() {
             let mut digest = Digest::default();
             digest.mix(entry.key());
-            mix_value(&mut digest, entry);
+            mix_value(&mut digest, space, number, entry)?;
             all.join(&digest.0);
         }
     }
-    all
+    Ok(all)
 }
 
 /// The digest of a key's value, and of whether it has a TTL. O(bytes).
-pub(super) fn of_value(entry: &Entry) -> Digest {
+pub(super) fn of_value(space: &Keyspace, db: usize, entry: &Entry) -> Result<Digest, Fault> {
     let mut digest = Digest::default();
-    mix_value(&mut digest, entry);
-    digest
+    mix_value(&mut digest, space, db, entry).map(|()| digest)
 }
 
 /// Formats a score with the fewest digits that parse back to the same number.
@@ -70,9 +71,11 @@ fn score_text(score: f64) -> Vec<u8> {
     text
 }
 
-fn mix_value(digest: &mut Digest, entry: &Entry) {
+fn mix_value(digest: &mut Digest, space: &Keyspace, db: usize, entry: &Entry) -> Result<(), Fault> {
     let kind = |digest: &mut Digest, number: u32| digest.mix(&number.to_be_bytes());
-    match entry.value() {
+    let stored = if entry.is_unloaded() { read_value(space, db, entry.key())? } else { None };
+    match stored.as_ref().map_or_else(|| entry.value(), Value::view) {
+        ValueRef::Stored(_) => unreachable!("the value is not loaded"),
         ValueRef::Str(text) => {
             kind(digest, 0);
             digest.mix(text.bytes(&mut [0; I64_TEXT]));
@@ -133,6 +136,7 @@ fn mix_value(digest: &mut Digest, entry: &Entry) {
     if entry.expire_at().is_some() {
         digest.join(b"!!expire!!");
     }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -127,6 +127,33 @@ impl EffectStream {
         std::mem::replace(&mut self.muted, readers)
     }
 
+    /// Whether these readers are muted.
+    pub(super) fn mutes(&self, readers: u8) -> bool {
+        self.muted & readers != 0
+    }
+
+    /// The number of the last effect.
+    pub(super) fn last(&self) -> u64 {
+        self.last
+    }
+
+    /// Adds an effect that only the log receives, even if it is muted.
+    pub(super) fn record_for_log(&mut self, persist: &mut Persistence, now: i64, db: usize, words: Words) {
+        let Some(log) = &mut persist.log.buffer else { return };
+        // The host shares the log's bit, so an open unit cannot begin for the log alone.
+        let is_own_unit = self.begun & LOG == 0 && (self.depth == 0 || self.host.is_some());
+        if self.begun & LOG == 0 {
+            log.begin(self.last + 1, now);
+        }
+        log.effect(db, words);
+        match is_own_unit {
+            true => log.end(),
+            false => self.begun |= LOG,
+        }
+        self.last += 1;
+        persist.effects_added(now);
+    }
+
     /// Continues the numbering of a log that was loaded from a store.
     pub(super) fn continue_from(&mut self, last: u64) {
         self.last = last;

@@ -10,7 +10,7 @@ use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
 use super::session::ClientRef;
 use super::table::{Command, Run};
-use super::{Engine, Metrics, SessionId, Table};
+use super::{stored_values, Engine, Metrics, SessionId, Table};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Words;
@@ -116,6 +116,8 @@ impl Engine {
         crate::memory::note_list(0, 0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
+        let is_storing = self.keyspace.stored.is_active();
+        let muted = if is_storing { stored_values::end_command(self, id, db, command, args) } else { None };
         if let Some(set) = self.keyspace.changes.set_effect.take() {
             set.with_words(args, |words| self.record(db, Some(words), false));
         } else if command.spec.is_marked(marks::DELETES_KEYS) && has_succeeded && self.persist.may_drop_deletions() {
@@ -128,6 +130,9 @@ impl Engine {
             let verbatim =
                 (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
             self.record(db, verbatim.then_some(Words::Given(args)), false);
+        }
+        if let Some(muted) = muted {
+            self.effects.mute(muted);
         }
         outcome
     }
@@ -148,6 +153,14 @@ impl Engine {
         }
         if self.expiry.may_defer() {
             self.remove_expired_for(db, command, args);
+        }
+        if self.keyspace.stored.is_active() && self.load_values(db, command, args)? && command.needs.any {
+            // Admission did not know these values, nor the memory that they have taken.
+            let fits = match self.keyspace.is_repeated() {
+                true => self.check_replay_memory(id, command, args).is_ok(),
+                false => self.is_room_for(id, command, args),
+            };
+            fits.then_some(()).ok_or(Fault::NO_MEMORY)?;
         }
         match command.run {
             Run::Data(handler) => {

@@ -209,6 +209,16 @@ fn persistence(engine: &Engine, text: &mut Section) {
         text.line("aof_pending_bio_fsync", (persist.durable() < persist.log.last()) as u8);
         text.line("aof_delayed_fsync", persist.log.failures);
     }
+    let stored = &engine.keyspace.stored;
+    if stored.is_active() {
+        let ledger = stored.ledger().unwrap_or_default();
+        text.line("maxstorage", stored.limit());
+        text.line("stored_values_bytes", ledger.live);
+        text.line("stored_values_orphaned_bytes", ledger.orphaned);
+        text.line("stored_values_cached_bytes", engine.keyspace.cached_bytes());
+        text.line("stored_values_memory_hits", engine.keyspace.stats.memory_hits);
+        text.line("stored_values_storage_hits", engine.keyspace.stats.storage_hits);
+    }
 }
 
 fn stats(engine: &Engine, text: &mut Section) {

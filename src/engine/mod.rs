@@ -85,6 +85,7 @@ mod session;
 mod shared;
 mod shutdown;
 mod store_requests;
+mod stored_values;
 mod table;
 mod tick;
 mod tracking;
@@ -111,6 +112,7 @@ pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
 pub use session::{OutputLimit, ReplyMode, Session, SessionId, SessionLimits, Sessions};
 pub use shared::Shared;
 pub use shutdown::Shutdown;
+pub use stored_values::open_stored_values;
 pub use table::{Command, List as CommandList, Table};
 
 use crate::commands::Handled;

@@ -17,7 +17,7 @@ const ERROR_BYTES: usize = 256;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Replayed<'a> {
     Applied,
-    /// It was not applied, and can be replayed again. Only a script may have made some of its changes.
+    /// It was not applied for lack of memory or of a stored value, and can be replayed again. Only a script may have made some of its changes.
     NoMemory,
     /// It returned this error, which has nothing to do with memory.
     Failed(&'a [u8]),
@@ -52,7 +52,9 @@ impl Engine {
         let is_lua_memory = |error: &[u8]| command.spec.group == "scripting" && error.ends_with(b"not enough memory");
         match error {
             None => Replayed::Applied,
-            Some(error) if error.starts_with(b"OOM") || is_lua_memory(error) => Replayed::NoMemory,
+            Some(error) if error.starts_with(b"OOM") || error.starts_with(b"IOERR") || is_lua_memory(error) => {
+                Replayed::NoMemory
+            }
             Some(error) => Replayed::Failed(error),
         }
     }

@@ -5,6 +5,7 @@
 //! memory for a write and unblocking the clients that wait for it.
 
 use super::memory::Eviction;
+use super::stored_values::delete_released;
 use super::Engine;
 use crate::persist::{ReadResult, Replies, Write, WriteError};
 
@@ -27,6 +28,9 @@ impl Engine {
         // Notes (records of which keys were read) cost nothing extra in a write that happens anyway.
         if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
             self.loading.write_notes(&mut self.keyspace, &mut self.persist);
+        }
+        if self.keyspace.stored.is_active() && !self.effects.is_in_unit() {
+            delete_released(&mut self.keyspace, &mut self.persist);
         }
         if let Some(need) = self.memory.need_for_log_part(&self.persist) {
             _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);

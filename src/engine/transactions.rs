@@ -47,7 +47,7 @@ crate::commands! {
         since "2.2.0", cost "O(1) for every key.", flags [FAST LOADING NOSCRIPT STALE ALLOW_BUSY],
         args "key@RO...",
         reply "ok",
-        marks [STATE KEEPS UNQUEUED SESSION REPEATS],
+        marks [STATE KEEPS UNQUEUED SESSION REPEATS IGNORES_VALUES],
         run watch,
     }
     /// Unwatches all keys.

@@ -111,6 +111,14 @@ impl Access {
         self.seconds.wrapping_sub(access) & ACCESS_MASK
     }
 
+    /// The same under any policy. LFU records only minutes.
+    pub(super) fn idle_seconds(&self, access: u32) -> u32 {
+        match self.by_frequency {
+            true => 60 * (self.minutes.wrapping_sub(access >> 8) & 0xFFFF),
+            false => self.idle(access),
+        }
+    }
+
     /// Decodes a key's access data.
     pub(super) fn used(&self, access: u32) -> Used {
         Used {

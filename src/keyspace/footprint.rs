@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::ptr::null;
 
 /// Bytes on the heap that belong to an entry's value and are not in the entry's block.
-fn value_bytes(entry: &Entry, samples: usize) -> usize {
+fn heap_bytes(entry: &Entry, samples: usize) -> usize {
     let value = entry.value();
     let is_table = !matches!(value, ValueRef::Str(_)) && value.encoding() == "hashtable";
     match value {
@@ -27,6 +27,7 @@ fn value_bytes(entry: &Entry, samples: usize) -> usize {
         ValueRef::Stream(stream) => boxed(stream, stream.if_built().heap_bytes()),
         #[cfg(feature = "json")]
         ValueRef::Json(document) => boxed(document, 0) + document.size().heap,
+        ValueRef::Stored(_) => 0,
     }
 }
 
@@ -38,7 +39,18 @@ impl Entry {
     /// Its size in bytes, without its bucket in the hash table. The size of a large set is estimated from its first
     /// `samples` members, or from all if that is 0. O(1), or O(nodes) for lists and streams.
     pub fn footprint(&self, samples: usize) -> usize {
-        allocated(self.block_bytes()) + value_bytes(self, samples)
+        let holder = self.cached().map_or(0, |cached| allocated(cached.block_bytes()));
+        allocated(self.block_bytes()) + holder + heap_bytes(self, samples)
+    }
+
+    /// The same without a cached value, which snapshots and their copies omit.
+    pub fn own_footprint(&self, samples: usize) -> usize {
+        self.reference().map_or_else(|| self.footprint(samples), |_| allocated(self.block_bytes()))
+    }
+
+    /// The size of its value alone.
+    pub fn value_bytes(&self, samples: usize) -> usize {
+        self.footprint(samples).saturating_sub(self.key().len())
     }
 
     /// About how many bytes a copy or a dump of it takes. The text of a JSON document can be larger than its tree.

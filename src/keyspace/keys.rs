@@ -8,7 +8,7 @@
 
 use super::database::{place, Place};
 use super::entry::{Body, Entry, Scratch, LAST, NEVER};
-use super::{Class, Keyspace, StrRef, StringMut, Used, Value, ValueRef};
+use super::{Class, Keyspace, StringMut, Used, Value, ValueRef};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
 
@@ -39,24 +39,6 @@ fn timing(value: &Value) -> Option<i64> {
 }
 
 impl Keys<'_> {
-    /// Reads a string, and counts a hit or a miss.
-    #[inline]
-    pub fn read_string(&mut self, key: &[u8]) -> Result<Option<StrRef<'_>>, Fault> {
-        match self.read_entry(key) {
-            None => Ok(None),
-            Some(entry) => entry.string().map(Some).ok_or(Fault::WrongType),
-        }
-    }
-
-    /// Opens a string for writing in place, if the key exists.
-    #[inline]
-    pub fn string_mut(&mut self, key: &[u8]) -> Result<Option<StringMut<'_>>, Fault> {
-        match self.write(key) {
-            None => Ok(None),
-            Some(entry) => entry.string_mut().map(Some).ok_or(Fault::WrongType),
-        }
-    }
-
     /// Like [`Keys::string_mut`], for a command that may make the string longer.
     pub fn growing_string(&mut self, key: &[u8]) -> Result<Option<StringMut<'_>>, Fault> {
         self.space.has_spare_capacity = true;
@@ -151,7 +133,9 @@ impl Keys<'_> {
 
     /// Frees a removed entry. A large value is freed lazily.
     pub(super) fn discard(&mut self, entry: Entry) {
-        if entry.value().is_large() {
+        if let Some(reference) = entry.reference() {
+            self.space.release(reference);
+        } else if entry.value().is_large() {
             self.space.free_later(entry.into_value());
         }
     }
@@ -316,6 +300,9 @@ impl Keys<'_> {
             self.space.changes.notify(Class::NEW, "new", key, self.db);
         }
         if let Some(old) = old {
+            if let (Value::Stored(reference), true) = (&old, super::STORES_VALUES) {
+                self.space.release(*reference);
+            }
             if old.view().is_timed() {
                 self.retime(key, true, false, NEVER);
                 self.space.databases[self.db].extended_streams -= usize::from(old.view().is_extended_stream());
@@ -331,6 +318,7 @@ impl Keys<'_> {
     /// Returns false if the key exists already.
     pub fn load(&mut self, key: &[u8], value: Value, expire_at: Option<i64>, access: u32) -> bool {
         let place = self.place(key);
+        self.space.note_resident(place);
         let timed = timing(&value);
         let deadline = expire_at.map_or(NEVER, |at| at.min(LAST));
         let space = &mut *self.space;

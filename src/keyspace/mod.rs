@@ -22,6 +22,7 @@ mod old_entries;
 mod prefetch;
 mod readings;
 mod reclaim;
+mod stored;
 mod streams;
 mod tracker;
 mod unloaded;
@@ -40,6 +41,9 @@ pub use keys::{Expiry, Keys};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
 pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
+pub use stored::{
+    Disk, Handle, Ledger, Reference, StoredValues, ValueStore, IS_BUILT as STORES_VALUES, MIN_STORED, REFERENCE_BYTES,
+};
 pub use tracker::{Cut, Lost, Tracker};
 pub use unloaded::{position_of, Change, Summary};
 pub use value::{Str, StrRef, Value, ValueRef};
@@ -121,6 +125,10 @@ pub struct Stats {
     pub evicted: u64,
     /// Large values, and entries of flushed databases, that were freed lazily.
     pub freed: u64,
+    /// Uses of a stored value that found it in memory.
+    pub memory_hits: u64,
+    /// Uses that read it from the store.
+    pub storage_hits: u64,
 }
 
 /// All databases, and the state that commands on them share.
@@ -158,6 +166,8 @@ pub struct Keyspace {
     pub(crate) backlog: bool,
     /// Tracks writes for snapshots, full synchronizations and slot migrations.
     pub tracker: Tracker,
+    /// The values that `maxstorage` keeps in the store.
+    pub stored: StoredValues,
     /// A string has grown since [`Keyspace::trim_strings`] last ran.
     pub(crate) has_spare_capacity: bool,
     /// Version counters, with which a host validates its read cache.
@@ -236,6 +246,7 @@ impl Keyspace {
             prefetched: prefetch::Prefetched::NONE,
             has_spare_capacity: false,
             tracker: Tracker::default(),
+            stored: StoredValues::default(),
             libraries: Vec::new(),
             suspends_expiry: false,
             replays: false,
@@ -336,6 +347,9 @@ impl Keyspace {
             self.meter_key(None);
             self.databases.swap(a, b);
             self.tracker.exchange(a, b);
+            if stored::IS_BUILT {
+                self.swap_cached(a, b);
+            }
             self.touch_all_keys(a);
             self.touch_all_keys(b);
             self.changes.dirty += 1;
@@ -353,6 +367,7 @@ impl Keyspace {
         self.tracker.emptied(index);
         let old = std::mem::take(&mut self.databases[index]);
         let count = old.len();
+        self.release_database(&old);
         if lazily {
             self.limit_garbage();
             self.flushed.extend(old.into_tables());
@@ -383,6 +398,13 @@ impl Keyspace {
             self.flush(index, true);
             self.databases[index] = database;
             self.touch_all_keys(index);
+        }
+        if self.stored.is_active() {
+            self.note_all_written();
+            self.count_stored();
+        }
+        if self.stored.ledger().is_some() {
+            self.stored.request_sweep();
         }
         self.backlog |= other.backlog;
         self.limits.sorted_set.seed = other.limits.sorted_set.seed;
@@ -580,6 +602,7 @@ impl Relocate for Keyspace {
         }
         self.databases.iter_mut().for_each(|database| mover.vector(&mut database.segments));
         self.tracker.relocate(mover);
+        self.stored.relocate(mover);
         self.eviction.relocate(mover);
         mover.vector(&mut self.garbage);
         mover.vector(&mut self.sets_to_purge);

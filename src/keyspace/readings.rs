@@ -87,6 +87,12 @@ impl Reading {
 }
 
 impl Readings {
+    /// Whether the current value of a key is being read.
+    pub(super) fn is_reading(&self, db: usize, key: &[u8], now: i64) -> bool {
+        let is_live = |one: &&Reading| matches!(one.source, Source::Live { .. }) && now < one.deadline;
+        self.all.iter().filter(is_live).any(|one| one.db == db && *one.key == *key)
+    }
+
     /// Bytes of saved parts. They do not count towards `maxmemory`.
     pub(super) fn held(&self) -> usize {
         self.held
@@ -128,7 +134,7 @@ impl Keyspace {
     /// Begins to read the current value of a key. Returns `None` if the key does not exist. The name may be long,
     /// so the caller can share its copy.
     pub fn begin_reading(&mut self, db: usize, key: Rc<Vec<u8>>, encoder: PartEncoder) -> Option<ReadCursor> {
-        let source = Source::Live { encoder, encoding: self.find(db, &key)?.value().encoding() };
+        let source = Source::Live { encoder, encoding: self.find(db, &key)?.exported().encoding() };
         self.tracker.start(self.databases.len());
         self.tracker.set_being_read(position_of(db, &key), true);
         let readings = &mut self.tracker.readings;
@@ -176,7 +182,7 @@ impl Keyspace {
     }
 
     fn live_value(&self, db: usize, key: &[u8], encoding: &str) -> Result<ValueRef<'_>, ReadError> {
-        self.find(db, key).map(Entry::value).filter(|value| value.encoding() == encoding).ok_or(ReadError::Unknown)
+        self.find(db, key).map(Entry::exported).filter(|value| value.encoding() == encoding).ok_or(ReadError::Unknown)
     }
 
     /// Must be called before a key of the segment at `position` is written.

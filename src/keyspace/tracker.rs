@@ -199,6 +199,21 @@ impl Tracker {
         self.flags[position] & cut.flag() != 0
     }
 
+    /// Whether a cut other than the store's snapshot is open.
+    pub fn has_other_cuts(&self) -> bool {
+        self.cuts & !Cut::SNAPSHOT.flag() != 0
+    }
+
+    /// Whether a write to a key would make a cut copy it.
+    pub(super) fn would_copy(&self, db: usize, place: Place) -> bool {
+        let position = db * SEGMENTS + place.segment();
+        self.kept.iter().enumerate().any(|(at, kept)| {
+            self.flags.get(position).is_some_and(|flags| flags & Cut(at).flag() != 0)
+                && kept.lost.is_none()
+                && !kept.entries.get(&position).is_some_and(|old| old.contains(place.hash))
+        })
+    }
+
     /// The reason why a cut cannot be read to its end, if there is one.
     pub fn lost(&self, cut: Cut) -> Option<Lost> {
         self.kept[cut.0].lost
@@ -489,7 +504,7 @@ impl Keyspace {
             }
             if old.is_none() {
                 let there = || self.databases[position / SEGMENTS].all_at(place);
-                let bytes: usize = there().map(|entry| entry.footprint(0)).sum();
+                let bytes: usize = there().map(|entry| entry.own_footprint(0)).sum();
                 if kept.copy_limit.is_some_and(|limit| bytes > limit) {
                     kept.lost = Some(Lost::Large(position));
                     continue;

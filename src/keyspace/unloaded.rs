@@ -68,7 +68,7 @@ impl Change {
 impl Summary {
     /// Counts a key.
     pub fn add_entry(&mut self, entry: &Entry) {
-        self.add_sized(entry, entry.footprint(SET_SAMPLES));
+        self.add_sized(entry, entry.own_footprint(SET_SAMPLES));
     }
 
     fn add_sized(&mut self, entry: &Entry, memory: usize) {
@@ -136,8 +136,8 @@ impl Meter {
     /// The memory of an entry, before or after a write. A long collection is measured again only once its length has
     /// changed by a 64th, or a quarter of its writes are unmeasured. Rewriting its chunk corrects the difference.
     fn memory_of(&mut self, key: (usize, Place), entry: &Entry, is_after: bool) -> usize {
-        let (elements, measure) = (entry.value().len(), || entry.footprint(SET_SAMPLES));
-        if elements <= LONG_COLLECTION {
+        let (elements, measure) = (entry.value().len(), || entry.own_footprint(SET_SAMPLES));
+        if elements <= LONG_COLLECTION || entry.reference().is_some() {
             self.forget(key);
             return measure();
         }

@@ -2,6 +2,7 @@
 //! value.
 
 use super::entry::NEVER;
+use super::Reference;
 use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
 use crate::structures::hash::Hash;
 #[cfg(feature = "json")]
@@ -84,6 +85,8 @@ pub enum Value {
     /// A JSON document.
     #[cfg(feature = "json")]
     Json(Box<Document>),
+    /// A value in the store.
+    Stored(Reference),
 }
 
 impl Value {
@@ -106,13 +109,14 @@ impl Value {
             Value::Stream(stream) => ValueRef::Stream(stream),
             #[cfg(feature = "json")]
             Value::Json(document) => ValueRef::Json(document),
+            Value::Stored(reference) => ValueRef::Stored(*reference),
         }
     }
 
     /// Frees about `budget` elements. Returns whether nothing is left.
     pub(crate) fn free_some(&mut self, budget: usize) -> bool {
         match self {
-            Value::Str(_) => true,
+            Value::Str(_) | Value::Stored(_) => true,
             Value::List(list) => list.free_some(budget),
             Value::Hash(hash) => hash.free_some(budget),
             Value::Set(set) => set.free_some(budget),
@@ -142,6 +146,8 @@ pub enum ValueRef<'v> {
     /// A JSON document.
     #[cfg(feature = "json")]
     Json(&'v Document),
+    /// A value in the store that is not loaded. Only commands that ignore values see this.
+    Stored(Reference),
 }
 
 impl ValueRef<'_> {
@@ -156,6 +162,7 @@ impl ValueRef<'_> {
             ValueRef::Stream(_) => "stream",
             #[cfg(feature = "json")]
             ValueRef::Json(_) => "ReJSON-RL",
+            ValueRef::Stored(reference) => reference.type_name(),
         }
     }
 
@@ -173,13 +180,14 @@ impl ValueRef<'_> {
             ValueRef::Stream(_) => "stream",
             #[cfg(feature = "json")]
             ValueRef::Json(_) => "raw",
+            ValueRef::Stored(_) => "stored",
         }
     }
 
     /// How many elements an aggregate has; 1 for a string or a JSON document.
     pub fn len(self) -> usize {
         match self {
-            ValueRef::Str(_) => 1,
+            ValueRef::Str(_) | ValueRef::Stored(_) => 1,
             ValueRef::List(list) => list.len(),
             ValueRef::Hash(hash) => hash.len(),
             ValueRef::Set(set) => set.len(),

@@ -4,7 +4,8 @@
 //! corrupt write, and from data of a later release. The helpers at the end read and write its fields in postcard, a
 //! compact serde format.
 
-use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, VERSION};
+use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, STORED_VERSION, VERSION};
+use crate::keyspace::Ledger;
 use crate::rdb::crc64;
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +64,24 @@ pub(super) fn is_known(kind: Kind, version: u8) -> bool {
         2 | 3 => kind == Kind::Manifest,
         ON_DEMAND_VERSION => kind != Kind::Segment,
         EXTENDED_VERSION => matches!(kind, Kind::Manifest | Kind::Log),
+        STORED_VERSION => crate::keyspace::STORES_VALUES && matches!(kind, Kind::Manifest | Kind::Log),
         _ => false,
+    }
+}
+
+/// Appends the ledger of the stored values, which turns the frame that began at `start` from format 6 into format 7.
+pub(super) fn put_ledger(out: &mut Vec<u8>, start: usize, ledger: Option<Ledger>) {
+    if let Some(ledger) = ledger.filter(|_| crate::keyspace::STORES_VALUES) {
+        out[start + HEAD + 1] = STORED_VERSION;
+        put(out, &ledger);
+    }
+}
+
+/// Reads the ledger that a frame of this format has. Returns `None` if it is invalid.
+pub(super) fn take_ledger(bytes: &mut &[u8], version: u8) -> Option<Option<Ledger>> {
+    match version {
+        STORED_VERSION if crate::keyspace::STORES_VALUES => take(bytes).map(Some),
+        _ => Some(None),
     }
 }
 

@@ -7,11 +7,12 @@
 
 use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
-use crate::keyspace::{EffectReader, Words};
+use crate::keyspace::{Disk, EffectReader, Ledger, Words};
 use crate::memory::{buffer_growth, grow_buffer, room_for};
+use std::rc::Rc;
 
 /// A bound on the size of a frame's headers, and the largest buffer that is copied and reused rather than moved.
-const HEAD: usize = 48;
+const HEAD: usize = 80;
 const SMALL_BUFFER: usize = 64 << 10;
 
 /// Notes wait for the end of their unit until they have this many bytes. A script can make any number of them.
@@ -34,6 +35,8 @@ pub struct LogBuffer {
     notes: Option<Vec<u8>>,
     /// One of the effects needs format 6.
     is_extended: bool,
+    /// The store of `maxstorage`, whose ledger every frame records.
+    pub(super) disk: Option<Rc<Disk>>,
 }
 
 /// The incomplete unit.
@@ -153,11 +156,14 @@ impl LogBuffer {
         let copy = if self.units.capacity() <= SMALL_BUFFER { room_for(HEAD + self.units.len()) } else { None };
         let is_copied = copy.is_some();
         let mut out = copy.unwrap_or_else(|| Vec::with_capacity(HEAD));
-        let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), self.is_extended);
+        let ledger = self.disk.as_ref().and_then(|disk| disk.ledger.get());
+        let is_extended = self.is_extended || ledger.is_some();
+        let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), is_extended);
         frame::put(&mut out, &(epoch, self.last + 1 - self.count - dropped, (memory >> 10) as u32));
-        if self.is_extended {
+        if is_extended {
             out.push(self.notes.is_some().into());
         }
+        frame::put_ledger(&mut out, start, ledger);
         self.is_extended &= open.is_some();
         if is_copied {
             out.extend_from_slice(&self.units);
@@ -231,6 +237,8 @@ pub(super) struct Header {
     pub memory: Option<u64>,
     /// Whether its units have notes.
     pub has_notes: bool,
+    /// The totals of the stored values after its effects.
+    pub ledger: Option<Ledger>,
 }
 
 impl Header {
@@ -238,10 +246,10 @@ impl Header {
         let (epoch, first) = frame::take(body)?;
         let memory = if version < super::VERSION { None } else { Some(u64::from(frame::take::<u32>(body)?) << 10) };
         let has_notes = match version {
-            super::EXTENDED_VERSION => frame::take::<u32>(body)? != 0,
+            super::EXTENDED_VERSION.. => frame::take::<u32>(body)? != 0,
             _ => version == super::ON_DEMAND_VERSION,
         };
-        Some(Header { epoch, first, memory, has_notes })
+        Some(Header { epoch, first, memory, has_notes, ledger: frame::take_ledger(body, version)? })
     }
 }
 

@@ -5,7 +5,7 @@
 //! manifest that exceeds the store's size limit is stored in parts, and the object named `manifest` refers to them.
 
 use super::frame::{self, FrameError, Kind};
-use crate::keyspace::Summary;
+use crate::keyspace::{Ledger, Summary};
 use crate::memory::{copy_sparing, reserve_urgently};
 use serde::{Deserialize, Serialize};
 use std::rc::Rc;
@@ -102,6 +102,9 @@ pub(super) struct Manifest {
     /// The replication ID and offset, unless a log follows. It is stored like a library that starts with a zero byte.
     #[serde(skip)]
     pub position: Option<Vec<u8>>,
+    /// The totals of the stored values, if the snapshot may refer to any.
+    #[serde(skip)]
+    pub ledger: Option<Ledger>,
 }
 
 /// The contents of the object named `manifest`.
@@ -144,7 +147,7 @@ impl Manifest {
         let framed = |root: &Root| {
             let mut out = Vec::new();
             let has_patches = self.chunks.iter().any(|chunk| chunk.patch > 0);
-            let is_extended = self.chunks.iter().any(|chunk| chunk.is_extended);
+            let is_extended = self.ledger.is_some() || self.chunks.iter().any(|chunk| chunk.is_extended);
             let start = frame::begin_versioned(&mut out, Kind::Manifest, has_patches, is_extended);
             frame::put(&mut out, root);
             if let Root::Whole(_) = root {
@@ -157,6 +160,7 @@ impl Manifest {
                 if is_extended {
                     out.extend(self.chunks.iter().map(|chunk| u8::from(chunk.is_extended)));
                 }
+                frame::put_ledger(&mut out, start, self.ledger);
                 let texts = self.libraries.iter().map(|code| code.len()).chain(self.position.as_ref().map(Vec::len));
                 reserve_urgently(&mut out, texts.map(|length| length + size_of::<u64>()).sum()).then_some(())?;
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
@@ -200,11 +204,12 @@ impl Manifest {
                     return Err(FrameError::Corrupt);
                 }
             }
-            if version == super::EXTENDED_VERSION {
+            if version >= super::EXTENDED_VERSION {
                 for chunk in &mut manifest.chunks {
                     chunk.is_extended = frame::take::<u32>(&mut body).ok_or(FrameError::Corrupt)? != 0;
                 }
             }
+            manifest.ledger = frame::take_ledger(&mut body, version).ok_or(FrameError::Corrupt)?;
         }
         let (mut libraries, mut position) = (Vec::new(), None);
         while !body.is_empty() {

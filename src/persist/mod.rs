@@ -43,6 +43,10 @@
 //! that holds such data, in itself or in its patch. S and P frames keep their formats, because the manifest guards
 //! them.
 //!
+//! Format 7 is written only while `maxstorage` has values in the store (see `keyspace::stored`). Its M and L frames are those
+//! of format 6, with the `Ledger` after the chunks' flags and after the flag for notes. In S frames and in the payload of a
+//! logged RESTORE, type 200 is followed by a `Reference` instead of a value.
+//!
 //! Snapshots are incremental: the next manifest refers again to each chunk whose segments have not changed. A log frame
 //! carries the number of its first effect, so recovery detects a gap, and applies a frame once even if it was written
 //! twice. It also carries an epoch, which changes whenever the log starts over, so frames of an earlier log are
@@ -101,3 +105,6 @@ const ON_DEMAND_VERSION: u8 = 5;
 
 /// The format of the manifests and log frames that have data of `extended.rs`.
 const EXTENDED_VERSION: u8 = 6;
+
+/// The format of the manifests and log frames of a store that has values outside its snapshot and log.
+const STORED_VERSION: u8 = 7;

@@ -124,6 +124,7 @@ impl Writer {
             ValueRef::Stream(stream) => encoder.stream(stream.if_built()),
             #[cfg(feature = "json")]
             ValueRef::Json(document) => return super::json::encode(self, document, progress, limit),
+            ValueRef::Stored(_) => unreachable!("the value is not loaded"),
         };
         encoded.is_ok()
     }

@@ -28,6 +28,7 @@ mod parts;
 mod read;
 mod segment;
 mod skip;
+mod stored;
 mod stream;
 mod text;
 mod write;
@@ -46,6 +47,7 @@ pub use name::Name;
 pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
+pub use stored::{describe_unreadable, reference_payload, restore_reference, store_value, StoredError, ValueLoader};
 pub use text::{Length, Text};
 pub use write::Writer;
 
@@ -85,6 +87,8 @@ pub mod types {
     pub const ARRAY: u8 = 28;
     /// Valkey's hash with field TTLs. From this number on, Valkey and Redis number their types independently.
     pub const VALKEY_HASH_2: u8 = 22;
+    /// Not an RDB type: the reference to a stored value, which only snapshots and the log contain.
+    pub const STORED: u8 = 200;
 }
 
 /// The version that is written by default: that of Redis 7.0.

@@ -4,8 +4,9 @@
 //! The LZF compressor's hash table is freed after each call. It would count towards `maxmemory`, so a full cache would
 //! evict keys for it.
 
+use super::stored::{StoredBytes, MAX_QUOTED};
 use super::{seal, version_for, Progress, Writer, FOOTER, UNIT};
-use crate::keyspace::{Entry, Part, PartEncoder, ValueRef};
+use crate::keyspace::{Entry, Keyspace, Part, PartEncoder, ValueRef};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
 
 /// Elements from which the size of a large set is estimated.
@@ -27,8 +28,18 @@ pub(super) fn reserve_piece(out: &mut Vec<u8>, limit: usize) -> Option<()> {
     }
 }
 
-/// An encoder of a value without its type. The value must be the same at every call.
-pub fn part_encoder() -> PartEncoder {
+/// An encoder of an entry's value without its type. The value must be the same at every call. If it cannot be read from the
+/// store, the encoder fails as it does without memory, and `StoredValues::take_failure` has the reason.
+pub fn part_encoder(space: &Keyspace, entry: &Entry) -> PartEncoder {
+    if let Some((reference, disk)) = entry.reference().zip(space.stored.disk().cloned()) {
+        let (mut source, key) =
+            (StoredBytes::new(reference), entry.key()[..entry.key().len().min(MAX_QUOTED)].to_vec());
+        return Box::new(move |_, limit| {
+            let mut bytes = Vec::new();
+            reserve_piece(&mut bytes, limit.min(source.left()))?;
+            source.export(&disk, &key, limit, &mut bytes).then(|| Part { bytes, is_last: source.left() == 0 })
+        });
+    }
     let (mut progress, mut needs_table) = (Progress::default(), false);
     Box::new(move |value, limit| {
         let mut writer = Writer::new();
@@ -41,10 +52,10 @@ pub fn part_encoder() -> PartEncoder {
     })
 }
 
-/// The RDB type of a value, and the oldest version that has it.
-pub fn type_and_version(value: ValueRef) -> (u8, u16) {
+/// The RDB type of the bytes that [`part_encoder`] produces, and the oldest version that has it.
+pub fn type_and_version(entry: &Entry) -> (u8, u16) {
     let mut writer = Writer::new();
-    writer.kind(value);
+    writer.kind(entry.exported());
     (writer.bytes()[0], version_for(writer.bytes()[0]))
 }
 

@@ -4,6 +4,7 @@
 //! Keys with one hash tag share a segment, so it can be of any size. The output therefore comes in pieces of bounded
 //! size, and [`SegmentCursor`] can resume between keys or inside a value, after other commands have run.
 
+use super::stored::StoredBytes;
 use super::{Progress, Writer, UNIT};
 use crate::keyspace::{Cut, Entry, Keyspace};
 use crate::memory::{certainly_fits, reserve_urgently};
@@ -22,6 +23,8 @@ pub struct SegmentCursor {
     /// The next key of the batch, in key order.
     index: usize,
     value: Option<Progress>,
+    /// The stored value that is being copied.
+    stored: Option<StoredBytes>,
     /// The size of the longest string or element that had to be split.
     pub largest: usize,
 }
@@ -35,6 +38,8 @@ pub enum Piece {
     Last,
     /// There is no memory for the next piece. The call can be repeated.
     NoMemory,
+    /// A stored value cannot be read. `StoredValues::take_failure` has the reason.
+    Unreadable,
 }
 
 impl SegmentCursor {
@@ -44,7 +49,7 @@ impl SegmentCursor {
     }
 
     /// Writes keys until the writer holds `limit` bytes, calling `header` before each value. A piece that starts inside
-    /// a value ends with that value at the latest.
+    /// a value ends with that value at the latest. The store's own snapshot gets the references of stored values.
     pub fn write(
         &mut self,
         (space, cut, position): (&Keyspace, Cut, usize),
@@ -60,17 +65,20 @@ impl SegmentCursor {
             if !entries.is_empty() && !reserve(writer, limit) {
                 return Piece::NoMemory;
             }
-            if self.to.is_none() && is_small(&entries) {
+            if self.to.is_none() && is_small(&entries, cut) {
                 for entry in entries {
                     header(writer, entry);
-                    writer.value(entry.value());
+                    match entry.reference() {
+                        Some(reference) => writer.raw(&reference.encode()),
+                        None => writer.value(entry.value()),
+                    }
                 }
             } else {
                 self.to = Some(to);
                 // Writes and compaction reorder a table during a pause, so resuming needs an order of its own.
                 sort_by(&mut entries, |a, b| a.key().cmp(b.key()));
                 for entry in entries.into_iter().skip(self.index) {
-                    if let Some(piece) = self.write_entry(entry, writer, limit, header) {
+                    if let Some(piece) = self.write_entry((space, cut, entry), writer, limit, header) {
                         return piece;
                     }
                 }
@@ -84,7 +92,7 @@ impl SegmentCursor {
     /// Returns `None` if the piece can take another key.
     fn write_entry(
         &mut self,
-        entry: &Entry,
+        (space, cut, entry): (&Keyspace, Cut, &Entry),
         writer: &mut Writer,
         limit: usize,
         header: &mut dyn FnMut(&mut Writer, &Entry),
@@ -102,11 +110,30 @@ impl SegmentCursor {
         // Every piece includes the start of the value, even after a long key.
         let limit = limit.max(writer.bytes().len() + 1);
         let progress = self.value.get_or_insert_default();
-        if !writer.value_piece(entry.value(), progress, limit) {
+        let is_complete = match entry.reference() {
+            None => writer.value_piece(entry.value(), progress, limit),
+            Some(reference) if cut == Cut::SNAPSHOT => {
+                writer.raw(&reference.encode());
+                true
+            }
+            Some(reference) => {
+                let (source, room) =
+                    (self.stored.get_or_insert(StoredBytes::new(reference)), limit - writer.bytes().len());
+                if !space
+                    .stored
+                    .disk()
+                    .is_some_and(|disk| source.export(disk, entry.key(), room.min(UNIT), writer.buffer()))
+                {
+                    return Some(Piece::Unreadable);
+                }
+                source.left() == 0
+            }
+        };
+        if !is_complete {
             return Some(Piece::Partial);
         }
         self.largest = self.largest.max(progress.largest);
-        (self.value, self.index) = (None, self.index + 1);
+        (self.value, self.stored, self.index) = (None, None, self.index + 1);
         is_resumed.then_some(Piece::Partial)
     }
 }
@@ -120,9 +147,11 @@ fn reserve(writer: &mut Writer, limit: usize) -> bool {
         || reserve_urgently(out, capacity.saturating_sub(out.len()))
 }
 
-fn is_small(entries: &[&Entry]) -> bool {
+fn is_small(entries: &[&Entry], cut: Cut) -> bool {
     let add = |sum: usize, entry: &&Entry| {
-        (entry.value().len() <= MAX_MEASURED_ELEMENTS).then(|| sum + entry.footprint(0)).filter(|&sum| sum <= UNIT)
+        let is_short =
+            entry.reference().map_or_else(|| entry.value().len() <= MAX_MEASURED_ELEMENTS, |_| cut == Cut::SNAPSHOT);
+        is_short.then(|| sum + entry.own_footprint(0)).filter(|&sum| sum <= UNIT)
     };
     entries.iter().try_fold(0, add).is_some()
 }

@@ -30,6 +30,7 @@ fn show(value: &Value) -> String {
 pub(super) fn shown(value: ValueRef) -> String {
     let text = |bytes: &[u8]| bytes.escape_ascii().to_string();
     let mut parts: Vec<String> = match value {
+        ValueRef::Stored(_) => unreachable!(),
         ValueRef::Str(string) => vec![text(string.bytes(&mut [0; I64_TEXT]))],
         ValueRef::List(list) => list.iter().map(|item| text(&item.to_vec())).collect(),
         ValueRef::Set(set) => set.iter().map(|item| text(&item.to_vec())).collect(),

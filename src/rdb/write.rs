@@ -185,6 +185,7 @@ impl Writer {
             ValueRef::Stream(stream) => super::stream::kind_of(stream.if_built()),
             #[cfg(feature = "json")]
             ValueRef::Json(_) => types::MODULE_2,
+            ValueRef::Stored(reference) => reference.rdb_type(),
         });
     }
 }

@@ -75,6 +75,14 @@ impl Fault {
         matches!(self, Fault::Text(text) if text.starts_with("OOM") || text.starts_with("ERR Insufficient memory"))
     }
 
+    /// The refusal of a write that is over `maxmemory`, or with `is_storage` over `maxstorage`.
+    pub fn lacking_room(is_storage: bool) -> Self {
+        match is_storage {
+            true => Fault::made("OOM command not allowed when stored values > 'maxstorage'."),
+            false => Fault::NO_MEMORY,
+        }
+    }
+
     /// An error with a message built at run time. `text` must start with the error code.
     pub fn made(text: impl Into<Vec<u8>>) -> Self {
         Fault::Made(text.into().into())

@@ -360,6 +360,12 @@ impl<T: Keyed> Dict<T> {
         self.table(hash).find(spread(hash), |item| is(item) && item_hash(self.seed, item) == hash)
     }
 
+    /// Like [`Dict::find_hashed`], for changing an item. Its key must stay the same.
+    pub fn find_hashed_mut(&mut self, hash: u64, is: &dyn Fn(&T) -> bool) -> Option<&mut T> {
+        let seed = self.seed;
+        self.table_mut(hash).find_mut(spread(hash), |item| is(item) && item_hash(seed, item) == hash)
+    }
+
     /// The first item that a lookup of `hash` would compare. The item itself is not read.
     #[cfg(feature = "fast-paths")]
     #[inline]

@@ -26,13 +26,18 @@ pub unsafe extern "C" fn door_file(door: *mut u8, number: u32, count: usize, now
         Ok(()) => inner.reply.len(),
         Err(ExportError::NoMemory) => NO_ROOM,
         Err(ExportError::Changed) => CHANGED,
+        Err(ExportError::Unreadable(reason)) => {
+            inner.reply = reason.into_bytes();
+            CHANGED - inner.reply.len()
+        }
     }
 }
 
 /// The length that is returned if there is no memory for the next piece of an export.
 const NO_ROOM: usize = usize::MAX;
 
-/// The length that is returned if an export fails with [`ExportError::Changed`].
+/// The length that is returned if an export fails with [`ExportError::Changed`]. For any other error, the reply has the
+/// reason, and its length is subtracted from this.
 const CHANGED: usize = usize::MAX - 1;
 
 impl Inner {

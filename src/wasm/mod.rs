@@ -29,6 +29,8 @@ mod spill;
 mod storage;
 #[cfg(feature = "fast-paths")]
 mod text;
+#[cfg(feature = "on-demand")]
+mod values;
 
 use crate::catalog::numbers::tick;
 use crate::engine::{Engine, SessionId, Setup};

@@ -22,7 +22,7 @@ import {
   save,
   toDatabase,
 } from "../transfer/copy.js";
-import type { WorkerDirectory } from "../transfer/layout.js";
+import { hasStoredValues, type WorkerDirectory } from "../transfer/layout.js";
 import { isMyself, parseNodes, slotOwners } from "../transfer/nodes.js";
 import { NOTICE, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
@@ -48,6 +48,11 @@ interface Part {
 
 /** Locks the source and `root`, and throws if one is unavailable. Returns the function that converts the data. */
 export function lockForConversion(source: Source, root: string, startup: Startup): () => Promise<void> {
+  const directories = source.kind === "workers" ? source.workers.map(({ store }) => store) : [source.path];
+  if (directories.some(hasStoredValues))
+    throw new UsageError(
+      `cannot convert ${source.path}: it uses maxstorage. Nothing was changed. Start it as before, and use cachelet export and cachelet import`,
+    );
   const rootLock = files(root).open();
   const stores = new Map<number, Store>();
   const unlockWorkers = () => stores.forEach((store) => void store.close());

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Door } from "../../engine/door.js";
 import { StorageError } from "../../errors/index.js";
-import type { Operation, Store } from "../../storage/adapter.js";
+import type { Operation, Store, ValueStore } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { limits } from "../../storage/internal/file-limits.js";
 import { layoutOf } from "../transfer/layout.js";
@@ -58,6 +58,17 @@ export class ServerStore implements Store {
   /** When a failure was last logged. */
   #loggedAt = 0;
 
+  readonly values: ValueStore = {
+    put: (id, part, bytes) => this.#logged(() => this.#claim().values!.put(id, part, bytes)),
+    get: (id, part) => this.#claim().values!.get(id, part),
+    delete: (id) => this.#claim().values!.delete(id),
+    list: (first, limit) => this.#claim().values!.list(first, limit),
+    last: () => this.#files?.values!.last() ?? 0,
+    size: () => this.#files?.values!.size!() ?? 0,
+    sync: () => this.#logged(() => this.#files?.values!.sync()),
+    clear: () => this.#files?.values!.clear(),
+  };
+
   constructor(path: string, say: Say, onLocked: () => void) {
     this.#say = say;
     this.path = path;
@@ -94,6 +105,8 @@ export class ServerStore implements Store {
       const why = found ? "holds data that this server did not load" : "was emptied after this server loaded it";
       if (found !== this.#loaded)
         throw new StorageError(`${this.description} ${why}. Use cachelet export to write this server's data to a file`);
+      // An earlier server may have moved values out, and ended before its first snapshot.
+      if (!found) opened.values!.clear();
     } catch (error) {
       void opened.close();
       throw error;
@@ -119,6 +132,7 @@ export class ServerStore implements Store {
   discardUnfinished(): void {
     const names = this.list("").sort((a, b) => Number(a === MANIFEST) - Number(b === MANIFEST));
     for (const name of names) this.write([{ kind: "delete", name }], true);
+    this.values.clear();
   }
 
   get isLocked(): boolean {

@@ -3,15 +3,16 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } 
 import { join, resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
 import type { OpenOptions } from "../../client/open.js";
-import { StorageTakenError } from "../../errors/index.js";
+import { StorageError, StorageTakenError } from "../../errors/index.js";
 import { FILE_DATABASES, TransferError } from "../../redis-files/items.js";
-import type { Storage, Store } from "../../storage/adapter.js";
+import type { Storage, Store, ValueStore } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { isName } from "../../storage/internal/contract.js";
 import { limits } from "../../storage/internal/file-limits.js";
 import { Lock } from "../../storage/internal/lock.js";
+import { PackedValues } from "../../storage/internal/packed-values.js";
 import { usage } from "../client/connection.js";
-import { layoutOf, type WorkerDirectory } from "./layout.js";
+import { hasStoredValues, layoutOf, type WorkerDirectory } from "./layout.js";
 import { isMyself, type NodeInfo, parseNodes, slotOwners } from "./nodes.js";
 
 /** A store does not record its number of databases, so these are tried in turn. Each database costs memory. */
@@ -25,11 +26,11 @@ async function open(options: OpenOptions): Promise<Cachelet> {
 /** An in-memory database for the contents of a file. */
 export const openStaging = (databases = FILE_DATABASES): Promise<Cachelet> => open({ databases });
 
-async function openStore(storage: Storage, minDatabases: number): Promise<Cachelet> {
+async function openStore(storage: Storage, minDatabases: number, maxstorage = 0): Promise<Cachelet> {
   const counts = DATABASE_COUNTS.filter((count) => count >= minDatabases);
   for (;;) {
     try {
-      return await open({ storage, databases: counts.shift()!, config: { save: "", appendonly: "no" } });
+      return await open({ storage, databases: counts.shift()!, config: { save: "", appendonly: "no", maxstorage } });
     } catch (error) {
       const cause = (error as Error).cause as { tooFewDatabases?: string } | undefined;
       if (!cause?.tooFewDatabases || counts.length === 0) throw error;
@@ -38,8 +39,11 @@ async function openStore(storage: Storage, minDatabases: number): Promise<Cachel
 }
 
 /** Locks and loads a store, which is created if necessary. Only SAVE changes it, so an import is all or nothing. */
-export const openForImport = (directory: string, hasAllDatabases: boolean): Promise<Cachelet> =>
-  openStore(files(resolve(directory)), hasAllDatabases ? FILE_DATABASES : 0);
+export async function openForImport(directory: string, hasAllDatabases: boolean): Promise<Cachelet> {
+  if (hasStoredValues(directory))
+    throw new StorageError(`directory "${directory}" uses maxstorage. Start its server, and import into that`);
+  return openStore(files(resolve(directory)), hasAllDatabases ? FILE_DATABASES : 0);
+}
 
 /**
  * Throws if a store is in use. The returned function throws if it has been opened since, which could have changed it.
@@ -80,8 +84,23 @@ export function openForExport(directory: string): Promise<Cachelet> {
     sync() {},
     close() {},
   };
-  return openStore({ description, open: () => store }, 0);
+  if (!hasStoredValues(directory)) return openStore({ description, open: () => store }, 0);
+  const values = readOnly(new PackedValues(store as ConstructorParameters<typeof PackedValues>[0]));
+  return openStore({ description, open: () => ({ ...store, values }) }, 0, Number.MAX_SAFE_INTEGER);
 }
+
+/** A value that seemed to be stored would be dropped from memory, so writing must fail. */
+const readOnly = (values: ValueStore): ValueStore => ({
+  get: (id, part) => values.get(id, part),
+  list: () => [],
+  last: () => 0,
+  put() {
+    throw new StorageError("the directory is open only for reading");
+  },
+  delete() {},
+  sync() {},
+  clear() {},
+});
 
 function readAt(path: string, offset: number, target: Uint8Array): number {
   const file = openSync(path, "r");

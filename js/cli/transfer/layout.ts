@@ -1,6 +1,7 @@
 // Recognises the Cachelet data in a directory, without changing or locking anything.
 //
 //   manifest, chunk_*, log_*    the store of a single server or of files()
+//   value_*                     its values, with `maxstorage`
 //   worker-1/nodes.conf         a worker's view of its cluster, for `serve --workers`
 //   worker-1/data/              that worker's store
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -37,6 +38,10 @@ function namesIn(directory: string): string[] {
 /** A store that has lost its manifest still counts, so that opening it reports the damage. */
 const hasStore = (directory: string): boolean =>
   namesIn(directory).some((name) => /^(?:manifest$|(?:chunk|log)_[\da-f])/.test(name));
+
+/** Whether a store keeps values outside memory, with `maxstorage`. */
+export const hasStoredValues = (directory: string): boolean =>
+  namesIn(directory).some((name) => name.startsWith("value_"));
 
 /** A directory that does not exist has no store and no workers. */
 export function layoutOf(directory: string): Layout {

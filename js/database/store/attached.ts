@@ -175,6 +175,8 @@ export class AttachedStore {
       driver.pauses--;
     }
     driver.error = undefined;
+    // A directory that was deleted leaves an index of its values behind.
+    if (deleted && this.store.present) this.store.values?.clear();
     const done = deleted ?? driver.erase();
     this.#emptying = done.catch(ignore);
     done.then(() => this.#onCleared?.({ reason }), ignore);

@@ -169,6 +169,7 @@ export class StoreDriver {
       .then((isPresent) => {
         if (!isPresent && !this.isClosed) {
           this.generation++;
+          this.#store.values?.clear();
           this.#owner.work(() => this.#rewrite());
         }
         return isPresent;
@@ -187,6 +188,8 @@ export class StoreDriver {
   }
 
   #send(operations: readonly Operation[], durable: boolean): Awaitable<void> {
+    // The log and the snapshot must never refer to a value that a crash could lose.
+    this.#store.values?.sync();
     return operations.length > 0 ? this.#store.write(operations, durable) : this.#store.sync();
   }
 

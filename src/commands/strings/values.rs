@@ -181,6 +181,12 @@ pub fn use_of_old_value(spec: &Spec, args: Args) -> Option<OldValue> {
     })
 }
 
+/// Whether a command with [`marks::SETS_STRING`] returns or compares the old value.
+pub fn reads_old_value(spec: &Spec, args: Args) -> bool {
+    let compares = || parse_options(args, 3, Syntax::Set).is_ok_and(|options| options.condition.comparison.is_some());
+    use_of_old_value(spec, args) == Some(OldValue::Returned) || spec.name == "set" && compares()
+}
+
 /// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.
 fn reply_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     reply_value(ctx, key)?;

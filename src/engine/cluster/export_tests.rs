@@ -28,7 +28,8 @@ fn pair() -> [Engine; 2] {
 /// The keys in these slots with the digests of their values, sorted.
 fn contents(engine: &Engine, slots: &SlotSet) -> Vec<(Box<[u8]>, String)> {
     let entries = engine.keyspace.database(0).iter().filter(|entry| slots.has(key_slot(entry.key())));
-    let mut all: Vec<_> = entries.map(|entry| (entry.key().into(), of_value(entry).text())).collect();
+    let mut all: Vec<_> =
+        entries.map(|entry| (entry.key().into(), of_value(&engine.keyspace, 0, entry).unwrap().text())).collect();
     all.sort();
     all
 }

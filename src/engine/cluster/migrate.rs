@@ -175,7 +175,8 @@ impl Migration {
         let mut keys = keyspace.keys(self.db);
         let Some(entry) = keys.peek(key) else { return Ok(false) };
         let ttl = entry.expire_at().map_or(0, |at| (at - now).max(1)).to_string();
-        let payload = try_dump(entry.value(), usize::MAX).ok_or(TOO_LARGE)?;
+        // Only a key that was written after it had been sent can be unloaded.
+        let payload = (!entry.is_unloaded()).then(|| try_dump(entry.value(), usize::MAX)).flatten().ok_or(TOO_LARGE)?;
         let size = payload.len() + key.len() + FRAMING;
         if out.capacity() - out.len() < size {
             let mut grow = |more: usize| leaving(out.len() + more, || out.try_reserve_exact(more).ok());

@@ -375,6 +375,7 @@ crate::commands! {
         tips "nondeterministic_output",
         also "dangerous",
         keys_by migrate::keys_by,
+        marks [BULK],
         secret "5 AUTH 1 AUTH2 2 -COPY 0 -REPLACE 0 -KEYS *",
         run migrate::migrate,
     }

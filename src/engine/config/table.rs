@@ -6,7 +6,7 @@ use super::kinds::{Kind, Value};
 use super::later::LATER;
 use crate::cluster::{is_address, is_hostname};
 use crate::engine::host::HostError;
-use crate::engine::Engine;
+use crate::engine::{stored_values, Engine};
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
 
@@ -395,6 +395,10 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("maxmemory-samples", Kind::Int(1, 64), "5", |engine, value| {
         engine.keyspace.set_samples(value.size());
     }),
+    parameter("maxstorage", Kind::Memory(0, i64::MAX), "0", |engine, value| {
+        stored_values::set_limit(engine, value.int() as u64)
+    })
+    .check(|engine, value| stored_values::check_limit(engine, value.int())),
     parameter("min-replicas-max-lag", COUNT31, "10", |engine, value| {
         engine.replication.settings.max_lag = value.int();
     })

@@ -67,6 +67,9 @@ impl Engine {
             self.record(0, None, false);
         }
         self.settle_changes();
+        if self.memory.is_over_budget() {
+            self.offloader().move_out_all();
+        }
         // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.
         let current = self.loading.reader().and_then(FileReader::key);
         let is_replacing = current.is_some_and(|(db, key)| self.keyspace.find(db, key).is_some());

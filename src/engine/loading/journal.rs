@@ -224,6 +224,9 @@ impl Engine {
             "OOM" => Failure::NoMemory(self.memory.unloaded),
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
+        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {
+            return unloadable.in_replay(command.spec, args);
+        }
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
         crate::memory::waive_margin(true);
         match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {

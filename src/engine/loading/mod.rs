@@ -11,6 +11,9 @@ mod import;
 mod journal;
 mod on_demand;
 mod recovery;
+mod values;
+
+pub(super) use values::{end_use, read_value};
 
 use super::session::SessionId;
 use crate::memory::{Mover, Relocate};
@@ -47,7 +50,9 @@ pub struct Loading {
     has_sample: bool,
     /// Expiration loads no chunk before this time, because one failed to load.
     expiry_retry_at: i64,
-    /// The value that a recovery is reading, while the heap is compacted for it.
+    /// No sweep of the stored values begins before this time.
+    pub(super) next_sweep: i64,
+    /// The value that is being read from the store, while the heap is compacted for it.
     decoder: Decoder,
 }
 

@@ -5,6 +5,7 @@
 //! Loading happens before a command runs, including one in a script or a transaction. If it fails, the command returns
 //! the error and has changed nothing.
 
+use super::values::{end_use, load_for_replay};
 use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context};
@@ -54,12 +55,19 @@ impl Target for ChunkTarget<'_> {
         let Some(Command { run: Run::Data(handler), spec, .. }) = command else {
             return Err(omitted_family(args.at(0)).map_or_else(invalid, Failure::Lacks));
         };
+        let is_storing = self.space.stored.is_active();
+        if let Some(Err(unloadable)) = is_storing.then(|| load_for_replay(self.space, db, spec, args)) {
+            return unloadable.in_replay(spec, args);
+        }
         self.out.clear();
         let (keys, reply) = (self.space.keys(db), Reply::new(&mut self.out, true).unread_if(true));
         let room = &mut crate::commands::PlainRoom;
         let result = handler(&mut Context { keys, reply, name: spec.name, databases, in_script: false, room }, args);
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
+        if is_storing {
+            end_use(self.space, db, spec, args, true);
+        }
         match result {
             Err(fault) if fault.is_out_of_memory() => Err(Failure::NoMemory(args.size().max(crate::memory::missed()))),
             // As in a full recovery, a command that failed halfway fails again.
@@ -163,6 +171,20 @@ impl Persistence {
         }
     }
 
+    /// Loads a chunk whose keys take at least `min_mean` bytes on average, because it may have large values to move out.
+    /// Returns whether it has loaded one.
+    pub(in crate::engine) fn load_large_keys(
+        &mut self,
+        keyspace: &mut Keyspace,
+        memory: &mut Memory,
+        table: &Table,
+        min_mean: u64,
+    ) -> bool {
+        let weight = |chunk: &Summary| if chunk.memory >= chunk.keys * min_mean { chunk.memory } else { 0 };
+        let chunk = (memory.unloaded > 0).then(|| pick_unloaded(keyspace, self, &weight)).flatten();
+        chunk.is_some_and(|index| self.try_load_chunk(keyspace, memory, table, index).is_ok())
+    }
+
     fn try_load_chunk(
         &mut self,
         keyspace: &mut Keyspace,
@@ -171,9 +193,13 @@ impl Persistence {
         index: usize,
     ) -> Result<(), LoadError> {
         let Some(state) = self.on_demand.as_mut() else { return Ok(()) };
-
+        // Making room for a chunk can load it.
+        if !state.is_unloaded(index, keyspace) {
+            return Ok(());
+        }
         let load = |space: &mut Keyspace| state.load(index, &mut ChunkTarget { space, table, out: Vec::new() });
-        let result = keyspace.unobserved(load);
+        // A chunk may be loaded to make room for a command whose values are in use.
+        let result = keyspace.beside_use(|keyspace| keyspace.unobserved(load));
         state.update_totals(keyspace);
         memory.count_unloaded(self);
         result
@@ -212,6 +238,11 @@ impl Engine {
     pub(in crate::engine) fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
+        if matches!(result, Err(LoadError::Object(_, Failure::NoMemory(_)))) && self.keyspace.stored.is_active() {
+            // Its patch may read a stored value, which takes memory that no summary counts.
+            while self.offloader().shed_loaded() {}
+            result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
+        }
         for share in RETRY_SHARES {
             let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
             // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.

@@ -65,7 +65,7 @@ impl Engine {
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
             return Err(LOAD_FAILED);
         };
-        if !self.persist.is_durable() {
+        if !self.persist.is_durable() || self.keyspace.stored.is_active() {
             return Err(LOAD_FAILED);
         }
         if !crate::memory::is_room_for(self.memory.usage().map_or(0, |usage| usage.used)) {

@@ -126,6 +126,8 @@ pub struct Memory {
     pub(super) free_at_last_failure: Option<usize>,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
+    /// When a value could last not be moved to the store.
+    pub(super) store_failed_at: i64,
 }
 
 /// The result of an attempt to get below `maxmemory`.
@@ -175,6 +177,7 @@ impl Default for Memory {
             short_parts: 0,
             free_at_last_failure: None,
             is_measuring: false,
+            store_failed_at: i64::MIN,
         }
     }
 }
@@ -341,6 +344,35 @@ impl Memory {
     }
 }
 
+/// Evicts a batch of keys because the stored values exceed `maxstorage`. Returns false if none can be evicted.
+#[cold]
+fn make_room_in_storage(engine: &mut Engine) -> bool {
+    if engine.expiry.may_defer() {
+        engine.remove_expired(&|engine| engine.keyspace.stored.is_full());
+    }
+    if !engine.eviction().is_allowed_now() {
+        return !engine.keyspace.stored.is_full()
+            || engine.eviction().is_enabled()
+            || engine.replication.leaves_eviction();
+    }
+    for _ in 0..MAX_BULK {
+        if !engine.keyspace.stored.is_full() || !engine.can_record_evictions(false) {
+            break;
+        }
+        let Engine { loading, keyspace, memory, persist, .. } = engine;
+        if loading
+            .chunk_for_eviction(keyspace, memory, persist, 0)
+            .is_none_or(|index| engine.load_chunk(index).is_err())
+        {
+            if engine.keyspace.evict_one() == 0 {
+                return false;
+            }
+            engine.settle_changes();
+        }
+    }
+    true
+}
+
 impl Engine {
     /// Returns the bytes by which memory is over the limit, and tracks how long it has been.
     fn excess(&mut self) -> usize {
@@ -373,6 +405,7 @@ impl Engine {
         while self.excess_after(incoming) > 0 && self.keyspace.has_garbage() {
             self.keyspace.free_some(64 * GARBAGE_BATCH);
         }
+        while self.excess_after(incoming) > 0 && self.offloader().shed() {}
         let excess = self.excess_after(incoming);
         if excess == 0 || self.pauses.is_active() || self.loading.is_recovering() {
             return true;
@@ -396,6 +429,9 @@ impl Engine {
         }
         self.load_for_session(id, command, args)?;
         let grows = command.spec.flags & flags::DENYOOM != 0;
+        if self.keyspace.stored.is_full() && !make_room_in_storage(self) && grows {
+            return Err(Fault::lacking_room(true));
+        }
         let queues = self.sessions.get(id).is_some_and(|session| session.transaction.is_some());
         let needs = command.needs.any || command.spec.has(flags::PUBSUB);
         if self.memory.limit > 0 || needs || queues || is_large(args) {
@@ -488,6 +524,9 @@ impl Engine {
         let mut excess;
         let room = loop {
             excess = self.excess();
+            if excess > 0 && !self.keyspace.has_garbage() && self.offloader().shed() {
+                continue;
+            }
             // The data must not change during a pause.
             if excess == 0 || self.pauses.is_active() {
                 break Room::Enough;
@@ -551,8 +590,11 @@ impl Engine {
     }
 
     /// Evicts for data that grows outside a command's admission check. Returns false if memory is over `maxmemory` and
-    /// no key can be evicted.
+    /// no key can be evicted, or the same holds for `maxstorage`.
     pub(crate) fn has_room(&mut self) -> bool {
+        if self.keyspace.stored.is_full() && !make_room_in_storage(self) {
+            return false;
+        }
         // Within a transaction, its queue and its replies would count as data.
         let session = self.sessions.current().and_then(|client| self.sessions.get(client.session));
         let is_executing = session.and_then(|session| session.transaction.as_ref()).is_some();

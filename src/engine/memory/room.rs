@@ -333,7 +333,7 @@ impl Engine {
     }
 
     /// Whether there is memory for a command. Evicts and compacts for it if that helps.
-    pub(super) fn is_room_for(&mut self, id: SessionId, command: Command, args: Args) -> bool {
+    pub(in crate::engine) fn is_room_for(&mut self, id: SessionId, command: Command, args: Args) -> bool {
         if self.replication.writes() && command.spec.has(flags::WRITE) {
             self.make_room_for_replica_output(Eviction::for_write(command, args));
         }

@@ -516,6 +516,7 @@ impl Engine {
                     self.keyspace.free_some(GARBAGE_BATCH);
                     true
                 }
+                false if self.offloader().shed() => true,
                 false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,

@@ -8,6 +8,7 @@ use super::replica::Stage;
 use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
+use crate::engine::memory::offload_staged;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
 use crate::memory::{Mover, Relocate};
@@ -100,8 +101,8 @@ impl Engine {
                 Err(damage) => (damage, loading.reader.needed()),
             };
             // Data takes more space in memory than in a snapshot, so the old data would be dropped in vain.
-            let is_too_large =
-                loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
+            let room = self.memory.usage().map(|usage| usage.limit as u64 + self.keyspace.stored.limit());
+            let is_too_large = loading.length.zip(room).is_some_and(|(length, room)| length > room);
             let can_retry = damage.kind == Kind::NoMemory
                 && !is_too_large
                 && (self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, false));
@@ -163,6 +164,8 @@ impl Engine {
             let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
             let loading = self.replication.loading()?;
             loading.space.changes = Changes::default();
+            offload_staged(&mut self.keyspace, &mut loading.space, &self.memory)
+                .map_err(|error| format!("Cannot store a value of the master's snapshot: {}", error.reason()))?;
             let Some(behind) = behind else { return Ok(rest) };
             rest = [&behind, &input[own..]].concat();
             loading.mark = Some(if loading.length.is_some() { 0 } else { MARK });

@@ -164,7 +164,9 @@ impl Engine {
             _ => writer.next_of_cut(&mut self.keyspace, least),
         });
         let Some(piece) = piece else {
-            self.config.notice("Disconnecting a replica: out of memory for its snapshot, or the data was flushed");
+            let reason = self.keyspace.stored.take_failure();
+            let reason = reason.as_deref().unwrap_or("out of memory for its snapshot, or the data was flushed");
+            self.config.notice(&format!("Disconnecting a replica: {reason}"));
             return self.kill(id);
         };
         let is_read = piece.is_empty();

@@ -299,7 +299,7 @@ impl Engine {
                 self.replication.check_role(&self.sessions, request, self.keyspace.now())?;
             }
             if spec.has(flags::DENYOOM) && run.lacks_memory && !run.has(Script::ALLOW_OOM) {
-                return Err(Fault::NO_MEMORY);
+                return Err(Fault::lacking_room(self.keyspace.stored.is_full()));
             }
         }
         if self.cluster.is_enabled() && spec.visits_keys() {

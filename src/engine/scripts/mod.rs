@@ -441,7 +441,7 @@ impl Engine {
         // Without a shebang, it is not known in advance whether a script writes.
         if script.flags & Script::DECLARED != 0 && script.flags & Script::NO_WRITES == 0 {
             if lacks_memory && script.flags & Script::ALLOW_OOM == 0 {
-                return Err(Fault::NO_MEMORY);
+                return Err(Fault::lacking_room(self.keyspace.stored.is_full()));
             }
             if let Some(fault) = self.persist.refusal() {
                 return Err(fault);

@@ -5,7 +5,7 @@
 //! Integers and short strings are stored inline. A body for another value may own memory, and must then be written
 //! exactly once.
 
-use super::{BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STREAM};
+use super::{Stored, BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STORED, STREAM};
 use crate::bytes::copy_bytes;
 use crate::bytes::number::parse_i64;
 use crate::keyspace::{Str, Value};
@@ -24,7 +24,7 @@ pub(in crate::keyspace) enum Body<'b> {
     Kept,
 }
 
-const OWNER_BYTES: usize = if EMBEDDED > POINTER { EMBEDDED } else { POINTER };
+const OWNER_BYTES: usize = if EMBEDDED > size_of::<Stored>() { EMBEDDED } else { size_of::<Stored>() };
 
 /// Temporary storage for a value that a [`Body`] borrows.
 pub(in crate::keyspace) struct Scratch {
@@ -143,6 +143,7 @@ impl<'b> Body<'b> {
             Value::Stream(stream) => scratch.own(STREAM, Box::into_raw(stream)),
             #[cfg(feature = "json")]
             Value::Json(document) => scratch.own(super::JSON, Box::into_raw(document)),
+            Value::Stored(reference) => scratch.own(STORED, Stored { reference, cached: None }),
         }
     }
 

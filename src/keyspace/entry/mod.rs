@@ -7,6 +7,7 @@
 //!                                                integer        3 to 8 bytes, little-endian
 //!                                                short string   length, bytes
 //!                                                aggregate      the struct itself, a few unaligned bytes
+//!                                                stored         reference, pointer to the cached value
 //!                                                other          pointer to a box
 //! ```
 //!
@@ -15,6 +16,7 @@
 //! class is written in place. All of the keyspace's manual memory management is in this module.
 
 mod body;
+mod stored;
 mod string;
 mod typed;
 #[cfg(test)]
@@ -24,7 +26,7 @@ pub(super) use body::{Body, Scratch};
 pub use string::StringMut;
 
 use super::value::{StrRef, ValueRef};
-use super::{Str, Value};
+use super::{Str, Value, STORES_VALUES};
 use crate::bytes::copy_bytes;
 use crate::memory::{Mover, Relocate};
 use crate::structures::dict::Keyed;
@@ -39,6 +41,7 @@ use body::{length_size, read_length, write_bytes};
 use std::alloc::{alloc, dealloc, handle_alloc_error, realloc, Layout};
 use std::mem::{align_of, size_of, ManuallyDrop};
 use std::ptr::{self, NonNull};
+use stored::Stored;
 
 /// The deadline of a key that does not expire.
 pub(crate) const NEVER: i64 = i64::MAX;
@@ -57,6 +60,7 @@ const SHORT_MAX: usize = 4096;
 /// The mask of the value's kind in the flags. The kind of an integer is its size in bytes, from 3 to 8.
 const KIND: u8 = 15;
 const SHORT: u8 = 0;
+const STORED: u8 = 1;
 const BUFFER: u8 = 9;
 const LIST: u8 = 10;
 const HASH: u8 = 11;
@@ -85,7 +89,9 @@ const _: () = {
 ///
 /// Invariant: the pointer is to a block from `alloc(layout(size))`, where `size` is [`class`] of the bytes in use.
 /// Those are the head, the expiry if flagged, the key and the value, as drawn in the module documentation, and all are
-/// initialized. The entry is the only owner of the block and of the value's memory.
+/// initialized. The entry is the only owner of the block and of the value's memory. It needs no alignment, so that another
+/// entry's block can hold it.
+#[repr(C, packed)]
 pub struct Entry(NonNull<u8>);
 
 /// The offsets of the parts of a block, in bytes.
@@ -203,6 +209,7 @@ impl Entry {
             }
             BUFFER | STREAM.. => POINTER,
             LIST.. => EMBEDDED,
+            STORED if STORES_VALUES => size_of::<Stored>(),
             width => width as usize,
         }
     }
@@ -242,8 +249,9 @@ impl Entry {
 
     /// The buffer of its string, if it has one.
     pub(crate) fn buffer(&self) -> Option<&Vec<u8>> {
+        let holder = self.cached().unwrap_or(self);
         // SAFETY: for this kind the box holds a vector, which only this entry owns.
-        (self.kind() == BUFFER).then(|| unsafe { &*self.address().cast() })
+        (holder.kind() == BUFFER).then(|| unsafe { &*holder.address().cast() })
     }
 
     /// The address of its block.
@@ -295,6 +303,7 @@ impl Entry {
                 }
                 BUFFER => StrRef::Bytes(&*self.address().cast::<Vec<u8>>()),
                 LIST.. => return None,
+                STORED if STORES_VALUES => return self.cached_string(),
                 width => {
                     let width = width as usize;
                     let bytes = at.add(width).sub(8).cast::<[u8; 8]>().read();
@@ -304,10 +313,18 @@ impl Entry {
         }
     }
 
-    /// Its value.
+    #[inline(never)]
+    fn cached_string(&self) -> Option<StrRef<'_>> {
+        self.cached()?.string()
+    }
+
+    /// Its value, or its reference if the value is not loaded.
     pub fn value(&self) -> ValueRef<'_> {
         if let Some(string) = self.string() {
             return ValueRef::Str(string);
+        }
+        if let Some(reference) = self.reference() {
+            return self.cached().map_or(ValueRef::Stored(reference), Entry::value);
         }
         let at = self.address();
         // SAFETY: the value has the type that its kind names, lives as long as the entry, and is borrowed with it.
@@ -327,7 +344,7 @@ impl Entry {
     /// Its value for writing, if that is a string.
     #[inline]
     pub(super) fn string_mut(&mut self) -> Option<StringMut<'_>> {
-        (self.kind() <= BUFFER).then(|| StringMut::new(self))
+        (self.kind() <= BUFFER && self.reference().is_none()).then(|| StringMut::new(self))
     }
 
     /// The value's encoding, as OBJECT ENCODING reports it.
@@ -482,6 +499,11 @@ impl Entry {
     /// The caller must overwrite the value, or free the block, before the entry is used again or dropped.
     unsafe fn detach(&self) -> Option<Value> {
         let kind = self.kind();
+        if let Some(reference) = self.reference() {
+            // SAFETY: the cached value is not used again.
+            drop(self.cached().map(|cached| unsafe { ptr::read(cached) }));
+            return Some(Value::Stored(reference));
+        }
         if kind < BUFFER {
             return None;
         }
@@ -514,20 +536,21 @@ impl Entry {
         }
     }
 
-    /// Returns its value, and frees the rest.
+    /// Returns its value or its reference, and frees the rest.
     pub(crate) fn into_value(self) -> Value {
         match self.kind() {
-            BUFFER.. => self.free().expect("such a value owns more"),
+            STORED | BUFFER.. => self.free().expect("such a value owns more"),
             _ => self.to_value(),
         }
     }
 
-    /// A deep copy of the entry.
+    /// A deep copy of the entry, without a cached value.
     pub(super) fn copy(&self) -> Entry {
         let mut scratch = Scratch::new();
-        let body = match self.string() {
-            Some(StrRef::Int(number)) => Body::Int(number),
-            Some(StrRef::Bytes(bytes)) if self.kind() == SHORT => Body::Text(bytes),
+        let body = match (self.reference(), self.string()) {
+            (Some(reference), _) => Body::value(Value::Stored(reference), &mut scratch),
+            (_, Some(StrRef::Int(number))) => Body::Int(number),
+            (_, Some(StrRef::Bytes(bytes))) if self.kind() == SHORT => Body::Text(bytes),
             _ => Body::value(self.to_value(), &mut scratch),
         };
         Entry::new(self.key(), body, self.deadline(), self.access())
@@ -546,6 +569,7 @@ impl Entry {
             ValueRef::Stream(stream) => Value::Stream(Box::new(stream.if_built().clone())),
             #[cfg(feature = "json")]
             ValueRef::Json(document) => Value::Json(Box::new(document.clone())),
+            ValueRef::Stored(_) => stored::not_loaded(),
         }
     }
 }
@@ -582,10 +606,14 @@ impl Relocate for Entry {
                 }
             }
         }
+        if let Some(cached) = self.cached_mut() {
+            cached.relocate(mover);
+        }
         if mover.is_near(self.0.as_ptr()) {
-            let layout = layout(self.block_bytes());
+            let (layout, mut block) = (layout(self.block_bytes()), self.0);
             // SAFETY: the block was allocated with this layout, and only this entry owns it.
-            unsafe { mover.block(&mut self.0, layout) };
+            unsafe { mover.block(&mut block, layout) };
+            self.0 = block;
         }
     }
 }

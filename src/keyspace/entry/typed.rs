@@ -2,8 +2,9 @@
 //! The shared lookup is compiled once and returns a raw pointer, which each typed wrapper turns into a reference.
 
 use super::super::database::Place;
-use super::{Entry, HASH, LIST, SET, SORTED_SET, STREAM};
-use crate::keyspace::{Keys, Value};
+use super::stored::not_loaded;
+use super::{Entry, StringMut, BUFFER, HASH, LIST, SET, SORTED_SET, STREAM};
+use crate::keyspace::{Keys, StrRef, Value};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
 #[cfg(feature = "json")]
@@ -29,6 +30,7 @@ fn find(entry: Option<&Entry>, kind: u8) -> *mut u8 {
     match entry {
         None => ptr::null_mut(),
         Some(entry) if entry.kind() == kind => entry.address(),
+        Some(entry) if entry.refers_to(kind) => entry.cached().unwrap_or_else(|| not_loaded()).address(),
         Some(_) => WRONG_TYPE,
     }
 }
@@ -47,11 +49,11 @@ unsafe fn found<'e, T: Boxed>(at: *mut u8) -> Result<Option<&'e mut T>, Fault> {
 }
 
 impl Entry {
-    /// Its value for writing, if that is of this type.
+    /// Its value for writing, if that is of this type and in memory. A change to a cached value may be lost.
     #[inline]
     pub(in crate::keyspace) fn get_mut<T: Boxed>(&mut self) -> Option<&mut T> {
         // SAFETY: a value of that kind has type `T`, and only this entry owns it.
-        unsafe { found(find(Some(self), T::KIND)).ok().flatten() }
+        unsafe { found(find(Some(&*self).filter(|entry| !entry.is_unloaded()), T::KIND)).ok().flatten() }
     }
 }
 
@@ -182,7 +184,43 @@ impl Keys<'_> {
     }
 
     fn write_kind(&mut self, key: &[u8], kind: u8) -> *mut u8 {
-        find(self.write(key).map(|entry| &*entry), kind)
+        let place = self.place(key);
+        self.settle_for_write(place, key);
+        self.write_kind_at(place, key, kind)
+    }
+
+    /// Opens a value for writing. A stored one becomes resident.
+    #[inline(always)]
+    fn write_kind_at(&mut self, place: Place, key: &[u8], kind: u8) -> *mut u8 {
+        match self.write_at(place, key) {
+            None => ptr::null_mut(),
+            Some(entry) if entry.kind() == kind => entry.address(),
+            Some(entry) if entry.refers_to(kind) => find(self.open_stored(key).map(|entry| &*entry), kind),
+            Some(_) => WRONG_TYPE,
+        }
+    }
+
+    /// Reads a string, and counts a hit or a miss.
+    #[inline]
+    pub fn read_string(&mut self, key: &[u8]) -> Result<Option<StrRef<'_>>, Fault> {
+        let Some(entry) = self.read_entry(key) else { return Ok(None) };
+        match entry.string() {
+            None if entry.refers_to(BUFFER) => not_loaded(),
+            string => string.map(Some).ok_or(Fault::WrongType),
+        }
+    }
+
+    /// Opens a string for writing in place, if the key exists.
+    #[inline]
+    pub fn string_mut(&mut self, key: &[u8]) -> Result<Option<StringMut<'_>>, Fault> {
+        let Some(mut entry) = self.write(key).map(ptr::from_mut) else { return Ok(None) };
+        // SAFETY: the entry belongs to the keyspace, which is borrowed for as long as the result.
+        unsafe {
+            if (*entry).refers_to(BUFFER) {
+                entry = self.open_stored(key).ok_or(Fault::WrongType)?;
+            }
+            (*entry).string_mut().map(Some).ok_or(Fault::WrongType)
+        }
     }
 
     fn make_kind(&mut self, key: &[u8], kind: u8, make: fn() -> Value) -> *mut u8 {
@@ -196,7 +234,7 @@ impl Keys<'_> {
 
     /// Opens a hash for writing, or creates an empty one. The caller must have applied lazy expiration already.
     pub(in crate::keyspace) fn hash_at_or_new(&mut self, place: Place, key: &[u8]) -> Result<&mut Hash, Fault> {
-        let mut at = find(self.write_at(place, key).map(|entry| &*entry), HASH);
+        let mut at = self.write_kind_at(place, key, HASH);
         if at.is_null() {
             self.put(key, Value::Hash(Default::default()));
             at = self.write_kind(key, HASH);
@@ -209,6 +247,6 @@ impl Keys<'_> {
     #[inline(always)]
     pub(in crate::keyspace) fn hash_at(&mut self, place: Place, key: &[u8]) -> Result<Option<&mut Hash>, Fault> {
         // SAFETY: the keyspace is borrowed for as long as the result.
-        unsafe { found(find(self.write_at(place, key).map(|entry| &*entry), HASH)) }
+        unsafe { found(self.write_kind_at(place, key, HASH)) }
     }
 }

@@ -187,6 +187,11 @@ impl OnDemand {
         (index < self.chunks.len()).then_some(index)
     }
 
+    /// Whether the chunk with this index is still in the store.
+    pub fn is_unloaded(&self, index: usize, space: &Keyspace) -> bool {
+        space.tracker.is_unloaded(self.chunks[index].from as usize)
+    }
+
     /// The index and the summary of each unloaded chunk.
     pub fn unloaded<'a>(&'a self, space: &'a Keyspace) -> impl Iterator<Item = (usize, Summary)> + 'a {
         let chunks = self.chunks.iter().enumerate().filter(|(_, chunk)| space.tracker.is_unloaded(chunk.from as usize));

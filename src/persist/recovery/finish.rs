@@ -74,6 +74,9 @@ impl Recovery {
             }
         }
         if needs_rewrite {
+            if space.stored.ledger().is_some() {
+                space.stored.request_sweep();
+            }
             // No old chunk may be reused. They are deleted once the new manifest is stored.
             manifest.chunks.clear();
             let tracker = &mut space.tracker;

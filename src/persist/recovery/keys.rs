@@ -7,16 +7,18 @@
 use super::evict::Evictor;
 use super::frames::Body;
 use super::{Failure, Target};
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::{Keyspace, Reference, Value, REFERENCE_BYTES, SEGMENTS};
 use crate::memory::CompactableHeap;
 use crate::persist::{frame, VERSION};
-use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader};
+use crate::rdb::{types, Damage, Decoder, Input, Kind, Name, Reader};
 
 /// A key whose value has not been read completely.
 struct PartialKey {
     expire_at: Option<i64>,
     access: u32,
     decoder: Decoder,
+    /// A reference follows instead of a value.
+    is_stored: bool,
     /// An estimate of the memory that the value has taken so far.
     cost: usize,
 }
@@ -172,11 +174,14 @@ impl KeyLoader {
             let kind = reader.byte()?;
             self.key.set(key, reader)?;
             self.key.hold_place(1, space.database(self.db).unallocated_bytes(), reader)?;
-            self.partial = Some(PartialKey { expire_at, access, decoder: Decoder::new(kind, reader), cost: 0 });
+            let (decoder, is_stored) =
+                (Decoder::new(kind, reader), kind == types::STORED && space.stored.disk().is_some());
+            self.partial = Some(PartialKey { expire_at, access, decoder, is_stored, cost: 0 });
             return Ok(());
         };
         let cost = reader.cost();
-        let value = partial.decoder.resume(reader, &space.limits);
+        let value =
+            if partial.is_stored { read_reference(reader) } else { partial.decoder.resume(reader, &space.limits) };
         partial.cost = partial.cost.saturating_add(reader.cost() - cost);
         let (value, expire_at, access) = (value?, partial.expire_at, partial.access);
         self.partial = None;
@@ -192,6 +197,11 @@ impl KeyLoader {
         self.key.clear();
         Ok(())
     }
+}
+
+fn read_reference(reader: &mut Reader) -> Result<Value, Damage> {
+    let reference = Reference::decode(reader.raw(REFERENCE_BYTES as u64)?);
+    reference.map_or_else(|| reader.damage(Kind::Type(types::STORED)), |reference| Ok(Value::Stored(reference)))
 }
 
 /// Reads a short postcard value. Invalid bytes count as incomplete, and are detected at the end of the frame.

@@ -21,7 +21,7 @@ use super::log::Header;
 use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::{Keyspace, Ledger, SEGMENTS};
 use crate::memory::{CompactableHeap, Usage, SMALL_INSTANCE};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
@@ -477,6 +477,7 @@ impl Recovery {
         if manifest.chunks.iter().any(|chunk| chunk.patch > 0 && chunk.from as usize >= segments) {
             return Err(too_few_databases(target));
         }
+        take_ledger(manifest.ledger, MANIFEST, target)?;
         target.space().set_libraries(manifest.libraries.clone());
         (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
         (self.lacks_manifest, self.sequence) = (false, manifest.sequence);
@@ -616,6 +617,9 @@ impl Recovery {
             }
             // A frame is written twice if the first write was not known to have succeeded.
             self.replays_frame = is_current && header.first == self.sequence + 1;
+            if self.replays_frame {
+                take_ledger(header.ledger, &self.name(), target)?;
+            }
             self.log_bytes += self.log_frame.bytes;
             self.replayer.begin_frame(Kind::Log);
             if let Some((state, _)) = target.on_demand() {
@@ -635,7 +639,24 @@ impl Recovery {
     }
 }
 
+/// Gives the keyspace the totals of the stored values, as of a manifest or a log frame.
+fn take_ledger(ledger: Option<Ledger>, object: &str, target: &mut dyn Target) -> Result<(), Damaged> {
+    let stored = &mut target.space().stored;
+    if crate::keyspace::STORES_VALUES && ledger.is_some() && stored.disk().is_none() {
+        return Err(unsupported(
+            object.into(),
+            0,
+            "it was written with maxstorage, which this storage does not support".into(),
+        ));
+    }
+    stored.set_ledger(ledger);
+    Ok(())
+}
+
 fn newer(object: String, offset: u64, version: u8) -> Damaged {
+    if version == super::STORED_VERSION {
+        return lacking(object, offset, "values of maxstorage");
+    }
     unsupported(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
 }
 

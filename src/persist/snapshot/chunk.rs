@@ -10,7 +10,7 @@ use crate::memory::{leaving, reserve_urgently};
 use crate::persist::extended::is_extended_type;
 use crate::persist::frame::{self, Kind};
 use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk};
-use crate::rdb::{Piece, SegmentCursor, Writer};
+use crate::rdb::{types, Piece, SegmentCursor, Writer};
 use std::ops::Range;
 
 /// A frame ends once it has this many bytes.
@@ -69,7 +69,10 @@ impl ChunkWriter {
         let piece = cursor.write((space, Cut::SNAPSHOT, position), writer, FRAME, &mut |writer, entry| {
             frame::put_bytes(writer.buffer(), entry.key());
             frame::put(writer.buffer(), &(entry.expire_at(), entry.access()));
-            writer.kind(entry.value());
+            match entry.reference() {
+                Some(_) => writer.byte(types::STORED),
+                None => writer.kind(entry.value()),
+            }
             *is_extended |= writer.bytes().last().is_some_and(|&kind| is_extended_type(kind));
             summary.add_entry(entry);
         });

@@ -14,10 +14,12 @@
 
 use super::spill::FrameBytes;
 use super::{Fsync, Settings, RETRY_MS};
+use crate::keyspace::Disk;
 use crate::memory::{is_room_for, Mover, Relocate};
 use crate::persist::manifest::{names, part_name};
 use crate::persist::recovery::Recovered;
 use crate::persist::{LogBuffer, Operation, Store, Write, LOGS};
+use std::rc::Rc;
 
 /// The size of a log object in a store that cannot append. The last object of a frame may be almost twice as large.
 /// Recovery prefetches several of them.
@@ -130,6 +132,8 @@ pub struct LogWriter {
     pub(super) retry_at: i64,
     /// The number of failed writes.
     pub(crate) failures: u64,
+    /// The store of `maxstorage`.
+    pub(super) disk: Option<Rc<Disk>>,
 }
 
 impl Default for LogWriter {
@@ -149,6 +153,7 @@ impl Default for LogWriter {
             failure: None,
             retry_at: 0,
             failures: 0,
+            disk: None,
         }
     }
 }
@@ -237,7 +242,7 @@ impl LogWriter {
     /// Turns the log on. The next effect has the number after `last`.
     pub(super) fn start(&mut self, last: u64, has_notes: bool) {
         self.framed = last;
-        self.buffer = Some(LogBuffer::new(last).with_notes(has_notes));
+        self.buffer.insert(LogBuffer::new(last).with_notes(has_notes)).disk = self.disk.clone();
     }
 
     /// Turns the log off. The caller has turned the buffer into a frame.

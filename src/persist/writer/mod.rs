@@ -31,6 +31,7 @@ mod shared_store;
 mod snapshots;
 mod snapshotter;
 mod spill;
+mod stored_values;
 
 pub(super) use log_writer::LOG_PART;
 pub(crate) use quota::{FailedAttempt, Remedy};
@@ -104,6 +105,7 @@ impl Persistence {
     /// Continues from the state that recovery has read from `store`.
     pub(super) fn attach(&mut self, space: &mut Keyspace, store: Store, mut recovered: Recovered) {
         self.store = Some(store);
+        self.log.disk = space.stored.disk().cloned();
         self.log.resume(&mut recovered, self.settings.append_only);
         self.garbage.names = recovered.leftover;
         (self.garbage.is_referenced, self.garbage.waits_for_snapshot) = (recovered.needs_rewrite, store.eventual);
@@ -119,8 +121,8 @@ impl Persistence {
         }
         if store.in_browser {
             self.erasure.enable();
-            // A database that loads on demand needs its stored objects, so it cannot make room by clearing the store.
-            self.quota.set_enabled(!self.on_demand.is_some());
+            // A database that has data only in the store cannot make room by clearing it.
+            self.quota.set_enabled(!self.on_demand.is_some() && !space.stored.is_active());
         }
         if self.settings.append_only {
             self.start_log(recovered.sequence);
@@ -160,6 +162,7 @@ impl Persistence {
         self.garbage.clear();
         self.erasure.reset(space);
         self.quota.reset();
+        space.stored.reset();
         let (snapshots, history) = (&mut self.snapshots, &mut self.history);
         (snapshots.manifest, snapshots.stored_bytes, snapshots.lacks_manifest) = (Manifest::default(), 0, true);
         (snapshots.queued, snapshots.pace) = (None, Default::default());
@@ -178,6 +181,10 @@ impl Persistence {
         let (written, durable) = (self.log.written, self.log.durable);
         let reason = if self.log.is_on() { Reason::Rewrite } else { Reason::Save };
         let had_data = self.log.is_on() || self.snapshots.manifest.snapshot > 0;
+        if space.stored.ledger().is_some() {
+            // Their values were in the store.
+            space.drop_where(&|entry| entry.reference().is_some());
+        }
         self.become_dormant(space);
         (self.log.written, self.log.durable, self.changes, self.is_dormant) = (written, durable, 1, false);
         self.snapshots.queued = had_data.then_some(reason);

@@ -59,7 +59,7 @@ impl Pace {
     pub(super) fn review_urgent(&mut self, space: &Keyspace) {
         self.urgent.retain(|position| {
             let mut entries = space.database(position / SEGMENTS).segment(position % SEGMENTS);
-            entries.any(|entry| entry.footprint(0) > LARGE_KEY)
+            entries.any(|entry| entry.own_footprint(0) > LARGE_KEY)
         });
     }
 

@@ -100,7 +100,7 @@ pub(crate) enum Remedy {
 }
 
 impl Quota {
-    pub(super) fn set_enabled(&mut self, is_enabled: bool) {
+    pub(crate) fn set_enabled(&mut self, is_enabled: bool) {
         (self.is_enabled, self.wants_reserve) = (is_enabled, is_enabled);
     }
 

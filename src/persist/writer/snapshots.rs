@@ -104,6 +104,10 @@ impl Persistence {
         let Some(store) = self.store.filter(|_| !self.snapshots.is_running()) else { return false };
         self.end_frame();
         self.snapshots.number += 1;
+        let keeps_patches = self.on_demand.as_ref().is_some_and(|state| is_checkpoint || state.unloaded_size() > 0);
+        if space.stored.is_active() && !keeps_patches {
+            space.begin_sweep(self.snapshots.number);
+        }
         let (log, log_from) = (self.log.is_on(), self.log.begin_snapshot(self.snapshots.number));
         let next = Manifest {
             snapshot: self.snapshots.number,
@@ -115,6 +119,7 @@ impl Persistence {
             memory: Some(self.memory_used().unwrap_or(0) as u64),
             libraries: space.libraries.clone(),
             position: self.position.take().filter(|_| !log),
+            ledger: space.stored.ledger(),
             ..Manifest::default()
         };
         let snapshots = &mut self.snapshots;
@@ -157,6 +162,7 @@ impl Persistence {
 
     pub(super) fn cancel_snapshot(&mut self, space: &mut Keyspace) -> Option<Running> {
         let running = self.snapshots.cancel(space, &mut self.garbage)?;
+        space.stored.end_snapshot(running.plan.manifest.snapshot, false);
         if let Some(state) = self.on_demand.as_mut() {
             state.abandon_snapshot();
         }
@@ -189,6 +195,7 @@ impl Persistence {
         }
         let covered = plan.manifest.sequence + self.quota.dropped;
         let begins_log = plan.manifest.log && self.log.is_on() && plan.manifest.epoch == self.log.epoch;
+        space.stored.end_snapshot(plan.manifest.snapshot, true);
         self.snapshots.set_manifest(plan.manifest);
         self.erasure.finish_snapshot();
         self.snapshot_fits(covered);

@@ -16,12 +16,14 @@ use std::rc::Rc;
 const NAME_PART: usize = UNIT / 4;
 
 /// Why a file cannot be continued.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExportError {
     /// There is no memory for the next piece.
     NoMemory,
     /// A key was written while its value was incomplete in the file, and the rest of that value is not available.
     Changed,
+    /// A stored value cannot be read, for this reason.
+    Unreadable(String),
 }
 
 /// Writes every key once, each with a value that it really had. If nothing is modified meanwhile, the file is a
@@ -119,7 +121,7 @@ impl LiveWriter {
 
     /// Writes a key unless its name or its value is large. Returns whether it did, or `None` if there is no memory.
     fn write_small(&mut self, space: &Keyspace, db: usize, entry: &Entry) -> Option<bool> {
-        if entry.key().len() > NAME_PART || estimated_size(entry) > UNIT / 2 {
+        if entry.key().len() > NAME_PART || entry.reference().is_some() || estimated_size(entry) > UNIT / 2 {
             return Some(false);
         }
         self.reserve(entry)?;
@@ -158,8 +160,8 @@ impl LiveWriter {
             } else {
                 self.writer.string(&key);
             }
-            let key = Rc::new(key);
-            self.current = space.begin_reading(self.db, key.clone(), part_encoder()).map(|cursor| (key, cursor));
+            let (encoder, key) = (part_encoder(space, entry), Rc::new(key));
+            self.current = space.begin_reading(self.db, key.clone(), encoder).map(|cursor| (key, cursor));
         }
         Ok(())
     }
@@ -185,7 +187,7 @@ impl LiveWriter {
         let read = has_room.then(|| space.read_part((self.db, &key), cursor, limit)).transpose();
         let Some((part, next)) = read.map_err(|_| ExportError::Changed)?.flatten() else {
             self.current = Some((key, cursor));
-            return Err(ExportError::NoMemory);
+            return Err(space.stored.take_failure().map_or(ExportError::NoMemory, ExportError::Unreadable));
         };
         self.current = (!part.is_last).then_some((key, next));
         if self.writer.bytes().is_empty() {

@@ -355,6 +355,9 @@ impl FileReader {
         if idle.is_some() || frequency.is_some() {
             keys.set_use(key, idle, frequency);
         }
+        if crate::keyspace::STORES_VALUES {
+            space.note_written(db, key);
+        }
         let changes = &mut space.changes;
         changes.dirty += 1;
         changes.touch(db, key);

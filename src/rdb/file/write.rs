@@ -97,7 +97,7 @@ impl KeyHeaders {
             }
             _ => {}
         }
-        writer.kind(entry.value());
+        writer.kind(entry.exported());
     }
 }
 
@@ -147,7 +147,8 @@ impl FileWriter {
     }
 
     /// The next piece, of about `min_bytes` bytes, or an empty one at the end. Only a cut is split within a segment.
-    /// Returns `None` if there is no memory for a piece, or if a flush removed the value that was being written.
+    /// Returns `None` if there is no memory for a piece, if a flush removed the value that was being written, or if a stored
+    /// value cannot be read. Only a cut may contain stored values.
     ///
     /// # Cost
     /// O(bytes).
@@ -161,6 +162,7 @@ impl FileWriter {
             match self.segment(space, db, segment, min_bytes)? {
                 Piece::Last => {}
                 Piece::Partial => continue,
+                Piece::Unreadable => return None,
                 Piece::NoMemory if self.writer.bytes().is_empty() => return None,
                 Piece::NoMemory => break,
             }

@@ -1,0 +1,265 @@
+//! Keeps memory within its budget when `maxstorage` is set, by dropping cached values and by moving resident ones to the
+//! store. `keyspace::stored` explains these states. Neither changes any data, so both come before eviction.
+//!
+//! Moving a value out is logged as a RESTORE of its reference. Only the log gets that effect: replicas have the value. A
+//! command that only overwrites keys with large values is logged in the same way, so that the values are written once.
+
+use super::Memory;
+use crate::commands::spec::{flags, marks, Spec};
+use crate::engine::effects::LOG;
+use crate::engine::{Config, EffectStream, Engine, Table};
+use crate::keyspace::{Entry, Keyspace, Reference, Words};
+use crate::memory::{copy_sparing, push_sparing, UNCHECKED};
+use crate::persist::Persistence;
+use crate::rdb::{reference_payload, store_value, StoredError};
+use crate::resp::Args;
+
+/// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
+const CACHE_SHARE: usize = 4;
+
+/// A resident value is cold after this many seconds without use. Moving it out earlier could write it again and again.
+const COLD_SECONDS: u32 = 10;
+
+/// The most keys that a search for a cold value visits, unless memory is needed now.
+const SHORT_SEARCH: usize = 512;
+
+/// A chunk whose keys take this many bytes on average probably has large resident values.
+const LARGE_MEAN: u64 = 512;
+
+/// The longest key whose value is moved out. Its name is copied several times without a check.
+const MAX_KEY: usize = UNCHECKED / 8;
+
+/// Milliseconds without moving values out, after the store has failed.
+const RETRY_MS: i64 = 1000;
+
+/// The parts of the engine that moving values out needs.
+pub(in crate::engine) struct Offloader<'e> {
+    keyspace: &'e mut Keyspace,
+    persist: &'e mut Persistence,
+    effects: &'e mut EffectStream,
+    memory: &'e mut Memory,
+    table: &'e Table,
+    config: &'e Config,
+}
+
+impl Engine {
+    /// Borrows the parts that move values out of memory.
+    pub(in crate::engine) fn offloader(&mut self) -> Offloader<'_> {
+        let Engine { keyspace, persist, effects, memory, table, config, .. } = self;
+        Offloader { keyspace, persist, effects, memory, table, config }
+    }
+}
+
+impl Memory {
+    /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
+    fn budget(&self) -> usize {
+        let half = self.usage().map_or(usize::MAX, |usage| usage.limit / 2);
+        // Staying below `maxmemory` keeps commands on the fast path.
+        half.min(if self.limit > 0 { self.limit / 16 * 15 } else { usize::MAX })
+    }
+
+    /// Whether values should be moved out of memory.
+    pub(in crate::engine) fn is_over_budget(&self) -> bool {
+        self.data_bytes() > self.budget()
+    }
+}
+
+/// Writes the value of a key of `space` to the store of `owner`.
+fn write_value(
+    owner: &mut Keyspace,
+    space: Option<&Keyspace>,
+    db: usize,
+    key: &[u8],
+) -> Result<Reference, StoredError> {
+    let id = owner.stored.next_id();
+    let (Some(disk), Some(entry)) = (owner.stored.disk(), space.unwrap_or(owner).find(db, key)) else {
+        return Err(StoredError::Corrupt);
+    };
+    let result = store_value(disk, id, entry);
+    if result.is_err() && disk.store.delete(id).is_err() {
+        owner.stored.request_sweep();
+    }
+    result
+}
+
+/// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
+pub(in crate::engine) fn offload_staged(
+    owner: &mut Keyspace,
+    staged: &mut Keyspace,
+    memory: &Memory,
+) -> Result<(), StoredError> {
+    while owner.stored.is_active() && memory.is_over_budget() {
+        if owner.drop_cached() {
+            continue;
+        }
+        let found = (owner.stored.limit() > 0).then(|| coldest(staged, usize::MAX, &|_, _| true)).flatten();
+        let Some((db, key)) = found else { break };
+        let reference = write_value(owner, Some(staged), db, &key)?;
+        // No key of the current keyspace refers to it.
+        owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+        staged.refer_to_stored(db, &key, reference, false);
+    }
+    Ok(())
+}
+
+/// The database and name of a key for [`Keyspace::cold_resident`].
+fn coldest(space: &mut Keyspace, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> Option<(usize, Vec<u8>)> {
+    let key = space.cold_resident(max_visits, &|entry, idle| entry.key().len() <= MAX_KEY && accepts(entry, idle))?;
+    let entry = space.entry_of(key, |entry| entry.reference().is_none() && entry.is_storable())?;
+    Some((key.db(), copy_sparing(entry.key())?))
+}
+
+impl Offloader<'_> {
+    /// Frees some memory that is needed now. Returns false if all large values are unloaded or in use.
+    #[inline]
+    pub(in crate::engine) fn shed(&mut self) -> bool {
+        // Without eviction, a write would be refused unless every chunk has been looked at.
+        let min_mean = if self.keyspace.policy().order.is_some() { LARGE_MEAN } else { 0 };
+        self.keyspace.stored.is_active() && (self.shed_loaded() || self.load_residents(min_mean))
+    }
+
+    /// The same without loading chunks.
+    #[inline(never)]
+    pub(in crate::engine) fn shed_loaded(&mut self) -> bool {
+        // Snapshots start over if they are all that keeps values in memory.
+        self.shed_one(usize::MAX, &|_, _| true)
+            || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.keyspace.give_up_cuts()
+    }
+
+    /// Loads a chunk, because its resident values count towards memory, but can be moved out only once they are loaded.
+    fn load_residents(&mut self, min_mean: u64) -> bool {
+        self.may_move_out() && self.persist.load_large_keys(self.keyspace, self.memory, self.table, min_mean)
+    }
+
+    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
+    pub(in crate::engine) fn make_room(&mut self, incoming: usize) {
+        let budget = self.memory.budget();
+        while self.memory.data_bytes().saturating_add(incoming) > budget {
+            // In a burst of writes, no value has had the time to go cold.
+            let is_burst = self.memory.data_bytes() > budget + budget / 8;
+            let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
+            if !self.shed_one(SHORT_SEARCH, &accepts) && !self.load_residents(LARGE_MEAN) {
+                break;
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn shed_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
+        let is_cache_large = self.keyspace.max_cached_bytes() > self.memory.budget() / CACHE_SHARE;
+        is_cache_large && self.keyspace.drop_cached()
+            || self.move_out_one(max_visits, accepts)
+            || self.keyspace.drop_cached()
+    }
+
+    /// Moves out every large value that is not in use. An import does this so that it displaces no cached values.
+    pub(in crate::engine) fn move_out_all(&mut self) {
+        while self.keyspace.stored.is_active() && self.move_out_one(usize::MAX, &|_, _| true) {}
+    }
+
+    /// Moves out all values that can be, however small, and drops the cached ones. It lets tests reach the store with any data.
+    pub(in crate::engine) fn unload_all(&mut self) {
+        for db in 0..self.keyspace.databases() {
+            let can_store =
+                |entry: &&Entry| entry.reference().is_none() && !entry.value().is_timed() && entry.encoding() != "int";
+            let keys = self.keyspace.database(db).iter().filter(can_store).filter(|entry| entry.key().len() <= MAX_KEY);
+            let mut names = Vec::new();
+            _ = keys.map(Entry::key).try_for_each(|key| push_sparing(&mut names, copy_sparing(key)?));
+            names.iter().for_each(|key| _ = self.may_move_out() && self.move_out(db, key));
+        }
+        while self.keyspace.drop_cached() {}
+    }
+
+    fn move_out_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
+        let found = self.may_move_out().then(|| coldest(self.keyspace, max_visits, accepts)).flatten();
+        found.is_some_and(|(db, key)| self.move_out(db, &key))
+    }
+
+    /// Moves a resident value to the store, and drops it from memory.
+    fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
+        let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store(db, key, false);
+        if is_moved {
+            self.log_reference(db, key);
+        }
+        is_moved
+    }
+
+    /// The effects of a change must be logged before its result, or a replay would apply them twice.
+    fn may_move_out(&self) -> bool {
+        let changes = &self.keyspace.changes;
+        changes.dirty == 0 && changes.effects.is_empty() && changes.removals.is_empty() && self.may_store()
+    }
+
+    fn may_store(&self) -> bool {
+        self.keyspace.stored.limit() > 0
+            && self.persist.is_attached()
+            && !self.persist.log.has_failed()
+            && !self.keyspace.replays
+            && !(self.memory.store_failed_at..self.memory.store_failed_at + RETRY_MS).contains(&self.keyspace.now())
+    }
+
+    /// Stores the value of a key. If it `is_kept`, it stays cached. Returns whether that has worked.
+    fn store(&mut self, db: usize, key: &[u8], is_kept: bool) -> bool {
+        match write_value(self.keyspace, None, db, key) {
+            Ok(reference) => {
+                self.keyspace.stored.update(|ledger| ledger.live += u64::from(reference.length()));
+                self.keyspace.refer_to_stored(db, key, reference, is_kept);
+                return true;
+            }
+            Err(StoredError::NoMemory(_)) => {}
+            Err(error) => {
+                self.config.log(3, format!("Cannot move a value to the store: {}", error.reason()).as_bytes());
+                self.memory.store_failed_at = self.keyspace.now();
+            }
+        }
+        false
+    }
+
+    /// Logs that a key refers to a stored value.
+    fn log_reference(&mut self, db: usize, key: &[u8]) {
+        let Some(entry) = self.keyspace.find(db, key).filter(|_| self.persist.log.is_on()) else { return };
+        let Some(payload) = entry.reference().map(reference_payload) else { return };
+        let (used, expire_at) = (self.keyspace.used(entry), entry.expire_at().map_or(0, |at| at.max(1)).to_string());
+        let option: &[u8] = if used.idle.is_some() { b"IDLETIME" } else { b"FREQ" };
+        let number = used.idle.or(used.frequency).unwrap_or(0).to_string();
+        let words = [b"RESTORE", key, expire_at.as_bytes(), &payload, b"REPLACE", b"ABSTTL", option, number.as_bytes()];
+        if self.persist.on_demand.is_some() {
+            self.persist.file_changes(self.keyspace, self.table, db, Some(Words::Borrowed(&words)), false);
+        }
+        self.effects.record_for_log(self.persist, self.keyspace.now(), db, Words::Borrowed(&words));
+    }
+
+    /// Whether a command has just overwritten all its keys with large values, and has changed nothing else.
+    pub(in crate::engine) fn can_log_references(&self, db: usize, spec: &Spec, args: Args) -> bool {
+        let (mut count, mut is_possible) = (0, spec.has(flags::WRITE) && args.size() >= crate::keyspace::MIN_STORED);
+        if !is_possible || !self.may_store() || self.effects.has_host() || self.effects.mutes(LOG) {
+            return false;
+        }
+        spec.visit_keys(args, &mut |index, usage| {
+            let entry = args.get(index).filter(|key| key.len() <= MAX_KEY).and_then(|key| self.keyspace.find(db, key));
+            is_possible &= usage.starts_with("OW") || spec.is_marked(marks::SETS_STRING);
+            is_possible &= entry.is_some_and(Entry::is_storable);
+            count += 1;
+        });
+        is_possible && count > 0 && self.keyspace.changes.dirty == count
+    }
+
+    /// Stores the values of such a command, and logs their references. Returns false if the command must be logged instead.
+    pub(in crate::engine) fn log_references(&mut self, db: usize, spec: &Spec, args: Args) -> bool {
+        let (mut stored, mut is_complete) = (0, true);
+        spec.visit_keys(args, &mut |index, _| {
+            // A key may be named twice.
+            if is_complete && self.keyspace.find(db, args.at(index)).is_some_and(|entry| entry.reference().is_none()) {
+                is_complete = self.store(db, args.at(index), !spec.is_marked(marks::BULK));
+                stored += usize::from(is_complete);
+            }
+        });
+        if is_complete {
+            spec.visit_keys(args, &mut |index, _| self.log_reference(db, args.at(index)));
+        } else if stored > 0 {
+            // A replay of the command will not refer to these values.
+            self.keyspace.stored.request_sweep();
+        }
+        is_complete
+    }
+}

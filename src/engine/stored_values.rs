@@ -1,0 +1,171 @@
+//! The engine's work for `maxstorage`, apart from loading values and moving them out: opening a store, ending a command,
+//! and deleting the values that are no longer needed. `keyspace::stored` has the design.
+
+use super::effects::LOG;
+use super::loading::end_use;
+use super::memory::Eviction;
+use super::table::Command;
+use super::{Engine, SessionId};
+use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::persist::{Persistence, Reason};
+use crate::resp::{Args, Fault};
+
+/// Milliseconds from the start of one sweep to the next. A Durable Object uses a timer for less than a second.
+const SWEEP_INTERVAL_MS: i64 = 900;
+
+/// Milliseconds until a sweep that has failed is tried again.
+const SWEEP_RETRY_MS: i64 = 60_000;
+
+const UNSUPPORTED: &str = "maxstorage requires files(), opfs() or Durable Object storage";
+
+/// Validates `maxstorage`.
+pub(super) fn check_limit(engine: &Engine, bytes: i64) -> Result<(), &'static str> {
+    let (persist, stored) = (&engine.persist, &engine.keyspace.stored);
+    match bytes {
+        0 if stored.limit() > 0 && stored.ledger().is_some_and(|ledger| ledger.live > 0) => {
+            Err("values are stored outside memory. To load them back, restart without maxstorage")
+        }
+        0 => Ok(()),
+        _ if !crate::keyspace::STORES_VALUES => Err("maxstorage requires the full build of Cachelet"),
+        _ if !persist.settings.expects_store || persist.is_attached() && stored.disk().is_none() => Err(UNSUPPORTED),
+        _ if persist.quota.is_full() => Err("the store has exceeded its quota"),
+        _ => Ok(()),
+    }
+}
+
+/// Sets `maxstorage`.
+pub(super) fn set_limit(engine: &mut Engine, bytes: u64) {
+    if crate::keyspace::STORES_VALUES && bytes != engine.keyspace.stored.limit() {
+        engine.keyspace.stored.set_limit(bytes);
+        engine.keyspace.note_all_written();
+        // A full browser store is cleared to make room, which would lose the values.
+        engine.persist.quota.set_enabled(false);
+    }
+}
+
+/// Follows a recovery. Without `maxstorage`, it loads all stored values back. After an error, the engine must be discarded.
+pub fn open_stored_values(engine: &mut Engine) -> Result<(), String> {
+    let stored = &mut engine.keyspace.stored;
+    if stored.disk().is_none() {
+        return if stored.limit() > 0 { Err(UNSUPPORTED.into()) } else { Ok(()) };
+    }
+    // A store with transactions has no values unless it says so, and asking would slow every wake-up down.
+    if stored.is_active() || engine.persist.store().is_some_and(|store| !store.holds_output) {
+        stored.check_store()?;
+    }
+    let live = stored.ledger().filter(|_| stored.limit() == 0).map_or(0, |ledger| ledger.live);
+    if live == 0 {
+        return Ok(());
+    }
+    take_values_back(engine).map_err(|fault| {
+        let is_memory = fault.code() == "OOM";
+        let reason = if is_memory { "they do not fit in memory".into() } else { fault.text() };
+        format!("the store has {live} bytes of values that were written with maxstorage, and {reason}. Nothing was changed. Set maxstorage to open it")
+    })
+}
+
+fn take_values_back(engine: &mut Engine) -> Result<(), Fault> {
+    engine.load_all()?;
+    for position in 0..engine.keyspace.databases() * SEGMENTS {
+        let (db, segment, mut from) = (position / SEGMENTS, position % SEGMENTS, Some(0));
+        while let Some(at) = from {
+            let (entries, next) = engine.keyspace.entries_from(db, segment, at);
+            let stored = entries.into_iter().filter(|entry| entry.reference().is_some());
+            let keys: Option<Vec<_>> = stored.map(Entry::key).map(crate::memory::copy_sparing).collect();
+            for key in keys.ok_or(Fault::NO_MEMORY)? {
+                engine.load_value(engine.keyspace.handle(db, &key), true, Eviction::None)?;
+                engine.keyspace.take_back(db, &key);
+                // Keys would otherwise be evicted for the values.
+                if (1..engine.memory.data_bytes()).contains(&engine.memory.limit()) {
+                    return Err(Fault::NO_MEMORY);
+                }
+            }
+            from = next;
+        }
+    }
+    engine.keyspace.count_stored();
+    engine.memory.leaves_margin(&engine.keyspace).then_some(()).ok_or(Fault::NO_MEMORY)
+}
+
+/// Follows a command's handler. If that logs references instead of the command, it mutes the log, and returns the readers
+/// that were muted before.
+#[inline(never)]
+pub(super) fn end_command(engine: &mut Engine, id: SessionId, db: usize, command: Command, args: Args) -> Option<u8> {
+    let changes = &engine.keyspace.changes;
+    let has_changed = changes.dirty > 0 || !changes.effects.is_empty();
+    end_use(&mut engine.keyspace, db, command.spec, args, has_changed);
+    if engine.effects.mutes(LOG) || !engine.persist.log.is_on() {
+        engine.keyspace.stored.orphan_released();
+    }
+    if !has_changed || !engine.offloader().can_log_references(db, command.spec, args) {
+        return None;
+    }
+    // The removal of an expired key must precede its new value.
+    let effects = std::mem::take(&mut engine.keyspace.changes.effects);
+    engine.effects.begin_unit();
+    if !engine.keyspace.changes.removals.is_empty() {
+        engine.record(db, None, false);
+    }
+    let is_logged = engine.offloader().log_references(db, command.spec, args);
+    engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
+    engine.keyspace.changes.effects = effects;
+    let session = engine.sessions.get_mut(id).filter(|_| is_logged)?;
+    session.logged = (engine.effects.last(), session.commands);
+    let muted = engine.effects.mute(LOG);
+    engine.effects.mute(muted | LOG);
+    Some(muted)
+}
+
+/// Deletes the released values whose deletion is durable in the log. All changes must have been recorded.
+pub(super) fn delete_released(space: &mut Keyspace, persist: &mut Persistence) {
+    // A replica's snapshot may still contain them.
+    if !persist.log.is_on() || space.tracker.has_other_cuts() {
+        space.stored.orphan_released();
+    }
+    if let Some(durable) = space.stored.has_released().then(|| persist.durable_for_deletions()).flatten() {
+        space.stored.delete_released(persist.log.last(), durable);
+    }
+}
+
+/// When a sweep has work to do.
+pub(super) fn next_sweep(engine: &Engine) -> Option<i64> {
+    let Engine { keyspace, persist, replication, loading, .. } = engine;
+    // Cuts and a replica's next keyspace refer to values that the keyspace does not.
+    if !keyspace.stored.is_active() || keyspace.tracker.has_other_cuts() || replication.is_loading_snapshot() {
+        return None;
+    }
+    let now = keyspace.now();
+    if keyspace.stored.is_sweeping() {
+        return Some(now);
+    }
+    let is_due = persist.is_attached() && !loading.is_active() && keyspace.stored.is_sweep_due(persist.sizes().1);
+    // The clock may have been set back.
+    is_due.then(|| loading.next_sweep.clamp(now, now + SWEEP_RETRY_MS))
+}
+
+/// Begins a sweep that is due, or runs its next step.
+pub(super) fn sweep(engine: &mut Engine) {
+    let now = engine.keyspace.now();
+    if next_sweep(engine).is_none_or(|at| at > now) {
+        return;
+    }
+    let reason = if engine.persist.log.is_on() { Reason::Rewrite } else { Reason::Save };
+    let result = if engine.keyspace.stored.is_sweeping() {
+        engine.keyspace.sweep_some().map(|has_ended| {
+            if has_ended {
+                engine.persist.log_ledger(now);
+            }
+            if engine.keyspace.stored.ledger().is_none() {
+                // This snapshot has the earlier format.
+                engine.persist.snapshots.queued = Some(reason);
+            }
+        })
+    } else {
+        engine.loading.next_sweep = now + SWEEP_INTERVAL_MS;
+        engine.load_all().map(|()| engine.persist.snapshots.queued = Some(reason)).map_err(|fault| fault.text().into())
+    };
+    if let Err(reason) = result {
+        engine.config.log(3, format!("Cannot delete unused stored values: {reason}").as_bytes());
+        engine.loading.next_sweep = now + SWEEP_RETRY_MS;
+    }
+}

@@ -1,0 +1,126 @@
+//! The reference to a stored value, as an entry, a snapshot and the log hold it.
+//!
+//! ```text
+//! ID, 5 bytes LE | length u32 LE | RDB type u8 | memory u8 | flags u8
+//! ```
+//!
+//! `memory` is eight times the binary logarithm of the memory that the value takes, rounded up. The lowest three bits of
+//! the flags are the value's [`Type`].
+
+use crate::keyspace::ValueRef;
+
+/// The size of an encoded reference.
+pub const REFERENCE_BYTES: usize = 12;
+
+const TYPE: u8 = 7;
+
+/// The value had a compact encoding, such as a listpack.
+const COMPACT: u8 = 1 << 3;
+
+/// Replaying the log may read the value, even after its key has been deleted.
+const READ_BY_LOG: u8 = 1 << 4;
+
+/// The value was used again while it was cached. This flag and the next are not stored.
+pub(super) const REUSED: u8 = 1 << 5;
+
+/// The running command has loaded the value.
+pub(super) const FRESH: u8 = 1 << 6;
+
+/// The type of a value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::keyspace) enum Type {
+    String,
+    List,
+    Hash,
+    Set,
+    SortedSet,
+    Stream,
+    Json,
+}
+
+const TYPE_NAMES: [&str; 7] = ["string", "list", "hash", "set", "zset", "stream", "ReJSON-RL"];
+
+/// Identifies a stored value, and describes it well enough for commands such as TYPE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reference([u8; REFERENCE_BYTES]);
+
+impl Reference {
+    /// Describes `value`, which takes `memory` bytes, and was stored as `length` bytes of this RDB type.
+    pub fn new(id: u64, length: u32, rdb_type: u8, value: ValueRef, memory: usize) -> Self {
+        let mut bytes = [0; REFERENCE_BYTES];
+        bytes[..5].copy_from_slice(&id.to_le_bytes()[..5]);
+        bytes[5..9].copy_from_slice(&length.to_le_bytes());
+        let shift = memory.max(16).ilog2() - 3;
+        let class = 8 * (shift as usize + 2) + memory.div_ceil(1 << shift);
+        let kind = TYPE_NAMES.iter().position(|&name| name == value.type_name()).unwrap_or(0) as u8;
+        let is_compact = matches!(value.encoding(), "listpack" | "intset" | "embstr");
+        bytes[9..].copy_from_slice(&[rdb_type, class.min(255) as u8, kind | if is_compact { COMPACT } else { 0 }]);
+        Reference(bytes)
+    }
+
+    /// Reads the result of [`Reference::encode`].
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let reference = Reference(bytes.try_into().ok()?);
+        let is_valid = reference.0[11] & TYPE <= Type::Json as u8 && reference.encode() == reference.0;
+        is_valid.then_some(reference)
+    }
+
+    /// The bytes for a snapshot or the log.
+    pub fn encode(mut self) -> [u8; REFERENCE_BYTES] {
+        self.set(REUSED | FRESH, false);
+        self.0
+    }
+
+    /// The value's ID in the store.
+    pub fn id(self) -> u64 {
+        let [a, b, c, d, e, ..] = self.0;
+        u64::from_le_bytes([a, b, c, d, e, 0, 0, 0])
+    }
+
+    /// The value's length in the store.
+    pub fn length(self) -> u32 {
+        let [_, _, _, _, _, a, b, c, d, ..] = self.0;
+        u32::from_le_bytes([a, b, c, d])
+    }
+
+    /// The RDB type of the stored bytes.
+    pub fn rdb_type(self) -> u8 {
+        self.0[9]
+    }
+
+    /// The memory that the value took, rounded up by at most an eighth.
+    pub fn memory(self) -> usize {
+        let class = self.0[10];
+        usize::try_from((8 + u64::from(class % 8)) << (class / 8) >> 3).unwrap_or(usize::MAX)
+    }
+
+    /// The name that TYPE reports.
+    pub fn type_name(self) -> &'static str {
+        TYPE_NAMES[usize::from(self.0[11] & TYPE)]
+    }
+
+    pub(in crate::keyspace) fn is(self, kind: Type) -> bool {
+        self.0[11] & TYPE == kind as u8
+    }
+
+    /// Whether the value had a compact encoding.
+    pub fn is_compact(self) -> bool {
+        self.has(COMPACT)
+    }
+
+    pub(super) fn is_read_by_log(self) -> bool {
+        self.has(READ_BY_LOG)
+    }
+
+    pub(super) fn set_read_by_log(&mut self) {
+        self.set(READ_BY_LOG, true);
+    }
+
+    pub(super) fn has(self, flag: u8) -> bool {
+        self.0[11] & flag != 0
+    }
+
+    pub(super) fn set(&mut self, flags: u8, is_set: bool) {
+        self.0[11] = self.0[11] & !flags | if is_set { flags } else { 0 };
+    }
+}

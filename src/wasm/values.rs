@@ -1,0 +1,68 @@
+//! Implements [`ValueStore`] with a JavaScript callback, `values(operation, id, offset, buffer)`. The operations are those of
+//! [`value_operation`]. It returns a number, or a string if the store has failed.
+
+use super::Door;
+use crate::catalog::numbers::value_operation as operation;
+use crate::keyspace::ValueStore;
+use js_sys::{Array, Function, Uint8Array};
+use wasm_bindgen::prelude::*;
+
+struct HostValues(Function);
+
+impl HostValues {
+    /// `buffer` has the address and length of the bytes that the operation reads or fills.
+    fn call(&self, operation: u32, id: u64, offset: u64, buffer: (*mut u8, usize)) -> Result<f64, String> {
+        let (operation, id, offset) = (operation.into(), (id as f64).into(), (offset as f64).into());
+        // SAFETY: the callback does not call the engine or keep the view, so memory cannot move while the view is used.
+        // It writes only for the operations whose buffer is borrowed mutably.
+        let view = unsafe { Uint8Array::view_mut_raw(buffer.0, buffer.1) };
+        let result = self.0.apply(&JsValue::UNDEFINED, &Array::of4(&operation, &id, &offset, &view));
+        let result = result.map_err(|_| "the store failed")?;
+        result.as_f64().ok_or_else(|| result.as_string().unwrap_or_default())
+    }
+
+    fn ask(&self, operation: u32, id: u64) -> Result<f64, String> {
+        self.call(operation, id, 0, (std::ptr::dangling_mut(), 0))
+    }
+}
+
+impl ValueStore for HostValues {
+    fn write(&self, id: u64, bytes: &[u8], is_last: bool) -> Result<(), String> {
+        let operation = if is_last { operation::FINISH } else { operation::WRITE };
+        self.call(operation, id, 0, (bytes.as_ptr().cast_mut(), bytes.len())).map(drop)
+    }
+
+    fn read(&self, id: u64, offset: u64, buffer: &mut [u8]) -> Result<bool, String> {
+        Ok(self.call(operation::READ, id, offset, (buffer.as_mut_ptr(), buffer.len()))? == buffer.len() as f64)
+    }
+
+    fn delete(&self, id: u64) -> Result<(), String> {
+        self.ask(operation::DELETE, id).map(drop)
+    }
+
+    fn list(&self, first: u64, ids: &mut [f64]) -> Result<usize, String> {
+        let count = self.call(operation::LIST, first, 0, (ids.as_mut_ptr().cast(), size_of_val(ids)))?;
+        Ok(ids.len().min(count as usize))
+    }
+
+    fn last(&self) -> Result<u64, String> {
+        Ok(self.ask(operation::LAST, 0)? as u64)
+    }
+
+    fn size(&self) -> Result<Option<u64>, String> {
+        self.ask(operation::SIZE, 0).map(|size| (size >= 0.0).then_some(size as u64))
+    }
+}
+
+#[wasm_bindgen]
+impl Door {
+    /// Provides the store for `maxstorage`, before recovery begins.
+    pub fn set_value_store(&mut self, values: Function) {
+        self.inner.engine.keyspace.stored.attach(Box::new(HostValues(values)));
+    }
+
+    /// Must follow `end_recovery`. Throws if the stored values and `maxstorage` do not go together.
+    pub fn open_stored_values(&mut self) -> Result<(), JsError> {
+        crate::engine::open_stored_values(&mut self.inner.engine).map_err(|reason| JsError::new(&reason))
+    }
+}
