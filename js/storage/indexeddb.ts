@@ -233,7 +233,9 @@ class IndexedStore implements Store {
     this.#onEmptied = listener;
     // A page that was frozen or in the background may have missed the end of its connection.
     const { signal } = this.#listening;
-    for (const event of ["resume", "visibilitychange"]) globalThis.document?.addEventListener(event, () => this.#watch(), { signal });
+    globalThis.document?.addEventListener("resume", () => this.#watch(), { signal });
+    // A page that becomes hidden may be closing, and its last write must not be queued behind this check.
+    globalThis.document?.addEventListener("visibilitychange", () => document.hidden || this.#watch(), { signal });
     // The store was deleted while its data was being loaded.
     if (this.#gone) queueMicrotask(() => (this.#connection ? this.#watch() : this.#onEmptied && this.#deleted(false)));
   }
@@ -277,6 +279,8 @@ class IndexedStore implements Store {
   }
 
   async #reconnect(): Promise<void> {
+    const gathering = this.#lastWrites.gathering();
+    if (gathering) await gathering;
     if (this.#creating) await this.#creating.catch(() => {});
     const old = this.#connection;
     if (!old) return;
@@ -364,7 +368,7 @@ class IndexedStore implements Store {
   #read<T>(ask: (objects: IDBObjectStore) => IDBRequest<T>): Promise<T> {
     if (!this.#asked) {
       const asked: Asked[] = (this.#asked = []);
-      queueMicrotask(() => {
+      void Promise.resolve(this.#lastWrites.gathering()).then(() => {
         this.#asked = undefined;
         const read = (objects: IDBObjectStore) => {
           let failed: unknown;

@@ -4,8 +4,9 @@
 // So such a write is reported as ended once its transaction has begun. It may still fail, so the next transaction repeats
 // its operations, and nothing counts as durable before `confirm()` has resolved.
 //
-// On a reload, Chromium may drop a transaction that is queued behind another. So the writes of a visible page's `pagehide`
-// and `visibilitychange` listeners are gathered, and stored in one transaction after the last listener.
+// When a page is destroyed, Chromium may drop a transaction that is queued behind another, even behind a read-only one.
+// So the writes of `pagehide` and `visibilitychange` listeners are gathered, and stored in one transaction after the last
+// listener. Reads wait until that transaction has begun.
 import type { Limits, Operation } from "../adapter.js";
 
 /** Bounds the repetitions, which grow with the square of the number of writes. */
@@ -51,14 +52,42 @@ export class LastWrites {
     this.#transact = transact;
     this.#limits = limits;
     if (!globalThis.document) return;
-    const leave = (): void => {
-      this.#isLeaving = true;
-      if (!document.hidden) this.#gather();
-      this.#release?.();
-    };
-    // Capturing comes before the application's listeners.
-    addEventListener("pagehide", leave, { signal, capture: true });
+    addEventListener("pagehide", () => this.#leave(), { signal, capture: true });
     addEventListener("pageshow", () => (this.#isLeaving = false), { signal });
+    this.#flushAfterPagehide(signal);
+  }
+
+  /**
+   * A page that is already hidden gets no `visibilitychange` event when it is left, and Chromium does not call a `pagehide`
+   * listener that is added during that event. So this listener is moved behind the application's beforehand.
+   */
+  #flushAfterPagehide(signal: AbortSignal): void {
+    const flush = (): void => void (document.hidden && this.flush());
+    const moveLast = (): void => {
+      removeEventListener("pagehide", flush);
+      addEventListener("pagehide", flush, { signal });
+      // A `beforeunload` listener delays navigations, so a visible page has none.
+      if (document.hidden) addEventListener("beforeunload", moveLast, { signal });
+      else removeEventListener("beforeunload", moveLast);
+    };
+    addEventListener("visibilitychange", moveLast, { signal, capture: true });
+    moveLast();
+  }
+
+  #leave(): void {
+    this.#isLeaving = true;
+    this.#gather();
+    this.#release?.();
+  }
+
+  /**
+   * Returns a promise while writes are gathered. A read must wait for it, or their transaction would be queued behind
+   * that read.
+   */
+  gathering(): Promise<void> | undefined {
+    // Chromium calls `pagehide` listeners in the order of registration, even capturing ones, so ours may not have run yet.
+    if (!this.#isLeaving && globalThis.document && globalThis.event?.type === "pagehide") this.#leave();
+    return this.#gathering;
   }
 
   #gather(): void {
@@ -84,9 +113,10 @@ export class LastWrites {
   }
 
   write(added: readonly Operation[], durable: boolean, mayEndEarly = true): Promise<void> {
+    const isGathering = this.gathering() !== undefined;
     const earlier = this.#unconfirmed;
     const operations = earlier ? [...earlier.operations, ...added] : added;
-    if (this.#gathering && this.#mayRepeat(operations, 0)) {
+    if (isGathering && this.#mayRepeat(operations, 0)) {
       this.#unconfirmed = { operations, writes: earlier?.writes ?? 0, isGathered: true };
       return Promise.resolve();
     }

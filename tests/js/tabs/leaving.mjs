@@ -15,6 +15,18 @@ function listen(prefix) {
   document.addEventListener("visibilitychange", (event) => document.hidden && save(event));
 }
 
+/** Records the mode of each IndexedDB transaction in `sessionStorage`, which survives a reload. */
+function recordTransactions() {
+  const modes = [];
+  sessionStorage.transactions = "[]";
+  const { transaction } = IDBDatabase.prototype;
+  IDBDatabase.prototype.transaction = function (names, mode, options) {
+    modes.push(mode);
+    sessionStorage.transactions = JSON.stringify(modes);
+    return transaction.call(this, names, mode, options);
+  };
+}
+
 export function leaving({ browser, context, url, only = [] }) {
   const visit = async () => {
     if (browser) return browser.page(`${url}app/`);
@@ -82,26 +94,56 @@ export function leaving({ browser, context, url, only = [] }) {
       await shows(t, page, true);
     };
 
-    for (const open of [openPlain, join]) {
-      test(`the listeners of a reload share one transaction (${open.name})`, async (t, tab, name) => {
+    const transactions = (page) => page.evaluate(() => JSON.parse(sessionStorage.transactions));
+    /** Creates the store, and waits until no transaction is running. */
+    const settle = (page) => page.evaluate(async () => (await window.db.set("first", "1"), window.db.durable()));
+    const hide = async (t, page, tab) => {
+      await (await tab()).show();
+      await t.until(() => page.evaluate(() => document.hidden), "it is not hidden");
+    };
+
+    // Chromium drops a queued transaction only now and then, so these tests check that there is none to queue behind.
+    const situations = [
+      ["in a visible page", openPlain, {}],
+      ["in a visible leader", join, {}],
+      ["in a hidden page", openPlain, { isHidden: true }],
+      ["that were added while the page was hidden", join, { isHidden: true, listens: "last" }],
+      ["that were added before the store was opened", join, { listens: "first" }],
+      ["after one that reads the store", openPlain, { reads: true }],
+    ];
+    for (const [situation, open, { isHidden, listens, reads }] of situations) {
+      test(`listeners ${situation} share the first transaction of a reload`, async (t, tab, name) => {
         const page = await tab();
+        const addListeners = () => Promise.all(["a", "b"].map((prefix) => page.evaluate(listen, prefix)));
+        if (listens === "first") await addListeners();
         await open(page, name);
-        await page.evaluate(async () => (await window.db.set("first", "1"), window.db.durable()));
-        await page.evaluate(listen, "reload");
-        await t.pause(300);
-        await page.evaluate(() => {
-          window.mark = true;
-          const { transaction } = IDBDatabase.prototype;
-          IDBDatabase.prototype.transaction = function (names, mode, options) {
-            if (mode === "readwrite") sessionStorage.transactions = Number(sessionStorage.transactions ?? 0) + 1;
-            return transaction.call(this, names, mode, options);
-          };
-        });
+        // With nothing to write, durable() only checks that the store still exists.
+        if (reads) await page.evaluate(() => addEventListener("pagehide", () => window.db.durable().catch(() => {})));
+        if (!listens) await addListeners();
+        if (isHidden) await hide(t, page, tab);
+        if (listens === "last") await addListeners();
+        await settle(page);
+        await page.evaluate(() => void (window.mark = true));
+        await page.evaluate(recordTransactions);
         await EXITS.reload(page);
         await shows(t, page, false);
-        t.equal(await page.evaluate(() => sessionStorage.transactions), "1");
+        const modes = await transactions(page);
+        t.equal([modes[0], modes.lastIndexOf("readwrite")], ["readwrite", 0], modes.join());
+        await open(page, name);
+        t.equal(await page.evaluate(async () => (await window.db.keys("* pagehide *")).length), 4);
       });
     }
+
+    test("a page checks its store when it is shown, but not when it is hidden", async (t, tab, name) => {
+      const page = await tab();
+      await openPlain(page, name);
+      await settle(page);
+      await page.evaluate(recordTransactions);
+      await hide(t, page, tab);
+      t.equal(await transactions(page), []);
+      await page.show();
+      await t.until(async () => (await transactions(page)).includes("readonly"), "the store is not checked");
+    });
 
     test("a page that wrote while it was left returns from the back/forward cache and writes on", async (t, tab, name) => {
       const page = await tab();
