@@ -553,19 +553,11 @@ export function tabs({ context, url, clear, crash, only = [] }) {
 
     test("a page alone that is left has what it was told a moment ago", async (t, name) => {
       const [page] = await several(1);
-      const leave = (key) =>
-        page.evaluate(
-          async ([name, key]) => {
-            await window.openPlain(name);
-            await new Promise((done) => setTimeout(done, 300));
-            window.plain.set(key, "v");
-            location.reload();
-          },
-          [name, key],
-        );
       for (const key of ["a", "b"]) {
+        // Chromium may drop the last write while an earlier one is being stored, such as the manifest of a new store.
+        await page.evaluate(async (name) => (await window.openPlain(name), window.plain.incr("visits"), window.plain.durable()), name);
         const loaded = page.waitForEvent("load");
-        await leave(key).catch(() => {});
+        await page.evaluate((key) => void setTimeout(() => (window.plain.set(key, "v"), location.reload())), key);
         await loaded;
       }
       const seen = await page.evaluate(async (name) => (await window.openPlain(name), window.plain.mget("a", "b")), name);
