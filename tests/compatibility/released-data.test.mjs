@@ -82,6 +82,9 @@ for (const name of ["plain", "on-demand"]) {
     check(`format 6: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
       callIn("Node", fixture("1939b41/verify.mjs"), "verify", store("1939b41", name), { loadOnDemand }),
     );
+    check(`format 7: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
+      callIn("Node", fixture("8198ed5/verify.mjs"), "verify", store("8198ed5", name), { loadOnDemand }),
+    );
   }
 }
 
