@@ -1,7 +1,8 @@
 //! The DEBUG command, on which the test suites of servers and clients rely. It requires `enable-debug-command`.
 
 use super::config::parse_memory;
-use super::memory::Eviction;
+use super::memory::{offloader, Eviction};
+use super::value_loading::load_value;
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
@@ -164,7 +165,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;
-            engine.load_value(engine.keyspace.handle(db, args.at(2)), true, Eviction::None)?;
+            load_value(engine, engine.keyspace.handle(db, args.at(2)), true, Eviction::None)?;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
@@ -226,7 +227,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"unload-values", 2) if crate::keyspace::STORES_VALUES => {
-            engine.offloader().unload_all();
+            offloader(engine).unload_all();
             call.reply().ok();
         }
         _ => return Err(Fault::bad_subcommand(args)),
@@ -257,7 +258,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let db = engine.sessions.caller(call.session).db;
-    engine.load_value(engine.keyspace.handle(db, call.args.at(2)), true, Eviction::None)?;
+    load_value(engine, engine.keyspace.handle(db, call.args.at(2)), true, Eviction::None)?;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;

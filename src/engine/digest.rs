@@ -3,7 +3,7 @@
 //!
 //! Ordered elements are hashed in sequence, and unordered ones are combined with XOR. See [`Digest`].
 
-use super::loading::read_value;
+use super::value_loading::read_value;
 use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
 use crate::bytes::sha1::{hex, sha1};
 use crate::keyspace::{Entry, Keyspace, Value, ValueRef};

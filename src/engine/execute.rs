@@ -10,6 +10,7 @@ use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
 use super::session::ClientRef;
 use super::table::{Command, Run};
+use super::value_loading::load_values;
 use super::{stored_values, Engine, Metrics, SessionId, Table};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
@@ -154,7 +155,7 @@ impl Engine {
         if self.expiry.may_defer() {
             self.remove_expired_for(db, command, args);
         }
-        if self.keyspace.stored.is_active() && self.load_values(db, command, args)? && command.needs.any {
+        if self.keyspace.stored.is_active() && load_values(self, db, command, args)? && command.needs.any {
             // Admission did not know these values, nor the memory that they have taken.
             let fits = match self.keyspace.is_repeated() {
                 true => self.check_replay_memory(id, command, args).is_ok(),

@@ -86,6 +86,7 @@ mod shared;
 mod shutdown;
 mod store_requests;
 mod stored_values;
+mod value_loading;
 mod table;
 mod tick;
 mod tracking;

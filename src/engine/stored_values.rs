@@ -1,10 +1,11 @@
 //! The engine's work for `maxstorage`, apart from loading values and moving them out: opening a store, ending a command,
 //! and deleting the values that are no longer needed. `keyspace::stored` has the design.
 
+use super::config::NO_VALUE_STORE;
 use super::effects::LOG;
-use super::loading::end_use;
-use super::memory::Eviction;
+use super::memory::{offloader, Eviction};
 use super::table::Command;
+use super::value_loading::{end_use, load_value};
 use super::{Engine, SessionId};
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 use crate::persist::{Persistence, Reason};
@@ -16,38 +17,11 @@ const SWEEP_INTERVAL_MS: i64 = 900;
 /// Milliseconds until a sweep that has failed is tried again.
 const SWEEP_RETRY_MS: i64 = 60_000;
 
-const UNSUPPORTED: &str = "maxstorage requires files(), opfs() or Durable Object storage";
-
-/// Validates `maxstorage`.
-pub(super) fn check_limit(engine: &Engine, bytes: i64) -> Result<(), &'static str> {
-    let (persist, stored) = (&engine.persist, &engine.keyspace.stored);
-    match bytes {
-        0 if stored.limit() > 0 && stored.ledger().is_some_and(|ledger| ledger.live > 0) => {
-            Err("values are stored outside memory. To load them back, restart without maxstorage")
-        }
-        0 => Ok(()),
-        _ if !crate::keyspace::STORES_VALUES => Err("maxstorage requires the full build of Cachelet"),
-        _ if !persist.settings.expects_store || persist.is_attached() && stored.disk().is_none() => Err(UNSUPPORTED),
-        _ if persist.quota.is_full() => Err("the store has exceeded its quota"),
-        _ => Ok(()),
-    }
-}
-
-/// Sets `maxstorage`.
-pub(super) fn set_limit(engine: &mut Engine, bytes: u64) {
-    if crate::keyspace::STORES_VALUES && bytes != engine.keyspace.stored.limit() {
-        engine.keyspace.stored.set_limit(bytes);
-        engine.keyspace.note_all_written();
-        // A full browser store is cleared to make room, which would lose the values.
-        engine.persist.quota.set_enabled(false);
-    }
-}
-
 /// Follows a recovery. Without `maxstorage`, it loads all stored values back. After an error, the engine must be discarded.
 pub fn open_stored_values(engine: &mut Engine) -> Result<(), String> {
     let stored = &mut engine.keyspace.stored;
     if stored.disk().is_none() {
-        return if stored.limit() > 0 { Err(UNSUPPORTED.into()) } else { Ok(()) };
+        return if stored.limit() > 0 { Err(NO_VALUE_STORE.into()) } else { Ok(()) };
     }
     // A store with transactions has no values unless it says so, and asking would slow every wake-up down.
     if stored.is_active() || engine.persist.store().is_some_and(|store| !store.holds_output) {
@@ -73,7 +47,7 @@ fn take_values_back(engine: &mut Engine) -> Result<(), Fault> {
             let stored = entries.into_iter().filter(|entry| entry.reference().is_some());
             let keys: Option<Vec<_>> = stored.map(Entry::key).map(crate::memory::copy_sparing).collect();
             for key in keys.ok_or(Fault::NO_MEMORY)? {
-                engine.load_value(engine.keyspace.handle(db, &key), true, Eviction::None)?;
+                load_value(engine, engine.keyspace.handle(db, &key), true, Eviction::None)?;
                 engine.keyspace.take_back(db, &key);
                 // Keys would otherwise be evicted for the values.
                 if (1..engine.memory.data_bytes()).contains(&engine.memory.limit()) {
@@ -97,7 +71,7 @@ pub(super) fn end_command(engine: &mut Engine, id: SessionId, db: usize, command
     if engine.effects.mutes(LOG) || !engine.persist.log.is_on() {
         engine.keyspace.stored.orphan_released();
     }
-    if !has_changed || !engine.offloader().can_log_references(db, command.spec, args) {
+    if !has_changed || !offloader(engine).can_log_references(db, command.spec, args) {
         return None;
     }
     // The removal of an expired key must precede its new value.
@@ -106,7 +80,7 @@ pub(super) fn end_command(engine: &mut Engine, id: SessionId, db: usize, command
     if !engine.keyspace.changes.removals.is_empty() {
         engine.record(db, None, false);
     }
-    let is_logged = engine.offloader().log_references(db, command.spec, args);
+    let is_logged = offloader(engine).log_references(db, command.spec, args);
     engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     engine.keyspace.changes.effects = effects;
     let session = engine.sessions.get_mut(id).filter(|_| is_logged)?;

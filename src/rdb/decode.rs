@@ -175,7 +175,8 @@ impl Decoder {
                 let (count, limits) = (reader.count(1)?, set_limits(limits));
                 // Redis checks only the intset limit, but it writes small listpacks under another type.
                 let is_large = count > limits.intset.max(limits.listpack.entries);
-                (count, Partial::Set(if is_large { Set::for_members(b"", count, &limits) } else { Set::new() }))
+                let may_be_intset = !is_large && limits.intset > 0;
+                (count, Partial::Set(if may_be_intset { Set::new() } else { Set::for_members(b"", count, &limits) }))
             }
             types::ZSET | types::ZSET_2 => {
                 let count = reader.count(2)?;

@@ -132,7 +132,7 @@ impl Writer {
 
 /// Writes one piece of a value.
 pub(super) struct Encoder<'e> {
-    writer: &'e mut Writer,
+    pub(super) writer: &'e mut Writer,
     pub(super) progress: &'e mut Progress,
     limit: usize,
 }

@@ -53,7 +53,7 @@ pub fn restore_reference(body: &[u8]) -> Option<Value> {
 
 /// Writes an entry's value to the store under a new ID. After an error, the caller must delete that ID.
 pub fn store_value(disk: &Disk, id: u64, entry: &Entry) -> Result<Reference, StoredError> {
-    let (value, mut writer) = (entry.value(), Writer::new());
+    let (value, mut writer) = (entry.value(), Writer { keeps_active_times: true, ..Writer::new() });
     writer.kind(value);
     let (rdb_type, mut sum, mut length) = (writer.take()[0], id, CHECKSUM);
     let mut write = |bytes: &[u8]| {

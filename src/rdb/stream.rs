@@ -35,11 +35,14 @@ const RELEASED: u8 = 6;
 const PRODUCER: u8 = 7;
 
 /// The oldest type that can hold a stream. O(groups).
-pub(super) fn kind_of(stream: &Stream) -> u8 {
+pub(super) fn kind_of(stream: &Stream, keeps_active_times: bool) -> u8 {
+    let has_active_time = |group: &Group| group.consumers().any(|consumer| consumer.active != consumer.seen);
     if stream.is_extended && stream.groups.iter().any(|group| group.released() > 0) {
         types::STREAM_LISTPACKS_5
     } else if stream.idempotency.as_ref().is_some_and(|idempotency| !idempotency.is_default()) {
         types::STREAM_LISTPACKS_4
+    } else if keeps_active_times && stream.groups.iter().any(has_active_time) {
+        types::STREAM_LISTPACKS_3
     } else {
         types::STREAM_LISTPACKS_2
     }
@@ -48,7 +51,7 @@ pub(super) fn kind_of(stream: &Stream) -> u8 {
 impl Encoder<'_> {
     /// Writes the type that [`kind_of`] names. v2 omits when consumers were last active.
     pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
-        let (log, kind) = (&stream.log, kind_of(stream));
+        let (log, kind) = (&stream.log, kind_of(stream, self.writer.keeps_active_times));
         if self.progress.stage == NODE_COUNT {
             // Trimming by ID can leave a node with only deleted entries, which Redis 8.8 refuses to load.
             self.stage(NODE_COUNT, &[Part::Length(log.live_nodes_from(StreamId::MIN).count() as u64)])?;
@@ -68,7 +71,7 @@ impl Encoder<'_> {
             (self.progress.stage, self.progress.index) = (GROUP, 0);
             self.progress.group += 1;
         }
-        if kind != types::STREAM_LISTPACKS_2 {
+        if kind > types::STREAM_LISTPACKS_3 {
             self.idempotency(stream.idempotency.as_deref().unwrap_or(&Idempotency::new(Retention::DEFAULT)))?;
         }
         Ok(())

@@ -32,6 +32,8 @@ pub struct Writer {
     pub(super) compressor: Compressor,
     /// Hashes with field TTLs are written as Valkey 9 reads them.
     pub(super) is_for_valkey: bool,
+    /// Streams keep the times when their consumers were last active, which Redis reads from version 7.2 on.
+    pub(super) keeps_active_times: bool,
 }
 
 impl Writer {
@@ -182,7 +184,7 @@ impl Writer {
             ValueRef::Hash(hash) if hash.timed_listpack().is_some() => types::HASH_LISTPACK_EX,
             ValueRef::Hash(hash) if hash.soonest().is_some() => types::HASH_METADATA,
             ValueRef::Hash(_) => types::HASH,
-            ValueRef::Stream(stream) => super::stream::kind_of(stream.if_built()),
+            ValueRef::Stream(stream) => super::stream::kind_of(stream.if_built(), self.keeps_active_times),
             #[cfg(feature = "json")]
             ValueRef::Json(_) => types::MODULE_2,
             ValueRef::Stored(reference) => reference.rdb_type(),

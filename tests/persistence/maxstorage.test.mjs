@@ -193,6 +193,23 @@ test("small keys that fill maxmemory displace all values before any key is evict
   assert.equal(place.info("stored_values_cached_bytes"), 0);
 });
 
+test("a value of an eighth of the memory limit stays readable when keys fill the rest", () => {
+  const place = new Place({ config: { maxstorage: "1gb" } });
+  const db = place.wake();
+  db.set("large", text(0, MB));
+  assert.throws(() => range(1e6).forEach((index) => db.set(`small:${index}`, text(index, 500))), /OOM/);
+  assert.equal(place.info("stored_values_cached_bytes"), 0);
+  assert.ok(db.get("large") === text(0, MB));
+});
+
+test("a cached string is overwritten by one of the same length", () => {
+  const place = new Place({ config: { maxstorage: "1gb" } });
+  const db = place.wake();
+  for (const index of range(3)) assert.ok(db.set("key", text(index)) === "OK" && db.get("key") === text(index));
+  assert.ok(place.wake().get("key") === text(2));
+  checkNoLeak(place);
+});
+
 test("a corrupt or missing value fails only its own key, even if the log has a write to it", () => {
   const place = filled();
   place.db.append("key:0", "more");

@@ -37,7 +37,8 @@ use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::memory::Eviction;
+use crate::engine::memory::{offloader, Eviction};
+use crate::engine::value_loading::load_value;
 use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
@@ -304,8 +305,8 @@ impl Engine {
                 Some(Next::NoMemory(needed)) => Err(needed),
             };
             if let Some(key) = key.as_ref().ok().filter(|_| self.keyspace.stored.is_active()) {
-                self.offloader().make_room(0);
-                match self.load_value(self.keyspace.handle(0, key), true, Eviction::None) {
+                offloader(self).make_room(0);
+                match load_value(self, self.keyspace.handle(0, key), true, Eviction::None) {
                     Ok(()) => {}
                     Err(_) if out.len() > start => break,
                     Err(unloadable) => return Err(unloadable.into()),

@@ -8,11 +8,13 @@ mod ignored;
 mod kept;
 mod kinds;
 mod later;
+mod maxstorage;
 mod protected_mode;
 mod store;
 mod table;
 
 pub(crate) use kinds::parse_memory;
+pub(super) use maxstorage::NO_VALUE_STORE;
 pub(super) use store::SettingChange;
 use store::{SettingKind, SettingsStore};
 

@@ -4,9 +4,10 @@
 use super::kept::{are_percentiles, KEPT};
 use super::kinds::{Kind, Value};
 use super::later::LATER;
+use super::maxstorage;
 use crate::cluster::{is_address, is_hostname};
 use crate::engine::host::HostError;
-use crate::engine::{stored_values, Engine};
+use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
 
@@ -396,9 +397,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.keyspace.set_samples(value.size());
     }),
     parameter("maxstorage", Kind::Memory(0, i64::MAX), "0", |engine, value| {
-        stored_values::set_limit(engine, value.int() as u64)
+        maxstorage::set_limit(engine, value.int() as u64)
     })
-    .check(|engine, value| stored_values::check_limit(engine, value.int())),
+    .check(|engine, value| maxstorage::check_limit(engine, value.int())),
     parameter("min-replicas-max-lag", COUNT31, "10", |engine, value| {
         engine.replication.settings.max_lag = value.int();
     })

@@ -14,6 +14,7 @@ use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::table::Run;
+use crate::engine::value_loading::load_values;
 use crate::engine::{Engine, Loading, Table};
 use crate::keyspace::{position_of, Effect, Keyspace, Words};
 use crate::memory::room_for;
@@ -224,7 +225,7 @@ impl Engine {
             "OOM" => Failure::NoMemory(self.memory.unloaded),
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
-        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {
+        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| load_values(self, db, command, args)) {
             return unloadable.in_replay(command.spec, args);
         }
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;

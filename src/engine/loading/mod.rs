@@ -11,9 +11,6 @@ mod import;
 mod journal;
 mod on_demand;
 mod recovery;
-mod values;
-
-pub(super) use values::{end_use, read_value};
 
 use super::session::SessionId;
 use crate::memory::{Mover, Relocate};
@@ -53,7 +50,7 @@ pub struct Loading {
     /// No sweep of the stored values begins before this time.
     pub(super) next_sweep: i64,
     /// The value that is being read from the store, while the heap is compacted for it.
-    decoder: Decoder,
+    pub(super) decoder: Decoder,
 }
 
 impl Relocate for Loading {

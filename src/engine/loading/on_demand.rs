@@ -5,12 +5,12 @@
 //! Loading happens before a command runs, including one in a script or a transaction. If it fails, the command returns
 //! the error and has changed nothing.
 
-use super::values::{end_use, load_for_replay};
 use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context};
-use crate::engine::memory::Eviction;
+use crate::engine::memory::{offloader, Eviction};
 use crate::engine::table::{Command, Run, Table};
+use crate::engine::value_loading::{end_use, load_for_replay};
 use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
 use crate::keyspace::{position_of, Keyspace, Summary};
 use crate::memory::Usage;
@@ -240,7 +240,7 @@ impl Engine {
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         if matches!(result, Err(LoadError::Object(_, Failure::NoMemory(_)))) && self.keyspace.stored.is_active() {
             // Its patch may read a stored value, which takes memory that no summary counts.
-            while self.offloader().shed_loaded() {}
+            while offloader(self).shed_loaded() {}
             result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         }
         for share in RETRY_SHARES {

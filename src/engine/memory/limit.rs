@@ -13,6 +13,7 @@
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::buffers::pending_effect_bytes;
+use super::offload::offloader;
 use super::piece::Moves;
 use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
@@ -94,6 +95,8 @@ pub struct Memory {
     over_before: i64,
     /// Whether there is a store, from which the data must later be loaded within the same memory limit.
     pub(in crate::engine) has_store: bool,
+    /// `maxstorage` is set.
+    pub(in crate::engine) stores_values: bool,
     /// The settings have allowed long compact encodings at some time, so such values may exist.
     pub(super) has_long_forms: bool,
     /// The heap that holds the data, and the counters of its compaction.
@@ -160,6 +163,7 @@ impl Default for Memory {
             over_since: None,
             over_before: 0,
             has_store: false,
+            stores_values: false,
             has_long_forms: false,
             ground: None,
             spill: None,
@@ -405,7 +409,7 @@ impl Engine {
         while self.excess_after(incoming) > 0 && self.keyspace.has_garbage() {
             self.keyspace.free_some(64 * GARBAGE_BATCH);
         }
-        while self.excess_after(incoming) > 0 && self.offloader().shed() {}
+        while self.excess_after(incoming) > 0 && offloader(self).shed() {}
         let excess = self.excess_after(incoming);
         if excess == 0 || self.pauses.is_active() || self.loading.is_recovering() {
             return true;
@@ -524,7 +528,7 @@ impl Engine {
         let mut excess;
         let room = loop {
             excess = self.excess();
-            if excess > 0 && !self.keyspace.has_garbage() && self.offloader().shed() {
+            if excess > 0 && !self.keyspace.has_garbage() && offloader(self).shed() {
                 continue;
             }
             // The data must not change during a pause.

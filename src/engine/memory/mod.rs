@@ -25,7 +25,7 @@ pub(super) use buffers::has_room_for_reply;
 pub(super) use clients::{MIN_CLIENTS, SHARE};
 pub(super) use figures::info;
 pub use limit::Memory;
-pub(super) use offload::offload_staged;
+pub(super) use offload::offloader;
 pub(super) use paused_input::Spilled;
 pub use policy::EvictionRules;
 pub(super) use room::reply_bounds;

@@ -42,12 +42,10 @@ pub(in crate::engine) struct Offloader<'e> {
     config: &'e Config,
 }
 
-impl Engine {
-    /// Borrows the parts that move values out of memory.
-    pub(in crate::engine) fn offloader(&mut self) -> Offloader<'_> {
-        let Engine { keyspace, persist, effects, memory, table, config, .. } = self;
-        Offloader { keyspace, persist, effects, memory, table, config }
-    }
+/// Borrows the parts of the engine that move values out of memory.
+pub(in crate::engine) fn offloader(engine: &mut Engine) -> Offloader<'_> {
+    let Engine { keyspace, persist, effects, memory, table, config, .. } = engine;
+    Offloader { keyspace, persist, effects, memory, table, config }
 }
 
 impl Memory {
@@ -61,6 +59,26 @@ impl Memory {
     /// Whether values should be moved out of memory.
     pub(in crate::engine) fn is_over_budget(&self) -> bool {
         self.data_bytes() > self.budget()
+    }
+
+    /// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
+    pub(in crate::engine) fn offload_staged(
+        &self,
+        owner: &mut Keyspace,
+        staged: &mut Keyspace,
+    ) -> Result<(), StoredError> {
+        while owner.stored.is_active() && self.is_over_budget() {
+            if owner.drop_cached() {
+                continue;
+            }
+            let found = (owner.stored.limit() > 0).then(|| coldest(staged, usize::MAX, &|_, _| true)).flatten();
+            let Some((db, key)) = found else { break };
+            let reference = write_value(owner, Some(staged), db, &key)?;
+            // No key of the current keyspace refers to it.
+            owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+            staged.refer_to_stored(db, &key, reference, false);
+        }
+        Ok(())
     }
 }
 
@@ -80,26 +98,6 @@ fn write_value(
         owner.stored.request_sweep();
     }
     result
-}
-
-/// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
-pub(in crate::engine) fn offload_staged(
-    owner: &mut Keyspace,
-    staged: &mut Keyspace,
-    memory: &Memory,
-) -> Result<(), StoredError> {
-    while owner.stored.is_active() && memory.is_over_budget() {
-        if owner.drop_cached() {
-            continue;
-        }
-        let found = (owner.stored.limit() > 0).then(|| coldest(staged, usize::MAX, &|_, _| true)).flatten();
-        let Some((db, key)) = found else { break };
-        let reference = write_value(owner, Some(staged), db, &key)?;
-        // No key of the current keyspace refers to it.
-        owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
-        staged.refer_to_stored(db, &key, reference, false);
-    }
-    Ok(())
 }
 
 /// The database and name of a key for [`Keyspace::cold_resident`].

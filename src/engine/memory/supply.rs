@@ -9,6 +9,7 @@
 
 use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, BULK_BYTES, MAX_BULK};
+use super::offload::offloader;
 use super::piece::{needs_compaction, Effort, UNWIELDY};
 use super::room::LARGE;
 use crate::commands::{Room, Size};
@@ -30,6 +31,9 @@ const GARBAGE_BATCH: usize = 1000;
 /// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
+
+/// With `maxstorage`, writes also leave this fraction of the limit free.
+const VALUE_SHARE: usize = 8;
 
 /// The smallest memory limit, most of which the engine itself takes.
 const MIN_LIMIT: usize = 1 << 20;
@@ -101,7 +105,9 @@ impl Memory {
         // Loading a store takes buffers of the same size at any limit.
         let for_loading = if self.has_store { RESERVE.min(usage.limit.saturating_sub(MIN_LIMIT) / 4) } else { 0 };
         let base = base.max(for_loading);
-        let share = if need.halves_margin { base / 2 } else { base };
+        // Stored values must stay readable when keys fill memory. A large write makes its own room, by being moved out.
+        let for_values = if self.stores_values { (usage.limit / VALUE_SHARE).saturating_sub(need.stored) } else { 0 };
+        let share = if need.halves_margin { base / 2 } else { base + for_values };
         share + if largest > base / 4 { largest + largest / 8 } else { 0 }
     }
 
@@ -516,7 +522,7 @@ impl Engine {
                     self.keyspace.free_some(GARBAGE_BATCH);
                     true
                 }
-                false if self.offloader().shed() => true,
+                false if offloader(self).shed() => true,
                 false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,

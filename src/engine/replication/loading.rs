@@ -8,7 +8,6 @@ use super::replica::Stage;
 use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
-use crate::engine::memory::offload_staged;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
 use crate::memory::{Mover, Relocate};
@@ -164,7 +163,8 @@ impl Engine {
             let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
             let loading = self.replication.loading()?;
             loading.space.changes = Changes::default();
-            offload_staged(&mut self.keyspace, &mut loading.space, &self.memory)
+            self.memory
+                .offload_staged(&mut self.keyspace, &mut loading.space)
                 .map_err(|error| format!("Cannot store a value of the master's snapshot: {}", error.reason()))?;
             let Some(behind) = behind else { return Ok(rest) };
             rest = [&behind, &input[own..]].concat();

@@ -453,9 +453,10 @@ impl Entry {
 
     /// Writes a long string into the existing buffer, if there is one of about the right size. Returns whether it did.
     fn rewrite(&mut self, bytes: &[u8]) -> bool {
-        let fits = self
-            .buffer()
-            .is_some_and(|buffer| (bytes.len()..bytes.len() + bytes.len() / 8).contains(&buffer.capacity()));
+        let fits = self.kind() == BUFFER
+            && self
+                .buffer()
+                .is_some_and(|buffer| (bytes.len()..bytes.len() + bytes.len() / 8).contains(&buffer.capacity()));
         if fits {
             let buffer = self.buffer_mut();
             buffer.clear();

@@ -23,7 +23,7 @@ fn version_needed(database: &Database) -> u16 {
     if cfg!(feature = "streams") {
         for entry in database.near_extended_streams() {
             if let ValueRef::Stream(one) = entry.value() {
-                version = version.max(version_for(stream::kind_of(one)));
+                version = version.max(version_for(stream::kind_of(one, false)));
             }
         }
     }

@@ -1,11 +1,11 @@
-//! Loads the stored values that a command needs, as `on_demand.rs` loads its keys, and keeps them in memory until it has run.
+//! Loads the stored values that a command needs, as `loading` loads its keys, and keeps them in memory until it has run.
 //! `keyspace::stored` has the design. If a value cannot be loaded, the command returns the error and has changed nothing.
 
+use super::memory::{offloader, Eviction};
+use super::table::Command;
+use super::Engine;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::reads_old_value;
-use crate::engine::memory::Eviction;
-use crate::engine::table::Command;
-use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
 use crate::memory::{push_sparing, Need, RESERVE};
 use crate::persist::Failure;
@@ -25,7 +25,7 @@ const TOO_LARGE: &str =
     "OOM not enough memory to load the stored values of this command. Use fewer keys, or raise memoryLimit";
 
 /// Why a value was not loaded.
-pub(in crate::engine) struct Unloadable {
+pub(super) struct Unloadable {
     error: StoredError,
     message: String,
 }
@@ -87,7 +87,7 @@ fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result
 }
 
 /// Ends a command's use of its values, and records the large ones that it has written.
-pub(in crate::engine) fn end_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args, has_changed: bool) {
+pub(super) fn end_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args, has_changed: bool) {
     space.end_use(has_changed, spec.is_marked(marks::BULK));
     if has_changed && spec.has(flags::WRITE) {
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..space.databases() } else { db..db + 1 };
@@ -106,7 +106,7 @@ fn resume(space: &Keyspace, loader: &mut ValueLoader) -> Result<Value, StoredErr
 }
 
 /// Reads a value without caching it or making room for it.
-pub(in crate::engine) fn read_value(space: &Keyspace, db: usize, key: &[u8]) -> Result<Option<Value>, Unloadable> {
+pub(super) fn read_value(space: &Keyspace, db: usize, key: &[u8]) -> Result<Option<Value>, Unloadable> {
     let key = space.handle(db, key);
     let value = unloaded_at(space, key).map(|reference| resume(space, &mut ValueLoader::new(reference)));
     value.transpose().map_err(|error| Unloadable::new(space, key, error))
@@ -128,75 +128,67 @@ pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args
     Ok(())
 }
 
-impl Engine {
-    /// Loads the values that a command can access. Returns whether there were any to load.
-    #[inline(never)]
-    pub(in crate::engine) fn load_values(
-        &mut self,
-        db: usize,
-        command: Command,
-        args: Args,
-    ) -> Result<bool, Unloadable> {
-        let total = begin_use(&mut self.keyspace, db, command.spec, args)?;
-        // The estimate is up to an eighth too high.
-        if self.memory.usage().is_some_and(|usage| total / 9 * 8 > usage.limit) {
-            return Err(Unloadable::no_memory(total));
-        }
-        self.offloader().make_room(total);
-        if total == 0 {
-            return Ok(false);
-        }
-        // Nothing may be evicted for the first values if the last ones cannot fit.
-        let limit = self.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-        let eviction =
-            if total <= limit / EVICTION_SHARE { Eviction::SparingKeys(command, args) } else { Eviction::None };
-        let mut need = Need::default();
-        need.spare = total / 9 * 8;
-        if total > RESERVE
-            && self.memory.usage().is_some_and(|usage| usage.free() < need.spare)
-            && !self.provide(&need, eviction)
-        {
-            return Err(Unloadable::no_memory(total));
-        }
-        for index in 0..self.keyspace.keys_in_use().len() {
-            self.load_value(self.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
-        }
-        let is_large_write = command.spec.has(flags::WRITE) && total > limit / PINNED_SHARE;
-        if let Some(state) = self.persist.on_demand.as_mut().filter(|_| is_large_write) {
-            // A patch with this command would need that memory whenever its chunk is loaded.
-            for index in 0..self.keyspace.keys_in_use().len() {
-                state.pin(self.keyspace.keys_in_use()[index].position(), &mut self.keyspace);
-            }
-        }
-        Ok(true)
+/// Loads the values that a command can access. Returns whether there were any to load.
+#[inline(never)]
+pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args: Args) -> Result<bool, Unloadable> {
+    let total = begin_use(&mut engine.keyspace, db, command.spec, args)?;
+    // The estimate is up to an eighth too high.
+    if engine.memory.usage().is_some_and(|usage| total / 9 * 8 > usage.limit) {
+        return Err(Unloadable::no_memory(total));
     }
+    offloader(engine).make_room(total);
+    if total == 0 {
+        return Ok(false);
+    }
+    // Nothing may be evicted for the first values if the last ones cannot fit.
+    let limit = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit);
+    let eviction = if total <= limit / EVICTION_SHARE { Eviction::SparingKeys(command, args) } else { Eviction::None };
+    let mut need = Need::default();
+    need.spare = total / 9 * 8;
+    if total > RESERVE
+        && engine.memory.usage().is_some_and(|usage| usage.free() < need.spare)
+        && !engine.provide(&need, eviction)
+    {
+        return Err(Unloadable::no_memory(total));
+    }
+    for index in 0..engine.keyspace.keys_in_use().len() {
+        load_value(engine, engine.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
+    }
+    let is_large_write = command.spec.has(flags::WRITE) && total > limit / PINNED_SHARE;
+    if let Some(state) = engine.persist.on_demand.as_mut().filter(|_| is_large_write) {
+        // A patch with this command would need that memory whenever its chunk is loaded.
+        for index in 0..engine.keyspace.keys_in_use().len() {
+            state.pin(engine.keyspace.keys_in_use()[index].position(), &mut engine.keyspace);
+        }
+    }
+    Ok(true)
+}
 
-    /// Loads the value of a key, if it is unloaded.
-    pub(in crate::engine) fn load_value(
-        &mut self,
-        key: Handle,
-        is_bulk: bool,
-        eviction: Eviction,
-    ) -> Result<(), Unloadable> {
-        while let Some(reference) = unloaded_at(&self.keyspace, key) {
-            let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
-            let value = loop {
-                let needed = match resume(&self.keyspace, &mut loader) {
-                    Ok(value) => break value,
-                    Err(StoredError::NoMemory(needed)) => needed,
-                    Err(error) => return Err(Unloadable::new(&self.keyspace, key, error)),
-                };
-                attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
-                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
-                let has_room = attempts.1 <= MAX_ATTEMPTS
-                    && self.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
-                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
-                if !has_room {
-                    return Err(Unloadable::no_memory(reference.memory()));
-                }
+/// Loads the value of a key, if it is unloaded.
+pub(super) fn load_value(
+    engine: &mut Engine,
+    key: Handle,
+    is_bulk: bool,
+    eviction: Eviction,
+) -> Result<(), Unloadable> {
+    while let Some(reference) = unloaded_at(&engine.keyspace, key) {
+        let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
+        let value = loop {
+            let needed = match resume(&engine.keyspace, &mut loader) {
+                Ok(value) => break value,
+                Err(StoredError::NoMemory(needed)) => needed,
+                Err(error) => return Err(Unloadable::new(&engine.keyspace, key, error)),
             };
-            self.keyspace.cache_value(key, reference, value, is_bulk);
-        }
-        Ok(())
+            attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
+            std::mem::swap(&mut engine.loading.decoder, &mut loader.decoder);
+            let has_room = attempts.1 <= MAX_ATTEMPTS
+                && engine.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
+            std::mem::swap(&mut engine.loading.decoder, &mut loader.decoder);
+            if !has_room {
+                return Err(Unloadable::no_memory(reference.memory()));
+            }
+        };
+        engine.keyspace.cache_value(key, reference, value, is_bulk);
     }
+    Ok(())
 }
