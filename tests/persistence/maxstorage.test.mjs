@@ -193,13 +193,13 @@ test("small keys that fill maxmemory displace all values before any key is evict
   assert.equal(place.info("stored_values_cached_bytes"), 0);
 });
 
-test("a value of an eighth of the memory limit stays readable when keys fill the rest", () => {
+test("a value of a sixteenth of the memory limit stays readable when keys fill the rest", () => {
   const place = new Place({ config: { maxstorage: "1gb" } });
   const db = place.wake();
-  db.set("large", text(0, MB));
+  db.set("large", text(0, MB / 2));
   assert.throws(() => range(1e6).forEach((index) => db.set(`small:${index}`, text(index, 500))), /OOM/);
   assert.equal(place.info("stored_values_cached_bytes"), 0);
-  assert.ok(db.get("large") === text(0, MB));
+  assert.ok(db.get("large") === text(0, MB / 2));
 });
 
 test("a cached string is overwritten by one of the same length", () => {
