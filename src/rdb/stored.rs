@@ -78,6 +78,16 @@ pub fn store_value(disk: &Disk, id: u64, entry: &Entry) -> Result<Reference, Sto
     Ok(Reference::new(id, length, rdb_type, value, entry.value_bytes(64)))
 }
 
+/// Like `Vec::resize`, which writes one byte at a time in a build that is optimized for size.
+fn append_zeros(out: &mut Vec<u8>, count: usize) {
+    out.reserve(count);
+    // SAFETY: the bytes have just been reserved, and are initialized before the length covers them.
+    unsafe {
+        out.as_mut_ptr().add(out.len()).write_bytes(0, count);
+        out.set_len(out.len() + count);
+    }
+}
+
 /// Reads the bytes of a stored value in order, and checks them.
 #[derive(Clone, Copy)]
 pub struct StoredBytes {
@@ -101,7 +111,7 @@ impl StoredBytes {
     pub fn append(&mut self, disk: &Disk, limit: usize, out: &mut Vec<u8>) -> Result<(), StoredError> {
         let (start, count) = (out.len(), self.left().min(limit));
         let end = start + count;
-        out.resize(end + if count == self.left() { CHECKSUM } else { 0 }, 0);
+        append_zeros(out, count + if count == self.left() { CHECKSUM } else { 0 });
         let is_read = disk.store.read(self.reference.id(), self.offset as u64, &mut out[start..]);
         let sum = crc64(self.sum, &out[start..end]);
         let is_intact = is_read == Ok(true) && (out.len() == end || out[end..] == sum.to_le_bytes());

@@ -4,7 +4,7 @@
 use super::Door;
 use crate::catalog::numbers::value_operation as operation;
 use crate::keyspace::ValueStore;
-use js_sys::{Array, Function, Uint8Array};
+use js_sys::{Function, Uint8Array};
 use wasm_bindgen::prelude::*;
 
 struct HostValues(Function);
@@ -12,11 +12,11 @@ struct HostValues(Function);
 impl HostValues {
     /// `buffer` has the address and length of the bytes that the operation reads or fills.
     fn call(&self, operation: u32, id: u64, offset: u64, buffer: (*mut u8, usize)) -> Result<f64, String> {
-        let (operation, id, offset) = (operation.into(), (id as f64).into(), (offset as f64).into());
+        let [operation, id, offset]: [JsValue; 3] = [operation.into(), (id as f64).into(), (offset as f64).into()];
         // SAFETY: the callback does not call the engine or keep the view, so memory cannot move while the view is used.
         // It writes only for the operations whose buffer is borrowed mutably.
         let view = unsafe { Uint8Array::view_mut_raw(buffer.0, buffer.1) };
-        let result = self.0.apply(&JsValue::UNDEFINED, &Array::of4(&operation, &id, &offset, &view));
+        let result = self.0.call4(&JsValue::UNDEFINED, &operation, &id, &offset, &view.into());
         let result = result.map_err(|_| "the store failed")?;
         result.as_f64().ok_or_else(|| result.as_string().unwrap_or_default())
     }
