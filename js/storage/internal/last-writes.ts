@@ -8,18 +8,13 @@
 // So the writes of `pagehide` and `visibilitychange` listeners are gathered, and stored in one transaction after the last
 // listener. Reads wait until that transaction has begun.
 import type { Limits, Operation } from "../adapter.js";
+import { absorbShutdownInterrupt, busyWait } from "./page-exit.js";
 
 /** Bounds the repetitions, which grow with the square of the number of writes. */
 const MAX_UNCONFIRMED_WRITES = 32;
 
 /** How long a page that is about to be destroyed gives the browser to start its last transaction. */
 const LINGER_MS = 5;
-
-/** Blocks, because no timer would run. The count ends the loop if a test has stopped the clock. */
-function linger(): void {
-  const end = performance.now() + LINGER_MS;
-  for (let count = 0; count < 1e6 && performance.now() < end; count++);
-}
 
 export interface Transaction {
   readonly operations: readonly Operation[];
@@ -52,6 +47,7 @@ export class LastWrites {
     this.#transact = transact;
     this.#limits = limits;
     if (!globalThis.document) return;
+    absorbShutdownInterrupt(signal);
     addEventListener("pagehide", () => this.#leave(), { signal, capture: true });
     addEventListener("pageshow", () => (this.#isLeaving = false), { signal });
     this.#flushAfterPagehide(signal);
@@ -101,7 +97,7 @@ export class LastWrites {
         if (!this.#unconfirmed?.isGathered) return;
         // The next write, or confirm(), repeats the operations and reports a failure.
         this.write([], true).catch(() => {});
-        linger();
+        busyWait(LINGER_MS);
       };
       // Listeners that are added now run last. The event reaches the window unless a listener stops it.
       const options = { signal: listening.signal };

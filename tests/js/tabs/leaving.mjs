@@ -1,4 +1,5 @@
 // Writes that a page makes while the user leaves it. Playwright hides these events, so Chromium is driven directly.
+import { name as browserName } from "../browser.mjs";
 
 const EXITS = {
   link: (page) => page.evaluate(() => void setTimeout(() => location.assign("/app/?next"))),
@@ -84,6 +85,39 @@ export function leaving({ browser, context, url, only = [] }) {
           await other.evaluate(async () => void (await window.db.close(), (window.db = undefined)));
           if (exit !== "close") await page.close();
         }
+      });
+    }
+
+    // Firefox terminates one script of a closing tab, and a listener this slow would almost always be that script.
+    for (const [role, open] of browserName === "firefox"
+      ? Object.entries({ "open()": openPlain, follower: join })
+      : []) {
+      test(`a slow pagehide listener is not terminated before it writes: ${role}`, async (t, tab, name) => {
+        const [other, page] = [await tab(), await tab()];
+        if (open === join) await join(other, name);
+        await open(page, name);
+        await page.evaluate(async () => {
+          await window.db.set("first", "1");
+          await window.db.durable();
+          addEventListener("pagehide", () => {
+            for (const end = Date.now() + 30; Date.now() < end;);
+            Promise.resolve(window.db.set("last", "saved")).catch(() => {});
+          });
+        });
+        await page.close();
+        if (open !== join)
+          await t.until(
+            () =>
+              open(other, name).then(
+                () => true,
+                () => false,
+              ),
+            "it does not open",
+          );
+        await t.until(
+          async () => (await other.evaluate(() => window.db.get("last"))) === "saved",
+          "the write was lost",
+        );
       });
     }
 
