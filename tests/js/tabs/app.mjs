@@ -67,6 +67,12 @@ window.setClockRate = (rate) => {
 };
 window.setClockRate(1 / 10);
 
+/** Moves this page's clock forward. */
+window.advanceClock = (ms) => {
+  const { now } = performance;
+  performance.now = () => now() + ms;
+};
+
 /** Everything in a database's IndexedDB store, as one string. */
 window.storedText = async (name) => {
   const result = (request) =>

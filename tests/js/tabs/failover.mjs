@@ -40,6 +40,9 @@ const stalled = (t, page) => t.until(() => page.evaluate(() => window.isStalled)
 const stepDown = (page) => page.evaluate(() => document.dispatchEvent(new Event("freeze")));
 const resume = (page) => page.evaluate(() => document.dispatchEvent(new Event("resume")));
 
+/** A new leader delays writes until its predecessor's read leases have expired, which takes a second on the slow clock. */
+const skipLeaseWait = (page) => page.evaluate(() => window.advanceClock(105));
+
 export function failover({ test, app, call, leads, crash }) {
   for (const commits of [true, false]) {
     const fate = commits ? "stored" : "not stored";
@@ -58,6 +61,7 @@ export function failover({ test, app, call, leads, crash }) {
           await stalled(t, leader);
           await stepDown(leader);
           await t.until(() => leads(other), "nobody took over");
+          await skipLeaseWait(other);
           await resume(leader);
           t.equal(await outcome(page), { value: reply }, what);
           t.equal(await call(other, "GET", "n"), { value: result }, what);
