@@ -41,6 +41,8 @@ const server = createServer((request, response) => {
   if (request.url === "/clear-site-data") response.setHeader("clear-site-data", '"storage"');
   const [type, content] = files[request.url] ?? ["text/html", '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>tabs</title><script src="/page.js"></script>'];
   response.setHeader("content-type", type);
+  // Saves each tab from downloading and compiling the scripts again.
+  if (files[request.url]) response.setHeader("cache-control", "max-age=3600");
   response.end(content);
 });
 await new Promise((listening) => server.listen(0, "127.0.0.1", listening));

@@ -35,7 +35,7 @@ export async function checkSignedOut(t, name, pages, reasons) {
   t.equal([stored.includes("unrelated"), stored.includes(TOKEN)], [true, false]);
 }
 
-export function logout({ test, app, call, leads, clear }) {
+export function logout({ test, app, newApp, call, leads, clear }) {
   const wipe = (page) => page.evaluate(() => window.outcome(window.db.wipe().then(() => [...window.cleared])));
   const deleteDatabase = (page, name) =>
     page.evaluate(
@@ -223,7 +223,7 @@ export function logout({ test, app, call, leads, clear }) {
     for (const page of old)
       await t.until(() => page.evaluate(() => window.cleared.length > 0), "onCleared has not run");
     // Chromium gives these tabs another set of Web Locks.
-    const pages = [...old, await app(name, { build: "slim" }), await app(name, { build: "slim" })];
+    const pages = [...old, await newApp(name, { build: "slim" }), await newApp(name, { build: "slim" })];
     let count = 0;
     const checkShared = async () => {
       for (const page of pages) {

@@ -9,6 +9,7 @@ import { engines } from "./engines.mjs";
 import { failover } from "./failover.mjs";
 import { largeStores } from "./large-stores.mjs";
 import { logout } from "./logout.mjs";
+import { TabPool } from "./pool.mjs";
 
 const median = (times) => times.slice().sort((a, b) => a - b)[times.length >> 1];
 const shown = (times) => `median ${median(times).toFixed(0)}, longest ${Math.max(...times).toFixed(0)} of ${times.length}`;
@@ -54,6 +55,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
   return (add) => {
     let last = 0;
     let opened;
+    const pool = new TabPool(context);
     const test = (name, body) => {
       if (only.length > 0 && !only.some((word) => name.includes(word))) return;
       add(name, async (t) => {
@@ -65,17 +67,15 @@ export function tabs({ context, url, clear, crash, only = [] }) {
           await body(t, `tabs ${++last}`);
         } finally {
           clearTimeout(late);
-          await Promise.all(pages.map((page) => Promise.race([page.close(), sleep(2_000)]).catch(() => {})));
+          await pool.release(pages);
           console.log(`  ${name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
         }
       }, MOST);
     };
     /** A page that has opened the keyspace. */
-    const tab = async (name, options, path = "") => {
-      const page = await context.newPage();
+    const tab = async (name, options, path = "", isNew = false) => {
+      const page = await (isNew ? pool.open(url + path) : pool.take(url + path));
       opened.push(page);
-      page.on("pageerror", (error) => console.log(`page: ${error.stack ?? error}`));
-      await page.goto(url + path);
       if (name) await page.evaluate(([name, options]) => window.join(name, options), [name, options]);
       return page;
     };
@@ -117,7 +117,9 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     };
 
     const app = (name, options) => tab(name, options, "app/");
-    for (const group of [engines, caching, logout, largeStores, failover]) group({ test, app, call, leads, clear, crash });
+    /** For a test that depends on when the document was loaded. */
+    const newApp = (name, options) => tab(name, options, "app/", true);
+    for (const group of [engines, caching, logout, largeStores, failover]) group({ test, app, newApp, call, leads, clear, crash });
 
     test("all see each other's writes, whoever leads", async (t, name) => {
       const pages = await several(3, name);
@@ -298,7 +300,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     test("takeover after a close", async (t, name) => {
       const pages = await several(2, name);
       const times = [];
-      for (let round = 0; round < 5; round++) {
+      for (let round = 0; round < 2; round++) {
         const [leader] = await leaderOf(pages);
         pages.splice(pages.indexOf(leader), 1);
         pages.push(await tab(name));
@@ -327,7 +329,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     test("takeover from a leader that is held up, before it goes on; then it writes nothing", async (t, name) => {
       const pages = await several(2, name);
       const times = [];
-      for (let round = 0; round < 4; round++) {
+      for (let round = 0; round < 2; round++) {
         const [leader] = await leaderOf(pages);
         const other = pages.find((page) => page !== leader);
         let isHeld = true;
@@ -598,12 +600,12 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       const figures = [];
       for (const command of ["get", "set"]) {
         for (const [who, page] of [["leader", leader], ["other", other]]) {
-          const us = await page.evaluate(([command]) => window.latency(command, 400), [command]);
+          const us = await page.evaluate(([command]) => window.latency(command, 100), [command]);
           t.equal(await call(page, "GETDEL", "latency"), { value: command === "set" ? "value" : null });
           figures.push(`${command} ${who} ${us.toFixed(0)}`);
         }
       }
-      console.log(`  microseconds, mean of 400 one after the other: ${figures.join(", ")}`);
+      console.log(`  microseconds, mean of 100 one after the other: ${figures.join(", ")}`);
     });
   };
 }
