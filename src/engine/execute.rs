@@ -10,7 +10,7 @@ use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
 use super::session::ClientRef;
 use super::table::{Command, Run};
-use super::value_loading::load_values;
+use super::value_loading::load_and_admit;
 use super::{stored_values, Engine, Metrics, SessionId, Table};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
@@ -155,13 +155,8 @@ impl Engine {
         if self.expiry.may_defer() {
             self.remove_expired_for(db, command, args);
         }
-        if self.keyspace.stored.is_active() && load_values(self, db, command, args)? && command.needs.any {
-            // Admission did not know these values, nor the memory that they have taken.
-            let fits = match self.keyspace.is_repeated() {
-                true => self.check_replay_memory(id, command, args).is_ok(),
-                false => self.is_room_for(id, command, args),
-            };
-            fits.then_some(()).ok_or(Fault::NO_MEMORY)?;
+        if self.keyspace.stored.is_active() {
+            load_and_admit(self, (id, db), command, args)?;
         }
         match command.run {
             Run::Data(handler) => {

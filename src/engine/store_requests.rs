@@ -5,7 +5,7 @@
 //! memory for a write and unblocking the clients that wait for it.
 
 use super::memory::Eviction;
-use super::stored_values::delete_released;
+use super::stored_values::{catch_up, delete_released};
 use super::Engine;
 use crate::persist::{ReadResult, Replies, Write, WriteError};
 
@@ -16,6 +16,9 @@ impl Engine {
         // A script that runs in slices has made only some of its writes.
         if self.persist.quota.is_full() && !self.scripts.is_running() {
             self.make_room_in_store();
+        }
+        if self.keyspace.stored.is_active() && !self.scripts.is_running() && !self.effects.is_in_unit() {
+            catch_up(self);
         }
         if self.persist.needs_driving() && !self.scripts.is_running() {
             self.prepare_checkpoint();

@@ -123,6 +123,38 @@ pub(super) fn sweep(engine: &mut Engine) {
     if next_sweep(engine).is_none_or(|at| at > now) {
         return;
     }
+    step(engine);
+}
+
+/// Advances an overdue sweep with the writes to the store, because timers may not run while requests keep arriving.
+#[inline(never)]
+pub(super) fn catch_up(engine: &mut Engine) {
+    let Engine { keyspace, persist, loading, replication, .. } = engine;
+    let has_failed = loading.next_sweep > keyspace.now() + SWEEP_INTERVAL_MS;
+    if !keyspace.stored.is_sweep_overdue(persist.sizes().1) || has_failed {
+        return;
+    }
+    if persist.snapshots.is_running() {
+        return persist.finish_without_ticks();
+    }
+    if keyspace.tracker.has_other_cuts() || replication.is_loading_snapshot() || loading.is_active() {
+        return;
+    }
+    let last_id = keyspace.stored.ledger().map_or(0, |ledger| ledger.last_id);
+    if keyspace.stored.is_sweeping() {
+        step(engine);
+    } else if std::mem::replace(&mut loading.overdue_at_id, last_id) != last_id {
+        step(engine);
+        if let Some(reason) = engine.persist.snapshots.queued.take() {
+            engine.advance_snapshot(|persist, space| _ = persist.begin_snapshot(space, reason));
+            engine.persist.finish_without_ticks();
+        }
+    }
+}
+
+/// Runs the next step of a sweep, or queues the snapshot with which one begins.
+fn step(engine: &mut Engine) {
+    let now = engine.keyspace.now();
     let reason = if engine.persist.log.is_on() { Reason::Rewrite } else { Reason::Save };
     let result = if engine.keyspace.stored.is_sweeping() {
         engine.keyspace.sweep_some().map(|has_ended| {

@@ -3,7 +3,7 @@
 
 use super::memory::{offloader, Eviction};
 use super::table::Command;
-use super::Engine;
+use super::{Engine, SessionId};
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::reads_old_value;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
@@ -14,9 +14,6 @@ use crate::resp::{Args, Fault};
 
 /// Loading a value fails after this many shortages in a row without progress.
 const MAX_ATTEMPTS: usize = 3;
-
-/// Keys are evicted for values of up to this fraction of the memory limit.
-const EVICTION_SHARE: usize = 4;
 
 /// A write to values above this fraction makes the next checkpoint rewrite their chunks.
 const PINNED_SHARE: usize = 32;
@@ -128,8 +125,31 @@ pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args
     Ok(())
 }
 
-/// Loads the values that a command can access. Returns whether there were any to load.
+/// Loads the values of a command that is about to run, and checks again that there is memory for it.
 #[inline(never)]
+pub(super) fn load_and_admit(
+    engine: &mut Engine,
+    (id, db): (SessionId, usize),
+    command: Command,
+    args: Args,
+) -> Result<(), Fault> {
+    let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
+    let before = last_id(engine);
+    // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
+    let has_changed = load_values(engine, db, command, args)? || last_id(engine) != before;
+    if !has_changed || !command.needs.any || !engine.keyspace.replays && engine.is_room_for(id, command, args) {
+        return Ok(());
+    }
+    // A command that was accepted before need not leave memory for other clients.
+    let effects = args.size() + 16 * args.len();
+    let fits = engine.keyspace.is_repeated()
+        && engine.persist.is_room_in_log(effects)
+        && engine.replication.is_room_in_stream(effects)
+        && engine.check_replay_memory(id, command, args).is_ok();
+    fits.then_some(()).ok_or(Fault::NO_MEMORY)
+}
+
+/// Loads the values that a command can access. Returns whether there were any to load.
 pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args: Args) -> Result<bool, Unloadable> {
     let total = begin_use(&mut engine.keyspace, db, command.spec, args)?;
     // The estimate is up to an eighth too high.
@@ -142,7 +162,11 @@ pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args
     }
     // Nothing may be evicted for the first values if the last ones cannot fit.
     let limit = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-    let eviction = if total <= limit / EVICTION_SHARE { Eviction::SparingKeys(command, args) } else { Eviction::None };
+    let eviction = if total <= engine.memory.max_room_for_values() {
+        Eviction::SparingKeys(command, args)
+    } else {
+        Eviction::None
+    };
     let mut need = Need::default();
     need.spare = total / 9 * 8;
     if total > RESERVE

@@ -14,6 +14,7 @@ pub const NAME_COPIES: usize = 3;
 thread_local! {
     static LARGEST: Cell<usize> = const { Cell::new(0) };
     static LONGEST_NAME: Cell<usize> = const { Cell::new(0) };
+    static LARGEST_STORED: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Records that a collection stores an element of this size.
@@ -31,6 +32,16 @@ pub fn note_name(length: usize) {
         LONGEST_NAME.set(LONGEST_NAME.get().max(length));
         note_element(length.saturating_mul(NAME_COPIES));
     }
+}
+
+/// Records that a value in the store takes this much memory when it is loaded.
+pub fn note_stored(bytes: usize) {
+    LARGEST_STORED.set(LARGEST_STORED.get().max(bytes));
+}
+
+/// The most that [`note_stored`] has recorded.
+pub fn largest_stored() -> usize {
+    LARGEST_STORED.get()
 }
 
 /// An upper bound on the length of any key's name, or 0 if all names are short.

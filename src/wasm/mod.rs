@@ -29,7 +29,6 @@ mod spill;
 mod storage;
 #[cfg(feature = "fast-paths")]
 mod text;
-#[cfg(feature = "on-demand")]
 mod values;
 
 use crate::catalog::numbers::tick;

@@ -3,7 +3,7 @@
 
 use super::Door;
 use crate::catalog::numbers::value_operation as operation;
-use crate::keyspace::ValueStore;
+use crate::keyspace::{ValueStore, STORES_VALUES};
 use js_sys::{Function, Uint8Array};
 use wasm_bindgen::prelude::*;
 
@@ -58,11 +58,16 @@ impl ValueStore for HostValues {
 impl Door {
     /// Provides the store for `maxstorage`, before recovery begins.
     pub fn set_value_store(&mut self, values: Function) {
-        self.inner.engine.keyspace.stored.attach(Box::new(HostValues(values)));
+        if STORES_VALUES {
+            self.inner.engine.keyspace.stored.attach(Box::new(HostValues(values)));
+        }
     }
 
     /// Must follow `end_recovery`. Throws if the stored values and `maxstorage` do not go together.
     pub fn open_stored_values(&mut self) -> Result<(), JsError> {
+        if !STORES_VALUES {
+            return Ok(());
+        }
         crate::engine::open_stored_values(&mut self.inner.engine).map_err(|reason| JsError::new(&reason))
     }
 }

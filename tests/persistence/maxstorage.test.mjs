@@ -164,14 +164,45 @@ test("a command whose values do not fit returns OOM and evicts nothing", () => {
   checkAll(place.db);
 });
 
-test("one value that takes most of the memory moves out and comes back", () => {
-  const place = new Place({ memoryLimit: 32 * MB });
-  let db = place.wake();
-  const build = (key) => range(200).forEach((n) => db.rpush(key, ...range(100).map((at) => text(n + at, 1_000))));
-  ["a", "b"].forEach(build);
-  for (const key of ["a", "b", "a"]) db.rpush(key, "more");
-  db = place.wake();
-  assert.deepEqual([db.llen("a"), db.llen("b"), db.lindex("a", 101)], [20_002, 20_001, text(2, 1_000)]);
+test("a large value stays readable when keys fill memory, whether it is stored or too large for that", () => {
+  for (const [length, isStored] of [
+    [2_200, true],
+    [4_000, false],
+  ]) {
+    const place = new Place({ config: { ...DEBUG, maxstorage: "1gb" } });
+    let db = place.wake();
+    range(length).forEach((index) => db.rpush("queue", text(index, 1_000)));
+    db.call("DEBUG", "UNLOAD-VALUES");
+    assert.equal(place.size > 0, isStored);
+    db = place.wake();
+    assert.throws(() => range(1e5).forEach((index) => db.set(`small:${index}`, text(index, 900))), /OOM/);
+    assert.equal(db.lpop("queue"), text(0, 1_000));
+    assert.equal(place.wake().llen("queue"), length - 1);
+  }
+});
+
+test("a value that is too large for maxstorage or maxmemory stays in memory", () => {
+  for (const config of [{ maxstorage: "400kb", "maxmemory-policy": "allkeys-lru" }, { maxmemory: "2mb" }]) {
+    const place = new Place({ config });
+    const db = place.wake();
+    db.set("small", text(0));
+    assert.equal(place.counted(() => db.set("large", text(1, 1.1 * MB))).put, 0);
+    assert.equal(db.dbsize(), 2);
+  }
+});
+
+test("old copies of values are deleted even if no timer runs", () => {
+  const place = new Place({ config: { maxstorage: "1gb" } });
+  const db = place.wake();
+  range(8).forEach((index) => db.set(`key:${index}`, text(index, MB / 2)));
+  let peak = 0;
+  for (const index of range(120)) {
+    db.append(`key:${index % 8}`, "!");
+    db.call("DEBUG", "UNLOAD-VALUES");
+    peak = Math.max(peak, place.size);
+  }
+  assert.ok(place.calls.put > 60 && peak < 16 * MB, `${place.calls.put} values were stored, in up to ${peak} bytes`);
+  assert.ok(place.wake().get("key:0") === text(0, MB / 2) + "!".repeat(15));
   checkNoLeak(place);
 });
 
@@ -193,13 +224,13 @@ test("small keys that fill maxmemory displace all values before any key is evict
   assert.equal(place.info("stored_values_cached_bytes"), 0);
 });
 
-test("a value of a sixteenth of the memory limit stays readable when keys fill the rest", () => {
+test("a stored string stays readable when keys fill memory", () => {
   const place = new Place({ config: { maxstorage: "1gb" } });
   const db = place.wake();
-  db.set("large", text(0, MB / 2));
+  db.set("large", text(0, MB));
   assert.throws(() => range(1e6).forEach((index) => db.set(`small:${index}`, text(index, 500))), /OOM/);
   assert.equal(place.info("stored_values_cached_bytes"), 0);
-  assert.ok(db.get("large") === text(0, MB / 2));
+  assert.ok(db.get("large") === text(0, MB));
 });
 
 test("a cached string is overwritten by one of the same length", () => {
@@ -324,6 +355,7 @@ test("it is refused without a store for values, and the slim build refuses its s
   db.set("a", text(1));
   await db.close();
   await assert.rejects(openSlim({ storage }), /maxstorage, which require the full build/);
+  await (await openSlim({ storage: memory() })).close();
 });
 
 test("a client cannot restore a reference", () => {

@@ -103,11 +103,10 @@ export function provideValues(door: Door, store: ValueStore | undefined): void {
       return messageOf(error);
     }
   };
-  // The slim build lacks this export.
-  door.rarely((engine) => (engine as Partial<typeof engine>).set_value_store?.(call));
+  door.rarely((engine) => engine.set_value_store(call));
 }
 
 /** Ends a recovery. Throws if the store's values and `maxstorage` do not go together. */
 export function openValues(door: Door): void {
-  door.rarely((engine) => (engine as Partial<typeof engine>).open_stored_values?.());
+  door.rarely((engine) => engine.open_stored_values());
 }

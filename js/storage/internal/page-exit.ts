@@ -24,7 +24,7 @@ export function busyWait(ms: number): void {
  * run, so this adds a listener that only waits to be terminated. Call it before adding other `pagehide` listeners.
  */
 export function absorbShutdownInterrupt(signal: AbortSignal): void {
-  if (!navigator.userAgent.includes("Firefox/")) return;
+  if (!globalThis.navigator?.userAgent?.includes("Firefox/")) return;
   const isNavigating = watchSameOriginNavigations(signal);
   const wait = (event: PageTransitionEvent): void => {
     if (event.persisted || !event.isTrusted || event === absorbedIn || isNavigating()) return;

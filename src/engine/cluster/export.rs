@@ -40,7 +40,7 @@ use crate::cluster::{flag, SlotMap, ME};
 use crate::engine::memory::{offloader, Eviction};
 use crate::engine::value_loading::load_value;
 use crate::engine::{Engine, Scripts, Sessions};
-use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
+use crate::keyspace::{Entry, ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
 
@@ -304,9 +304,12 @@ impl Engine {
                 Some(Next::Rest(key)) => Ok(key),
                 Some(Next::NoMemory(needed)) => Err(needed),
             };
-            if let Some(key) = key.as_ref().ok().filter(|_| self.keyspace.stored.is_active()) {
+            let is_unloaded = |key: &[u8]| self.keyspace.find(0, key).is_some_and(Entry::is_unloaded);
+            if let Some(key) = key.as_ref().ok().filter(|key| self.keyspace.stored.is_active() && is_unloaded(key)) {
                 offloader(self).make_room(0);
-                match load_value(self, self.keyspace.handle(0, key), true, Eviction::None) {
+                // A value that takes several batches must outlast the commands between them.
+                let is_bulk = self.cluster.handover.exports[index].cursor.is_none();
+                match load_value(self, self.keyspace.handle(0, key), is_bulk, Eviction::None) {
                     Ok(()) => {}
                     Err(_) if out.len() > start => break,
                     Err(unloadable) => return Err(unloadable.into()),

@@ -24,7 +24,7 @@ pub(super) fn check_limit(engine: &Engine, bytes: i64) -> Result<(), &'static st
 pub(super) fn set_limit(engine: &mut Engine, bytes: u64) {
     if crate::keyspace::STORES_VALUES && bytes != engine.keyspace.stored.limit() {
         engine.keyspace.stored.set_limit(bytes);
-        engine.memory.stores_values = bytes > 0;
+        engine.memory.storage_limit = bytes;
         engine.keyspace.note_all_written();
         // A full browser store is cleared to make room, which would lose the values.
         engine.persist.quota.set_enabled(false);

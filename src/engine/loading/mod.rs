@@ -49,6 +49,8 @@ pub struct Loading {
     expiry_retry_at: i64,
     /// No sweep of the stored values begins before this time.
     pub(super) next_sweep: i64,
+    /// The last value's ID when an overdue sweep began. One that fails is not repeated before another value is stored.
+    pub(super) overdue_at_id: u64,
     /// The value that is being read from the store, while the heap is compacted for it.
     pub(super) decoder: Decoder,
 }

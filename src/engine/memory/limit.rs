@@ -95,8 +95,8 @@ pub struct Memory {
     over_before: i64,
     /// Whether there is a store, from which the data must later be loaded within the same memory limit.
     pub(in crate::engine) has_store: bool,
-    /// `maxstorage` is set.
-    pub(in crate::engine) stores_values: bool,
+    /// `maxstorage`, or 0.
+    pub(in crate::engine) storage_limit: u64,
     /// The settings have allowed long compact encodings at some time, so such values may exist.
     pub(super) has_long_forms: bool,
     /// The heap that holds the data, and the counters of its compaction.
@@ -163,7 +163,7 @@ impl Default for Memory {
             over_since: None,
             over_before: 0,
             has_store: false,
-            stores_values: false,
+            storage_limit: 0,
             has_long_forms: false,
             ground: None,
             spill: None,

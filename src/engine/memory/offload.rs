@@ -9,13 +9,16 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::LOG;
 use crate::engine::{Config, EffectStream, Engine, Table};
 use crate::keyspace::{Entry, Keyspace, Reference, Words};
-use crate::memory::{copy_sparing, push_sparing, UNCHECKED};
+use crate::memory::{copy_sparing, largest_stored, push_sparing, UNCHECKED};
 use crate::persist::Persistence;
 use crate::rdb::{reference_payload, store_value, StoredError};
 use crate::resp::Args;
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
 const CACHE_SHARE: usize = 4;
+
+/// Values above this fraction of the memory limit stay resident, because there might be no room to load them again.
+const LARGEST_SHARE: usize = 3;
 
 /// A resident value is cold after this many seconds without use. Moving it out earlier could write it again and again.
 const COLD_SECONDS: u32 = 10;
@@ -56,6 +59,42 @@ impl Memory {
         half.min(if self.limit > 0 { self.limit / 16 * 15 } else { usize::MAX })
     }
 
+    /// The size of the largest value that may be moved out.
+    fn max_stored(&self) -> usize {
+        self.usage().map_or(usize::MAX, |usage| usage.limit / LARGEST_SHARE)
+    }
+
+    /// The most memory that writes leave free for stored values. Their sizes are rounded up by as much as an eighth.
+    pub(in crate::engine) fn max_room_for_values(&self) -> usize {
+        self.max_stored().saturating_add(self.max_stored() / 8)
+    }
+
+    /// The memory that writes leave free, so that every stored value can still be loaded.
+    pub(super) fn room_for_values(&self) -> usize {
+        let largest = if crate::keyspace::STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
+        largest.min(self.max_room_for_values())
+    }
+
+    /// The database and name of a key for [`Keyspace::cold_resident`].
+    fn coldest(
+        &self,
+        space: &mut Keyspace,
+        max_visits: usize,
+        accepts: &dyn Fn(&Entry, u32) -> bool,
+    ) -> Option<(usize, Vec<u8>)> {
+        let key = space.cold_resident(max_visits, &|entry, idle| accepts(entry, idle) && self.may_store(entry))?;
+        let entry = space.entry_of(key, |entry| entry.reference().is_none() && entry.is_storable())?;
+        Some((key.db(), copy_sparing(entry.key())?))
+    }
+
+    /// Whether neither the name nor the value is too large for the value to be moved out.
+    fn may_store(&self, entry: &Entry) -> bool {
+        let bytes = entry.value_bytes(64);
+        // A value near `maxmemory` would be written again after each use, and one above `maxstorage` would evict every key.
+        let fits_limits = (self.limit == 0 || bytes <= self.limit / 2) && bytes as u64 <= self.storage_limit;
+        entry.key().len() <= MAX_KEY && bytes <= self.max_stored() && fits_limits
+    }
+
     /// Whether values should be moved out of memory.
     pub(in crate::engine) fn is_over_budget(&self) -> bool {
         self.data_bytes() > self.budget()
@@ -71,7 +110,7 @@ impl Memory {
             if owner.drop_cached() {
                 continue;
             }
-            let found = (owner.stored.limit() > 0).then(|| coldest(staged, usize::MAX, &|_, _| true)).flatten();
+            let found = (owner.stored.limit() > 0).then(|| self.coldest(staged, usize::MAX, &|_, _| true)).flatten();
             let Some((db, key)) = found else { break };
             let reference = write_value(owner, Some(staged), db, &key)?;
             // No key of the current keyspace refers to it.
@@ -98,13 +137,6 @@ fn write_value(
         owner.stored.request_sweep();
     }
     result
-}
-
-/// The database and name of a key for [`Keyspace::cold_resident`].
-fn coldest(space: &mut Keyspace, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> Option<(usize, Vec<u8>)> {
-    let key = space.cold_resident(max_visits, &|entry, idle| entry.key().len() <= MAX_KEY && accepts(entry, idle))?;
-    let entry = space.entry_of(key, |entry| entry.reference().is_none() && entry.is_storable())?;
-    Some((key.db(), copy_sparing(entry.key())?))
 }
 
 impl Offloader<'_> {
@@ -160,7 +192,7 @@ impl Offloader<'_> {
         for db in 0..self.keyspace.databases() {
             let can_store =
                 |entry: &&Entry| entry.reference().is_none() && !entry.value().is_timed() && entry.encoding() != "int";
-            let keys = self.keyspace.database(db).iter().filter(can_store).filter(|entry| entry.key().len() <= MAX_KEY);
+            let keys = self.keyspace.database(db).iter().filter(can_store).filter(|entry| self.memory.may_store(entry));
             let mut names = Vec::new();
             _ = keys.map(Entry::key).try_for_each(|key| push_sparing(&mut names, copy_sparing(key)?));
             names.iter().for_each(|key| _ = self.may_move_out() && self.move_out(db, key));
@@ -169,7 +201,7 @@ impl Offloader<'_> {
     }
 
     fn move_out_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
-        let found = self.may_move_out().then(|| coldest(self.keyspace, max_visits, accepts)).flatten();
+        let found = self.may_move_out().then(|| self.memory.coldest(self.keyspace, max_visits, accepts)).flatten();
         found.is_some_and(|(db, key)| self.move_out(db, &key))
     }
 
@@ -234,9 +266,9 @@ impl Offloader<'_> {
             return false;
         }
         spec.visit_keys(args, &mut |index, usage| {
-            let entry = args.get(index).filter(|key| key.len() <= MAX_KEY).and_then(|key| self.keyspace.find(db, key));
+            let entry = args.get(index).and_then(|key| self.keyspace.find(db, key));
             is_possible &= usage.starts_with("OW") || spec.is_marked(marks::SETS_STRING);
-            is_possible &= entry.is_some_and(Entry::is_storable);
+            is_possible &= entry.is_some_and(|entry| entry.is_storable() && self.memory.may_store(entry));
             count += 1;
         });
         is_possible && count > 0 && self.keyspace.changes.dirty == count

@@ -32,9 +32,6 @@ const GARBAGE_BATCH: usize = 1000;
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
 
-/// With `maxstorage`, writes also leave this fraction of the limit free.
-const VALUE_SHARE: usize = 8;
-
 /// The smallest memory limit, most of which the engine itself takes.
 const MIN_LIMIT: usize = 1 << 20;
 
@@ -105,8 +102,8 @@ impl Memory {
         // Loading a store takes buffers of the same size at any limit.
         let for_loading = if self.has_store { RESERVE.min(usage.limit.saturating_sub(MIN_LIMIT) / 4) } else { 0 };
         let base = base.max(for_loading);
-        // Stored values must stay readable when keys fill memory. A large write makes its own room, by being moved out.
-        let for_values = if self.stores_values { (usage.limit / VALUE_SHARE).saturating_sub(need.stored) } else { 0 };
+        // A large write makes room for stored values itself, by being moved out.
+        let for_values = self.room_for_values().saturating_sub(need.stored);
         let share = if need.halves_margin { base / 2 } else { base + for_values };
         share + if largest > base / 4 { largest + largest / 8 } else { 0 }
     }

@@ -14,6 +14,9 @@ use crate::memory::{push_sparing, room_for, Mover, Relocate};
 /// A sweep is due when the orphans have this fraction of the size of the live values.
 const ORPHAN_SHARE: u64 = 8;
 
+/// A sweep is overdue when the orphans have twice the size that makes it due, and this many bytes more.
+const OVERDUE_BYTES: u64 = 8 << 20;
+
 /// The most values that one step of a sweep deletes.
 const DELETIONS: usize = 128;
 
@@ -108,6 +111,12 @@ impl StoredValues {
                     || is_unused
                     || ledger.orphaned > (ledger.live / ORPHAN_SHARE).max(snapshot_bytes / 2)
             })
+    }
+
+    /// Whether there are so many orphans that a sweep should not wait for timers.
+    pub fn is_sweep_overdue(&self, snapshot_bytes: u64) -> bool {
+        let limit = |ledger: super::Ledger| (2 * ledger.live / ORPHAN_SHARE).max(snapshot_bytes) + OVERDUE_BYTES;
+        self.ledger().is_some_and(|ledger| ledger.orphaned > limit(ledger))
     }
 
     /// Whether a sweep has values to look at or to delete.

@@ -55,14 +55,20 @@ impl Reference {
         let kind = TYPE_NAMES.iter().position(|&name| name == value.type_name()).unwrap_or(0) as u8;
         let is_compact = matches!(value.encoding(), "listpack" | "intset" | "embstr");
         bytes[9..].copy_from_slice(&[rdb_type, class.min(255) as u8, kind | if is_compact { COMPACT } else { 0 }]);
-        Reference(bytes)
+        Reference(bytes).noted()
     }
 
     /// Reads the result of [`Reference::encode`].
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let reference = Reference(bytes.try_into().ok()?);
         let is_valid = reference.0[11] & TYPE <= Type::Json as u8 && reference.encode() == reference.0;
-        is_valid.then_some(reference)
+        is_valid.then(|| reference.noted())
+    }
+
+    /// Makes writes leave room for loading the value. A string also needs room for its reply.
+    fn noted(self) -> Self {
+        crate::memory::note_stored(self.memory().saturating_mul(if self.is(Type::String) { 2 } else { 1 }));
+        self
     }
 
     /// The bytes for a snapshot or the log.

@@ -89,6 +89,11 @@ impl Persistence {
         is_awaited || pace.debt > 0 || pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
     }
 
+    /// Makes the running snapshot advance with each write to the store.
+    pub(crate) fn finish_without_ticks(&mut self) {
+        self.snapshots.pace.at_once |= self.snapshots.is_encoding();
+    }
+
     /// Whether [`Persistence::drive`] has anything to do.
     #[inline]
     pub(crate) fn needs_driving(&self) -> bool {

@@ -96,7 +96,7 @@ impl Snapshotter {
     }
 
     #[inline(always)]
-    pub(super) fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.running.is_some()
     }
 
