@@ -81,7 +81,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       return view.writing(shard, super.send(shard, commands, atomic, binary));
     const sync = this.#sync;
     const isTokenTooRecent = sync !== undefined && sync.maxAge < Math.min(replicas.maxStale, MIN_SYNCED_AGE_MS);
-    if (atomic || this.#hasState || isTokenTooRecent || view.isAhead(shard))
+    if (atomic || this.#hasState || isTokenTooRecent || view.isAhead(shard) || view.isUnreplicated(shard))
       return super.send(shard, commands, atomic, binary);
     const replica =
       this.#replicas.get(shard) ??

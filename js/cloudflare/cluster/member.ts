@@ -399,7 +399,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       return this.#ran(found.replies, found.table, run.epoch);
     }
     const { replies, table } = (await this.#stubOf(index).cacheletCluster(caller, "run", index, run)) as Ran;
-    return { replies, ...(table ? { table } : {}), isPassedOn: true };
+    const { isRefused } = this.#replica;
+    return { replies, ...(table ? { table } : {}), isPassedOn: true, ...(isRefused ? { isUnreplicated: true } : {}) };
   }
 
   async update(index: number, region: Region, position: Position): Promise<Update> {

@@ -56,6 +56,8 @@ export interface Ran {
   readonly table?: SlotTable;
   /** Set if a replica forwarded the read to its shard. */
   readonly isPassedOn?: true;
+  /** Set if that shard refuses to be copied, so the caller should read from it directly. */
+  readonly isUnreplicated?: true;
 }
 
 /** A shard's statistics. */

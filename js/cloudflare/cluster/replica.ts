@@ -7,9 +7,13 @@
 // so clocks are never compared.
 //
 // The same rule hides a large key that has only partly arrived: until it is complete, reads go to the shard.
+//
+// A shard with `maxstorage` can hold more than a replica's memory, so it refuses to be copied. The replica then tells its
+// clients to read from the shard directly.
 import type { Instance } from "../../database/instance.js";
 import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
+import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
@@ -44,8 +48,12 @@ const MAX_RETRY_MS = 60_000;
 /** The maximum number of batches in one catch-up. They hold twice as much data as an isolate can. */
 const MAX_BATCHES = 256;
 
+/** The reason in a shard's refusal. It is an error, because replicas of earlier releases then back off too. */
+const REFUSAL = "read replicas do not support maxstorage";
+
 /** The shard's side of replication: one export per region. */
 export class Feeds {
+  readonly #instance: Instance;
   readonly #slots: Slots;
   readonly #feeds = new Map<
     Region,
@@ -53,14 +61,21 @@ export class Feeds {
   >();
 
   constructor(instance: Instance) {
+    this.#instance = instance;
     this.#slots = new Slots(instance);
   }
 
   /**
    * Returns the batch after a position. Starts a new export if the position is unknown or the shard's slots have
-   * changed.
+   * changed. Throws if the shard has `maxstorage`.
    */
   next(region: Region, { source, batches }: Position, table: SlotTable, index: number): Update {
+    // CONFIG SET can turn it on while exports are running.
+    if (Number(this.#instance.door.rarely((engine) => engine.parameter("maxstorage"))) > 0) {
+      for (const { keys } of this.#feeds.values()) keys.end();
+      this.#feeds.clear();
+      throw new ReplyError(`ERR ${REFUSAL}`);
+    }
     const ranges = rangesOf(table, index);
     let feed = this.#feeds.get(region);
     if (feed?.source !== source || feed.batches !== batches || feed.ranges !== String(ranges)) {
@@ -108,6 +123,7 @@ export class ReadReplica {
   #isPulling = false;
   #failures = 0;
   #retryAt = 0;
+  #isRefused = false;
 
   /** @param instance an engine without storage, which evicts nothing */
   constructor(instance: Instance, cluster: string, index: number, pull: (position: Position) => Promise<Update>) {
@@ -115,6 +131,11 @@ export class ReadReplica {
     this.#slots = new EngineSlots(instance, cluster, () => {});
     this.#index = index;
     this.#pull = pull;
+  }
+
+  /** Whether the shard has refused the latest pull, because it has `maxstorage`. */
+  get isRefused(): boolean {
+    return this.#isRefused;
   }
 
   /**
@@ -150,12 +171,24 @@ export class ReadReplica {
     this.#isPulling = true;
     // This runs in the background. If it fails, reads go to the shard, whose errors reach their callers.
     const isWhole = await this.#pullAll().catch((error: unknown) => {
-      warnOnce(`the read replica of shard ${this.#index} cannot catch up, so reads go to the shard: ${String(error)}`);
+      const reason = String(error);
+      if (reason.includes(REFUSAL)) this.#discard();
+      else warnOnce(`the read replica of shard ${this.#index} cannot catch up, so reads go to the shard: ${reason}`);
       return false;
     });
     this.#isPulling = false;
     if (isWhole) this.#failures = 0;
+    else if (this.#isRefused) this.#retryAt = Date.now() + MAX_RETRY_MS;
     else this.#retryAt = Date.now() + Math.min(MIN_RETRY_MS * 2 ** this.#failures++, MAX_RETRY_MS);
+  }
+
+  /** Frees the copy after the shard has refused a pull. */
+  #discard(): void {
+    warnOnce(`${REFUSAL}, so reads go to the shards. Remove the readFrom option from cluster()`);
+    this.#isRefused = true;
+    this.#snapshot = undefined;
+    this.#position = START;
+    this.#run([["FLUSHALL", "SYNC"]]);
   }
 
   async #pullAll(): Promise<boolean> {
@@ -164,6 +197,7 @@ export class ReadReplica {
     for (let round = 0; round < MAX_BATCHES && !progress.isStalled; round++) {
       const at = Date.now();
       const { bytes, isWhole, left, table, source, batches } = await this.#pull(this.#position);
+      this.#isRefused = false;
       const isOtherTable = this.#snapshot?.table.epoch !== table.epoch;
       this.#snapshot = undefined;
       // If this batch fails partway, the copy starts again.

@@ -36,6 +36,9 @@ export interface Replicas {
   readonly maxStale: number;
 }
 
+/** How long an isolate bypasses the replica of a shard that refuses to be copied. */
+const BYPASS_MS = 60_000;
+
 /** The slot table that this isolate has cached for a cluster. */
 class Known {
   table!: SlotTable;
@@ -48,6 +51,8 @@ class Known {
   layout = 0;
   /** Rises when the table is replaced by one that is not newer. */
   rewinds = 0;
+  /** By shard, the time until which reads bypass its replicas. */
+  readonly bypassUntil = new Map<number, number>();
   readonly #initialRuns: string;
 
   /** @param shards the assumed initial number of shards. The first reply brings the real table */
@@ -150,6 +155,11 @@ export class View {
   isAhead(shard: number): boolean {
     const writes = this.#writes.get(shard);
     return writes !== undefined && (writes.open > 0 || Date.now() <= writes.until);
+  }
+
+  /** Whether a shard has recently refused to be copied, so that its replica would only forward reads. */
+  isUnreplicated(shard: number): boolean {
+    return Date.now() < (this.known.bypassUntil.get(shard) ?? 0);
   }
 
   /** Calls the map. */
@@ -285,8 +295,9 @@ class ShardStub implements VersionedStub {
     const result = await (replicas
       ? this.#stub.cacheletCluster(cluster, "read", this.#index, run, replicas.region, replicas.maxStale)
       : this.#stub.cacheletCluster(cluster, "run", this.#index, run, true));
-    const { replies, table, isPassedOn } = isRan(result) ? result : ({ replies: result } as Ran);
+    const { replies, table, isPassedOn, isUnreplicated } = isRan(result) ? result : ({ replies: result } as Ran);
     if (isPassedOn) cost.requests++;
+    if (isUnreplicated) known.bypassUntil.set(this.#index, Date.now() + BYPASS_MS);
     known.learn(table, assumed);
     this.#tables.set(commands, table ?? assumed);
     return replies;
