@@ -18,6 +18,8 @@ export class Waiter extends DurableObject {
 }
 
 export class Cache extends CacheletObject {
+  config = { "enable-debug-command": "yes" };
+
   get #fault() {
     return faults.get(String(this.ctx.id));
   }
@@ -72,6 +74,7 @@ export function controlObjects(namespace, names) {
   const each = (action) => Promise.all(names.map((name) => action(namespace.getByName(name))));
   return {
     each,
+    onEachEngine: (...args) => each((stub) => stub.admin(...args)),
     setFault(fault) {
       for (const name of names) faults.set(String(namespace.idFromName(name)), fault);
       return fault;

@@ -6,7 +6,7 @@
 //   capabilities    What it offers to scenarios that have `requires`.
 //   open(context)   Starts a database for one scenario. Returns `client`, which is under test; `peer(...args)`, which
 //                   runs a command without that client; and whatever the injections need. It passes its clean-up
-//                   steps to `context.defer()`.
+//                   steps to `context.defer()`. `context.requires` is the capability that the scenario needs.
 //   events          For each event, its injections by name. An injection is one way to cause the event.
 //
 // An injection has `run(deployment, request, command)`. It causes the event, calls `request()` before, during or after
@@ -62,7 +62,7 @@ export function runBatch(fixture, { event, injection: injectionName, scenarios }
         const defer = (cleanUp) => cleanUps.unshift(cleanUp);
         const deployment = await withDeadline(
           () => "opening hangs",
-          fixture.open({ event, injection, together, defer }),
+          fixture.open({ event, injection, requires: scenario.requires, together, defer }),
         );
         const allowed = expectation(fixture.name, scenario.feature, event).errors;
         const context = contextOf(deployment, injection, allowed, errors);
@@ -118,6 +118,8 @@ function contextOf(deployment, injection, allowed, errors) {
     eventually,
     accept,
     countSent: deployment.countSent,
+    /** With the capability "maxstorage": runs a command on each engine, and returns the replies. */
+    onEachEngine: deployment.onEachEngine,
     hasLocalSubscriptions: deployment.hasLocalSubscriptions ?? false,
     /** A key in the hash slot that the event affects. */
     key: (name) => `{${tag}}${name}`,

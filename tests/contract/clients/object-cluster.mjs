@@ -27,7 +27,7 @@ const reshard = (from, to, isConcurrent) => ({
 
 export default {
   name: "object-cluster",
-  capabilities: [],
+  capabilities: ["maxstorage"],
   events: {
     ...OBJECT_EVENTS,
     reshard: {

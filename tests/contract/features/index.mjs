@@ -8,3 +8,4 @@ import "./hono.mjs";
 import "./adapters.mjs";
 import "./recipes.mjs";
 import "./rdb.mjs";
+import "./maxstorage.mjs";
