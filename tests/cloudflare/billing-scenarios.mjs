@@ -25,6 +25,10 @@ export class Lru extends Metered {
   }
 }
 
+export class Stored extends Metered {
+  config = { maxstorage: "1gb" };
+}
+
 export class Configured extends Metered {
   config = { timeout: 300, "notify-keyspace-events": "Ex" };
 }
@@ -45,6 +49,8 @@ const scenarios = {
     const db = cacheletClient(env.Lru, name);
     await (round === 0 ? db.set("key", "x") : db.get("key"));
   },
+  "Overwriting a 20 KB value with `maxstorage`": ({ env, name, round }) =>
+    cacheletClient(env.Stored, name).set("key", String(round).repeat(20_000)),
   "Changing a parameter or a user": ({ db, round }) => db.call("CONFIG", "SET", "hz", 11 + round),
   "`transaction()` with `WATCH`": ({ db }) => db.transaction("key", (_, multi) => multi.incr("key")),
   "A blocking command, and the write that ends it": ({ db }) =>

@@ -28,7 +28,7 @@ const bounds = new Map(
   }),
 );
 
-const { act, connect } = await startMeteredWorker("billing-scenarios.mjs", ["Metered", "Lru", "Configured"]);
+const { act, connect } = await startMeteredWorker("billing-scenarios.mjs", ["Metered", "Lru", "Stored", "Configured"]);
 const names = await act("names", "");
 const uses = new Map(names.map((name) => [name, []]));
 
