@@ -117,7 +117,8 @@ export default handlerFor({
   async expire(env, name) {
     const db = cacheletClient(env.Small, name);
     await fill(db, 40, { ex: 3_600 });
-    await inBatches(5, (index) => db.persist(keyOf(index)));
+    // These overwrite values that are still in memory.
+    await fill(db, 5);
     await restart(env.Small, name);
     takeUsage();
     await checkQuiet(env);
