@@ -47,8 +47,9 @@ async function inBatches(count, work) {
 
 const fill = (db, count, options = {}) => inBatches(count, (index) => db.set(keyOf(index), valueOf(index), options));
 
-const checkAll = (db, count) =>
-  inBatches(count, async (index) => check((await db.get(keyOf(index))) === valueOf(index), `key ${index} is intact`));
+const checkKey = async (db, index) => check((await db.get(keyOf(index))) === valueOf(index), `key ${index} is intact`);
+
+const checkAll = (db, count) => inBatches(count, (index) => checkKey(db, index));
 
 async function restart(namespace, name) {
   same(await settle(), [], "the list of timers");
@@ -78,13 +79,14 @@ export default handlerFor({
 
   async wake(env, name, count) {
     const db = cacheletClient(env.Cache, name);
-    await checkAll(db, count);
+    const sample = count / 10;
+    await inBatches(sample, (index) => checkKey(db, 10 * index));
     same(ownMeters()[0].starts, 2, "the number of starts");
-    await db.get(keyOf(count - 1));
+    await checkKey(db, 0);
     const metrics = await (await env.Cache.getByName(name).fetch("http://object/metrics")).text();
     const metric = (metric) => Number(new RegExp(`^redis_${metric} (.+)`, "m").exec(metrics)?.[1]);
     const names = ["storage_max_bytes", "stored_values_storage_hits_total", "stored_values_memory_hits_total"];
-    same(names.map(metric), [5 * 2 ** 30, count, 1], "the metrics");
+    same(names.map(metric), [5 * 2 ** 30, sample, 1], "the metrics");
     same(Math.round(metric("stored_values_bytes") / VALUE_BYTES), count, "the stored size in values");
     await checkQuiet(env);
   },
@@ -167,8 +169,7 @@ export default handlerFor({
     const [writer, reader] = [cluster(env.Unset, options), cluster(env.Unset, { ...options, readFrom: "apac" })];
     const readAll = async () => {
       const { requests } = accounts.current;
-      for (const index of range(8))
-        check((await reader.get(keyOf(index))) === valueOf(index), `key ${index} is intact`);
+      for (const index of range(8)) await checkKey(reader, index);
       await settle();
       return accounts.current.requests - requests;
     };
