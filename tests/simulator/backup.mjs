@@ -5,10 +5,15 @@ import { DATABASES } from "./data.mjs";
 import { EngineConnection } from "./wire.mjs";
 
 const { importRdb } = await built("redis-files/index.js");
+const { memory } = await built("storage/memory.js");
 
 /** The contents of the RDB file `chunks`, loaded within `memoryLimit` unless that is 0. */
-export async function contentsOfBackup(simulation, chunks, { memoryLimit = 0, ...options }) {
-  const db = await simulation.open({ databases: DATABASES, ...(memoryLimit > 0 && { memoryLimit }) });
+export async function contentsOfBackup(simulation, chunks, { memoryLimit = 0, hasMaxstorage, ...options }) {
+  const db = await simulation.open({
+    databases: DATABASES,
+    ...(memoryLimit > 0 && { memoryLimit }),
+    ...(hasMaxstorage && { storage: memory(), config: { maxstorage: "1gb" } }),
+  });
   await importRdb(db, chunks);
   const contents = await contentsOf(new EngineConnection(db), options);
   db.instance.close();

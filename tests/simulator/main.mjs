@@ -7,6 +7,7 @@
 //
 //   --shrink SECONDS   the time for shrinking each failure
 //   --kind TEXT        report only failures whose kind contains this text
+//   --maxstorage       enable `maxstorage` for every seed, which changes its plan
 //   --verbose          print the settings and the duration of each seed
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +18,9 @@ import { Supervisor } from "./supervisor.mjs";
 
 const NUMBERS = ["seed", "first", "count", "minutes", "shrink"];
 const strings = [...NUMBERS, "kind", "plan"].map((name) => [name, { type: "string" }]);
-const { values } = parseArgs({ options: { ...Object.fromEntries(strings), verbose: { type: "boolean" } } });
+const { values } = parseArgs({
+  options: { ...Object.fromEntries(strings), verbose: { type: "boolean" }, maxstorage: { type: "boolean" } },
+});
 for (const name of NUMBERS)
   if (name in values && !(Number(values[name]) >= 0)) throw new RangeError(`--${name} must be a number`);
 
@@ -41,7 +44,7 @@ const totals = {};
 let seed = first;
 try {
   for (; seed < first + count && performance.now() < deadline; seed++) {
-    const plan = saved ?? (await supervisor.plan(seed));
+    const plan = saved ?? (await supervisor.plan(seed, values.maxstorage));
     const started = performance.now();
     const { failures, statistics } = await supervisor.run(plan);
     if (values.verbose)

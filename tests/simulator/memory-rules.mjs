@@ -40,6 +40,12 @@ const SCRIPT_BYTES_PER_ELEMENT = 112;
 /** Buffers and the simulator's own commands, which count toward `maxmemory`. */
 const MAXMEMORY_SLACK = 192 << 10;
 
+/** With `maxstorage`, a key of this size has a value that is large enough to be stored. */
+export const MAX_RESIDENT_BYTES = 2048;
+
+/** After the value store has failed, the engine moves no values out for this long. */
+const STORE_RETRY_MS = 1000;
+
 /** The stack, static data, the emergency reserve and fragmentation, which `used_memory` does not include. */
 const unusable = (memoryLimit) => 1.25 * MB + memoryLimit / 16;
 
@@ -51,15 +57,38 @@ export class MemoryRules {
   /** The size of the log that waits for the store after the request, in or outside the engine's memory. */
   waitingLog = 0;
 
+  /** With `maxstorage`, the bytes in the value store before the request and after it. */
+  #stored = [0, 0];
+  /** Whether the value store has failed so recently that memory cannot be freed by moving values out. */
+  #hasRecentFault = () => false;
+
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
-  constructor({ memoryLimit, maxmemory, policy, store, replicaLimit }, report) {
+  constructor({ memoryLimit, maxmemory, maxstorage, policy, store, replicaLimit }, report) {
     // docs/memory.md states this limit. It applies before the command is known, so also to one that stores nothing.
     const readers = Number(store !== "none") + Number(replicaLimit !== null);
     this.maxRequest = (baseline) =>
       readers > 0 && memoryLimit > 0 ? (memoryLimit - MB - baseline) / (readers === 1 ? 6 : 8) : Infinity;
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
-    Object.assign(this, { memoryLimit, maxmemory, policy, report });
+    Object.assign(this, { memoryLimit, maxmemory, maxstorage, policy, report });
+  }
+
+  beginObservation() {
+    this.#stored[0] = this.#stored[1];
+  }
+
+  noteStored(bytes) {
+    this.#stored[1] = bytes;
+  }
+
+  noteFault(clock) {
+    const until = clock.now + STORE_RETRY_MS;
+    this.#hasRecentFault = () => clock.now <= until;
+  }
+
+  /** Whether `maxstorage` may be reached, if `added` bytes and all values in memory are moved to the store. */
+  #mayFillStorage(used, added) {
+    return this.maxstorage > 0 && Math.max(...this.#stored) + used + added > this.maxstorage;
   }
 
   /** By how much a request may exceed `memoryLimit` when `used` bytes are in use. */
@@ -89,7 +118,8 @@ export class MemoryRules {
   /** Checks an OOM reply for which {@link isFull} is false. `baseline` is the memory in use that is not data. */
   checkRefusal(request, used, baseline, cost, error) {
     // The model has no memory limit, so its own refusal comes from a fixed limit of scripts or JSON documents.
-    if (cost.reply === Infinity) return;
+    if (cost.reply === Infinity || this.#hasRecentFault()) return;
+    if (error.includes("'maxstorage'") && this.#mayFillStorage(used, cost.request + cost.result)) return;
     const fits = (bytes) =>
       this.#overLimit(bytes, cost) <= 0 &&
       (this.#overMaxmemory(
@@ -124,8 +154,13 @@ export class MemoryRules {
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
     const counted = isRefused ? { ...NO_COST, copied: cost.preliminary } : cost;
     const total = sizes.reduce((sum, size) => sum + size, 0);
+    const mayBeFull = this.#mayFillStorage(before, cost.request + cost.result) || this.#hasRecentFault();
+    if (mayBeFull && this.policy !== "noeviction") return;
     // Memory can also have gone to something else that stays, such as the replication backlog.
-    const used = Math.max(before, after + total - counted.result);
+    const used = Math.max(
+      before,
+      after + (this.maxstorage ? Math.min(total, MAX_RESIDENT_BYTES * sizes.length) : total) - counted.result,
+    );
     const added = 2 * counted.request + counted.result + BYTES_PER_ELEMENT * counted.elements;
     const allowed = Math.max(this.#overMaxmemory(used, added), this.#overLimit(used, counted));
     // The last victim can be much larger than the memory that was still missing.

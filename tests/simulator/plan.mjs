@@ -22,6 +22,10 @@ import { Random } from "./random.mjs";
  * @property {string} store "none", "on demand", "shared log" or a key of STORES
  * @property {number | null} replicaLimit the replica's `memoryLimit`, or null for no replica
  * @property {boolean} [replicaHasStore]
+ * @property {number} [maxstorage]
+ * @property {"packs" | "rows"} [disk] with `maxstorage`: replaces the store with one that can fail, see disk.mjs
+ * @property {string} [appendfsync]
+ * @property {boolean} [replicaHasMaxstorage]
  * @property {"redis" | "redis8" | null} reference
  * @property {"socket" | "in-process"} transport
  * @property {2 | 3} resp
@@ -55,6 +59,32 @@ const MAX_CROWD_CAPACITY = 6 * MB;
 
 /** Some seeds first replace all data a few times at `memoryLimit`, as a cache does. That leaves the least free memory. */
 const startsWithTurnover = (seed, memoryLimit) => seed % 10 === 7 && memoryLimit > 0 && memoryLimit <= 16 * MB;
+
+/** The first 60 seeds cover the command table without `maxstorage`. */
+const usesMaxstorage = (seed) => seed > 60 && seed % 9 === 2;
+
+/** A replica without `maxstorage` needs memory for all data. */
+const LARGE_REPLICA_LIMIT = 512 * MB;
+
+/** Changes a seed's settings so that its data exceeds its memory. */
+function withMaxstorage(settings, random) {
+  const memoryLimit = random.pick([6, 8, 8, 12]) * MB;
+  const store = random.weighted({ "on demand": 55, memory: 35, files: 10 });
+  const disk = store === "files" ? undefined : random.pick(["packs", "packs", "rows"]);
+  const [hasReplica, replicaHasMaxstorage] = [random.percent(30), random.percent(65)];
+  return {
+    ...settings,
+    memoryLimit,
+    maxmemory: random.pick([0, 0, 0, 0.5]) * memoryLimit,
+    maxstorage: random.pick([1, 2, 100, 100]) * memoryLimit,
+    store,
+    ...(disk && { disk }),
+    appendfsync: { packs: random.pick(["always", "everysec", "no"]), rows: "always" }[disk] ?? "no",
+    replicaLimit: !hasReplica ? null : replicaHasMaxstorage ? memoryLimit : LARGE_REPLICA_LIMIT,
+    replicaHasStore: hasReplica && (replicaHasMaxstorage || random.percent(30)),
+    replicaHasMaxstorage: hasReplica && replicaHasMaxstorage,
+  };
+}
 
 function settingsOf(seed, random, featured) {
   const megabytes = Number(random.weighted({ 4: 15, 6: 15, 8: 30, 12: 12, 16: 12, 32: 8, 96: 3, 0: 5 }));
@@ -227,19 +257,107 @@ class Planner {
   }
 }
 
+/** Adds the steps of maxstorage.mjs. */
+class MaxstoragePlanner extends Planner {
+  #values = [];
+
+  constructor(...args) {
+    super(...args);
+    if (this.random.percent(70)) this.maxKeyBytes = Math.min(this.maxKeyBytes, this.capacity / 10);
+  }
+
+  /** Hashes with field TTLs stay in memory. If they filled it, no stored value could be read. */
+  populate() {
+    const step = super.populate();
+    const isResident = step.group === "hash" && step.ttls.some((ttl) => ttl > 0);
+    return isResident ? { ...step, count: Math.min(step.count, Math.ceil(this.capacity / 8 / step.size)) } : step;
+  }
+
+  /** Many values that are large enough to be stored. They are new, or they overwrite or extend earlier ones. */
+  values(share = this.random.pick([0.05, 0.2, 0.6])) {
+    const { random, settings } = this;
+    const size = random.logUniform(Math.max(1500, (share * this.capacity) / 1000), 200_000);
+    const count = Math.ceil((share * this.capacity) / size);
+    const ttls = settings.policy.startsWith("volatile")
+      ? [10 * DURATIONS_MS.at(-1)]
+      : [0, 0, 0, random.pick([0, ...DURATIONS_MS])];
+    const isNew = this.#values.length === 0 || random.percent(30);
+    const [group, prefix] = [random.pick(["string", "string", "list", "set"]), `value${this.#values.length}:`];
+    if (isNew) this.#values.push({ group, prefix });
+    const target = isNew ? this.#values.at(-1) : random.pick(this.#values);
+    this.generator.otherKeys.push(...range(4, () => target.prefix + random.below(count)));
+    return { kind: "populate", ...target, first: 0, count, size, ttls };
+  }
+
+  unload() {
+    return { kind: "unload" };
+  }
+
+  #some(count, weights) {
+    return range(count, () => this[this.random.weighted(weights)]());
+  }
+
+  crash() {
+    const { random } = this;
+    const work = this.#some(random.logUniform(1, 20), { request: 20, values: 2, fill: 1, unload: 2, background: 1 });
+    const during = random.percent(30) ? [this.save(), this.background(), ...work] : work;
+    const [operations, losesPower] = [random.logUniform(1, 200) - 1, random.percent(60)];
+    return { kind: "crash", operations, losesPower, during, compare: random.percent(40) };
+  }
+
+  faults() {
+    const during = this.#some(this.random.logUniform(2, 20), { request: 10, values: 1, unload: 2, background: 1 });
+    return { kind: "faults", percent: this.random.pick([5, 30, 100]), during };
+  }
+
+  outage() {
+    const { random } = this;
+    const [count, size, rounds] = [random.logUniform(2, 60), random.logUniform(1000, 40_000), random.below(20)];
+    const save = random.pick([null, null, "BGSAVE", "BGREWRITEAOF"]);
+    return { kind: "outage", outage: random.pick(["full", "full", "broken"]), count, size, rounds, save };
+  }
+
+  migrate() {
+    const during = this.#some(this.random.below(20), { request: 20, values: 1, unload: 2 });
+    return { kind: "migrate", batchBytes: this.random.pick([30_000, 300_000]), during };
+  }
+
+  leaks(deletes = false) {
+    return { kind: "leaks", deletes };
+  }
+
+  /** The weights of its own kinds of steps. */
+  weights() {
+    const { random, settings } = this;
+    const faulty = { crash: random.pick([1, 3]), faults: random.pick([0, 2]), outage: random.pick([0, 1]), leaks: 0.3 };
+    return {
+      values: 2,
+      unload: random.pick([0, 5, 30]),
+      migrate: random.pick([0, 0, 0.7]),
+      ...(settings.disk && faulty),
+    };
+  }
+
+  lastSteps() {
+    if (!this.settings.disk) return [];
+    return [...(this.random.percent(25) ? [{ kind: "disable" }] : []), this.leaks(), this.leaks(true)];
+  }
+}
+
 /**
  * @param {number} seed
  * @param {Record<string, { known: Map<string, Set<string>>, adapt?: Function }>} references what each server supports
  * @returns {Plan}
  */
-export function planOf(seed, references) {
+export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   const random = new Random(seed);
   const featured = range(
     FEATURED_COMMANDS,
     (at) => DATA_COMMANDS[(seed * FEATURED_COMMANDS + at) % DATA_COMMANDS.length],
   );
-  const settings = settingsOf(seed, random, featured);
-  const hasTurnover = startsWithTurnover(seed, settings.memoryLimit);
+  const usual = settingsOf(seed, random, featured);
+  const settings = hasMaxstorage ? withMaxstorage(usual, random) : usual;
+  const hasTurnover = !hasMaxstorage && startsWithTurnover(seed, settings.memoryLimit);
   const types = Object.keys(KEYS_BY_GROUP);
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
   const groups = [...featured.map(({ group }) => group), ...extraGroups].filter((group) => types.includes(group));
@@ -261,7 +379,13 @@ export function planOf(seed, references) {
   );
   const maxBytes = Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
   const generator = new CommandGenerator(tokens, adapt, { random, maxBytes, rereads: random.percent(40) });
-  const planner = new Planner(random, settings, [...new Set(groups)], generator, isAboutExpiry);
+  const planner = new (hasMaxstorage ? MaxstoragePlanner : Planner)(
+    random,
+    settings,
+    [...new Set(groups)],
+    generator,
+    isAboutExpiry,
+  );
 
   const hasStore = settings.store !== "none";
   const weights = {
@@ -275,6 +399,7 @@ export function planOf(seed, references) {
     restart: hasStore ? random.pick(isAboutExpiry ? [2, 5] : [0.5, 2]) : 0,
     save: hasStore ? random.pick([0, 2]) : 0,
     replica: settings.replicaLimit === null ? 0 : 1.5,
+    ...planner.weights?.(),
   };
   const turnover = () => [
     planner.populate([0.8, 1.1]),
@@ -285,13 +410,17 @@ export function planOf(seed, references) {
     ...range(hasTurnover ? 3 : 0, turnover).flat(),
     ...(random.percent(70) ? [planner.populate()] : []),
     ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),
+    ...(hasMaxstorage ? [planner.values(random.pick([0.8, 1.5, 2.5]))] : []),
     ...featured.map(({ name }) => planner.request(name)),
-    ...range(random.pick([60, 120, 200]) * (isAboutExpiry ? 2 : 1), () => planner[random.weighted(weights)]()),
+    ...range(random.pick([60, 120, 200]) * (isAboutExpiry ? 2 : 1) * (hasMaxstorage ? 0.5 : 1), () =>
+      planner[random.weighted(weights)](),
+    ),
     { kind: "compare" },
     ...(settings.replicaLimit === null ? [] : [{ kind: "replica", action: "compare", delay: 0 }]),
     hasStore ? { ...planner.restart(), compare: true } : planner.backup(),
   ];
-  if (hasStore && settings.store !== "shared log" && random.percent(50))
+  if (hasMaxstorage) steps.push(...planner.lastSteps());
+  else if (hasStore && settings.store !== "shared log" && random.percent(50))
     steps.push({ kind: "restart", downtime: 0, compare: true, squeeze: random.pick([0.3, 0.6, 0.9, 1.1]) });
   return { settings, steps };
 }

@@ -2,6 +2,7 @@
 import { built } from "../memory/support/build.mjs";
 import { connectReplica } from "../memory/support/link.mjs";
 import { contentsOf } from "./contents.mjs";
+import { Disk } from "./disk.mjs";
 import { Failure } from "./failure.mjs";
 import { limitsOf } from "./subject.mjs";
 import { ask, EngineConnection, infoOf } from "./wire.mjs";
@@ -26,13 +27,21 @@ export class Replica {
     [this.#simulation, this.#subject, this.#settings] = [simulation, subject, settings];
   }
 
+  #limits(changes) {
+    const { replicaLimit, replicaHasMaxstorage, maxstorage } = this.#settings;
+    const own = { memoryLimit: replicaLimit, maxstorage: replicaHasMaxstorage ? maxstorage : 0 };
+    return limitsOf({ ...this.#settings, ...own, ...changes });
+  }
+
   /** Replaces the replica with an empty one. */
   async open() {
     this.#db?.instance.close();
     this.deliver?.();
-    const limits = limitsOf({ ...this.#settings, memoryLimit: this.#settings.replicaLimit });
-    this.#objects = this.#settings.replicaHasStore ? new Map() : undefined;
-    const storage = this.#objects && memory(this.#objects);
+    const { replicaHasStore, replicaHasMaxstorage, disk, seed } = this.#settings;
+    this.disk = replicaHasMaxstorage ? new Disk(disk ?? "packs", seed) : undefined;
+    this.#objects = this.disk?.objects ?? (replicaHasStore ? new Map() : undefined);
+    const storage = this.disk?.storage ?? (this.#objects && memory(this.#objects));
+    const limits = this.#limits();
     const { instance } = (this.#db = await this.#simulation.open({ ...limits, ...(storage && { storage }) }));
     this.control = new EngineConnection(this.#db);
     // The master is a new instance after each restart.
@@ -76,10 +85,10 @@ export class Replica {
 
   /** The contents of a master that opens the replica's store after a crash, with the same memory limit. */
   async storedContents(options) {
-    const memoryLimit = this.#settings.replicaLimit;
-    const limits = limitsOf({ ...this.#settings, memoryLimit, maxmemory: 0, policy: "noeviction" });
+    const limits = this.#limits({ maxmemory: 0, policy: "noeviction" });
     const objects = new Map([...this.#objects].map(([name, bytes]) => [name, bytes.slice()]));
-    const db = await this.#simulation.open({ ...limits, storage: memory(objects) });
+    const storage = this.disk ? new Disk(this.#settings.disk ?? "packs", 0, objects).storage : memory(objects);
+    const db = await this.#simulation.open({ ...limits, storage });
     return this.contents(options, new EngineConnection(db)).finally(() => db.instance.close());
   }
 

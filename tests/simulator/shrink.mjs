@@ -13,6 +13,7 @@ const SIMPLER_SETTINGS = [
 ];
 
 const isPossible = ({ settings, steps }) =>
+  (!settings.maxstorage || (settings.store !== "none" && settings.memoryLimit > 0)) &&
   steps.every(({ kind }) =>
     kind === "replica" ? settings.replicaLimit !== null : !/^(?:restart|save)$/.test(kind) || settings.store !== "none",
   );
@@ -21,6 +22,7 @@ const isPossible = ({ settings, steps }) =>
 function simplerSteps(step) {
   if (step.kind === "request" && step.commands.length > 1)
     return step.commands.map((_, at) => ({ ...step, commands: step.commands.toSpliced(at, 1) }));
+  if (step.during) return step.during.map((_, at) => ({ ...step, during: step.during.toSpliced(at, 1) }));
   const smaller = step.count > 1 ? [16, 2].map((divisor) => ({ ...step, count: Math.ceil(step.count / divisor) })) : [];
   return step.ttl ? [{ ...step, ttl: 0 }, ...smaller] : smaller;
 }
@@ -76,7 +78,7 @@ const quote = (arg) =>
 function describeStep({ kind, ...step }) {
   if (kind !== "request")
     return `(${kind} ${Object.entries(step)
-      .map(([name, value]) => `${name}=${value}`)
+      .map(([name, value]) => `${name}=${name === "during" ? `[${value.map(describeStep).join(", ")}]` : value}`)
       .join(" ")})`;
   const commands = step.commands.map((argv) => argv.map(quote).join(" ")).join("; ");
   return step.form === "plain" ? commands : `${step.form.toUpperCase()} { ${commands} }`;

@@ -1,7 +1,7 @@
 // Runs each kind of step that plan.mjs generates.
 import { contentsOfBackup } from "./backup.mjs";
 import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
-
+import { MAXSTORAGE_STEPS } from "./maxstorage.mjs";
 import { ask } from "./wire.mjs";
 
 /** Filling stops after this many pipelines that a limit has interfered with. */
@@ -63,7 +63,11 @@ async function elementsOf(world, { from, via, count }, type) {
   return { elements, size };
 }
 
-export const STEPS = {
+export const runStep = (world, step) => STEPS[step.kind](world, step, (inner) => runStep(world, inner));
+
+const STEPS = {
+  ...MAXSTORAGE_STEPS,
+
   async request(world, { form, commands }) {
     if (world.statistics["reply bytes"] > MAX_REPLY_BYTES || world.statistics["reply lines"] > MAX_REPLY_LINES) return;
     const extraKeys = [];
@@ -117,7 +121,7 @@ export const STEPS = {
 
   async background(world, { rounds }) {
     for (let round = 0; round < rounds; round++) {
-      await world.simulation.step();
+      await world.withFaults(() => world.simulation.step());
       world.replica?.deliver();
     }
     await world.expiry.settle();
@@ -151,10 +155,11 @@ export const STEPS = {
     const chunks = await world.subject.export().catch((error) => world.reportFailedExport(error));
     if (!chunks) return world.absorbEvictions("export");
     // An import has no guarantee to fit where the data only just did.
-    const memoryLimit = world.used < settings.memoryLimit / 2 ? settings.memoryLimit : 0;
+    const fits = settings.maxstorage ? await world.hasOnlySmallKeys() : world.used < settings.memoryLimit / 2;
+    const limits = { memoryLimit: fits ? settings.memoryLimit : 0, hasMaxstorage: settings.maxstorage > 0 };
     simulation.now += delay;
     await world.expiry.follow();
-    const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, memoryLimit }) };
+    const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, ...limits }) };
     await world.compare("backup", expected);
     await world.expiry.settle();
   },

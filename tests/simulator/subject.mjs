@@ -4,16 +4,24 @@ import { built } from "../memory/support/build.mjs";
 import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
+import { Disk } from "./disk.mjs";
 import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";
 
 const { exportRdb } = await built("redis-files/index.js");
 
 /** The options for the limits of a seed. */
-export const limitsOf = ({ memoryLimit, maxmemory, policy, config }) => ({
+export const limitsOf = ({ memoryLimit, maxmemory, policy, maxstorage, config }) => ({
   databases: DATABASES,
   ...(memoryLimit > 0 && { memoryLimit }),
   // These logs use memory depending on real time, which would keep a seed from repeating.
-  config: { maxmemory, "maxmemory-policy": policy, "slowlog-log-slower-than": -1, "latency-tracking": "no", ...config },
+  config: {
+    maxmemory,
+    "maxmemory-policy": policy,
+    "slowlog-log-slower-than": -1,
+    "latency-tracking": "no",
+    ...(maxstorage && { maxstorage }),
+    ...config,
+  },
 });
 
 export class Subject {
@@ -32,9 +40,11 @@ export class Subject {
     this.hasAllEvents = seed % 5 === 3;
     this.#options.config["notify-keyspace-events"] = this.hasAllEvents ? "KEAmnocSTIV" : "Ee";
     const delay = async () => this.#isOpening || simulation.nextTurn();
-    if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
+    if (settings.disk) this.disk = new Disk(settings.disk, seed);
+    if (this.disk) Object.assign(this.#options, { storage: this.disk.storage, loadOnDemand: store === "on demand" });
+    else if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
     else if (store !== "none") this.#options.storage = STORES[store](t, delay);
-    if (store !== "none") this.#options.config.appendfsync = seed % 2 ? "no" : "everysec";
+    if (store !== "none") this.#options.config.appendfsync = settings.appendfsync ?? (seed % 2 ? "no" : "everysec");
   }
 
   #open(options) {

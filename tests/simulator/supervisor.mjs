@@ -48,13 +48,13 @@ export class Supervisor {
     for (const stop of this.#stops.splice(0)) await stop();
   }
 
-  async plan(seed) {
+  async plan(seed, hasMaxstorage) {
     if (!this.#worker) await this.#start();
     const references = Object.entries(this.#servers).map(([reference, { name, version, known }]) => [
       reference,
       { known, ...further(name, version) },
     ]);
-    return planOf(seed, Object.fromEntries(references));
+    return planOf(seed, Object.fromEntries(references), hasMaxstorage);
   }
 
   /** @returns {Promise<Outcome>} */

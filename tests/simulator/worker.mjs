@@ -1,7 +1,7 @@
 // Runs plans in a thread of its own, which the supervisor can end if the engine hangs.
 import { parentPort, workerData } from "node:worker_threads";
 import { Failure } from "./failure.mjs";
-import { STEPS } from "./steps.mjs";
+import { runStep } from "./steps.mjs";
 import { World } from "./world.mjs";
 import { further } from "../js/oracle/further.mjs";
 
@@ -45,7 +45,7 @@ async function run({ settings, steps }) {
     });
     for (index = 0; index < steps.length; index++) {
       Atomics.store(progress, 0, index);
-      await STEPS[steps[index].kind](world, steps[index]);
+      await runStep(world, steps[index]);
     }
   } catch (error) {
     report(error);

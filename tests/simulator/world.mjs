@@ -9,7 +9,7 @@ import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
-import { MemoryRules, NO_COST } from "./memory-rules.mjs";
+import { MAX_RESIDENT_BYTES, MemoryRules, NO_COST } from "./memory-rules.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
@@ -23,8 +23,10 @@ const OUT_OF_MEMORY =
   /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
 const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
 
+const isInjected = ({ text }) => /^-IOERR .*simulated disk: /.test(text.slice(0, 400));
+
 /** An exclusive snapshot pauses writes, and an in-process client cannot wait. */
-const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRYAGAIN");
+const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRYAGAIN") || isInjected(reply);
 
 /** About the least memory of a stored member, from which their number is estimated. */
 const MIN_ELEMENT_BYTES = 40;
@@ -69,6 +71,10 @@ export class World {
   history = { isReloaded: false };
   /** `used_memory` after the last request. */
   used = 0;
+  /** The percentage of calls to the value store that fail in {@link withFaults}. */
+  failurePercent = 0;
+  /** @type {import("./maxstorage.mjs").Crash | undefined} */
+  crash;
   #buffered = 0;
   #evictions = 0;
   #evictedInClose = [];
@@ -126,6 +132,33 @@ export class World {
     await this.#absorb("close()", this.used + FINAL_SNAPSHOT_BYTES, this.#evictedInClose);
   }
 
+  /** The simulator's own commands must succeed, so the value store fails only during this work. */
+  async withFaults(work) {
+    const { disk } = this.subject;
+    if (!disk) return work();
+    const { failures } = disk;
+    disk.failurePercent = this.failurePercent;
+    const result = await work();
+    // A store that holds replies back gets its log after them.
+    await this.simulation.turn();
+    disk.commit();
+    disk.failurePercent = 0;
+    this.count("injected faults", disk.failures - failures);
+    // After a failure, values stay in memory for a second.
+    if (disk.failures > failures) this.rules.noteFault(this.simulation);
+    return result;
+  }
+
+  /** Whether any node with `maxstorage` and the same memory limit must be able to take the data. */
+  async hasOnlySmallKeys() {
+    const sizes = await this.model.sizes([...(await this.model.contents()).keys()].map(targetOf));
+    const { memoryLimit } = this.settings;
+    const resident = (await this.model.hasFieldTtls())
+      ? sizes
+      : sizes.map((size) => (size < MAX_RESIDENT_BYTES ? size : TINY_KEY));
+    return sizes.every((size) => size < memoryLimit / 8) && sum(resident) < memoryLimit / 4;
+  }
+
   /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */
   async send(commands, { form = "plain", keys, extraKeys = [] } = {}) {
     const named = keys?.map((name) => ({ name, isModified: true })) ?? (await this.model.keysOf(commands));
@@ -133,10 +166,13 @@ export class World {
     if (named.some(({ name }) => name.length > (this.settings.memoryLimit || Infinity) / 64)) return undefined;
     const request = new Request(commands, form, [...named, ...extraKeys.map((name) => ({ name }))]);
     await this.expiry.prepare(request);
+    if (this.crash?.hasHappened) return undefined;
+    await this.crash?.noteRequest(request);
     this.count("requests");
     const { used, subject, simulation } = this;
     const started = simulation.now;
-    const replies = await subject.client.send(request.wire);
+    const replies = await this.withFaults(() => subject.client.send(request.wire));
+    this.crash?.noteReply();
     if (form === "multi" && isOutOfMemory(replies[0]) && !replies.slice(1, -1).every(isRefusal))
       throw new Failure("MULTI is refused, but its commands run", excerpt(replies.map(({ text }) => text).join("")));
     for (const { text } of replies) {
@@ -350,6 +386,8 @@ export class World {
     const isMeasuredLate = request.declarations.some(
       (command) => /^(?:json|stream)$/.test(command.group) || command.name === "restore" || repeatsFields(command),
     );
+    // With `maxstorage`, the values of its keys must fit in memory together.
+    const loaded = this.settings.maxstorage ? sum(sizes) : 0;
     const firstStep = isMeasuredLate ? request.bytes + sum(copied) / 2 : this.#receivedBeforeLastPart(request);
     return {
       request: request.bytes,
@@ -363,8 +401,11 @@ export class World {
       deleted,
       // A script holds its arguments as Lua strings, and joins them again for each command.
       copied:
-        eventNames + (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
-      preliminary: firstStep + (request.names.includes("dump") ? COMPRESSOR_BYTES : 0),
+        loaded +
+        eventNames +
+        (request.writes ? sum(copied) : 0) +
+        (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
+      preliminary: loaded + firstStep + (request.names.includes("dump") ? COMPRESSOR_BYTES : 0),
       named: sum(sizes),
     };
   }
@@ -401,12 +442,14 @@ export class World {
   async #observe(known = 0) {
     const victims = [];
     this.rules.buffered = this.#buffered;
+    this.rules.beginObservation();
     let [total, previous] = [this.#evictions, NaN];
     while (total !== previous) {
       const info = await infoOf(this.subject.control, "memory", "stats", "persistence");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
       this.rules.waitingLog = Math.max(Number(info("mem_aof_buffer")), Number(info("aof_buffer_length") ?? 0));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
+      if (this.settings.maxstorage) this.rules.noteStored(Number(info("stored_values_bytes")));
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }
     const isUnordered = total - this.#evictions > known + victims.length;
@@ -434,6 +477,7 @@ export class World {
   }
 
   async #forget(victims) {
+    this.crash?.noteDeletions(victims);
     await this.model.delete(victims);
     await this.redis?.delete(victims);
   }

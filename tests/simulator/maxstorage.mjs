@@ -1,0 +1,287 @@
+// The steps that only seeds with `maxstorage` have: crashes, a failing store, slot migration and the search for leaks.
+import { built } from "../memory/support/build.mjs";
+import { assertContents, contentsOf, targetOf } from "./contents.mjs";
+import { DATABASES, expand } from "./data.mjs";
+import { Disk } from "./disk.mjs";
+import { Failure, kilobytes } from "./failure.mjs";
+import { Request } from "./request.mjs";
+import { ask, EngineConnection, infoOf } from "./wire.mjs";
+
+const { Slots } = await built("database/slots.js");
+
+const ALL_SLOTS = [[0, 16383]];
+
+/** Background work has this many rounds to finish. A failed sweep is repeated after a minute. */
+const MAX_ROUNDS = 400;
+const ROUND_MS = 250;
+
+/** Follows the requests between the scheduling of a crash and the restart, to know what the store may contain. */
+export class Crash {
+  #world;
+  #isRelaxed;
+  /** The keys that may have any of their values since the crash was scheduled. */
+  #uncertain = new Set();
+  #isAllUncertain = false;
+  /** The last request that began before the crash, and the earlier contents of its keys if it is atomic. */
+  #last;
+
+  /** With `isRelaxed`, the crash may lose acknowledged writes, as a power loss does without `appendfsync always`. */
+  constructor(world, isRelaxed) {
+    [this.#world, this.#isRelaxed] = [world, isRelaxed];
+  }
+
+  get hasHappened() {
+    return this.#world.subject.disk.remains !== undefined;
+  }
+
+  async noteRequest(request) {
+    const keys = request.keyNames;
+    const isAtomic = request.commands.length === 1 || request.form !== "plain";
+    this.#last = request.writes ? { request } : undefined;
+    if (this.#isRelaxed) this.#giveUpOnLast();
+    else if (this.#last && isAtomic && keys.length > 0 && !request.usesOtherKeys)
+      this.#last.before = await contentsOf(this.#world.model.control, { keys });
+  }
+
+  /** A request that was answered before the crash must not be lost. */
+  noteReply() {
+    if (!this.hasHappened) this.#last = undefined;
+  }
+
+  /** The simulator has deleted these keys, or they were evicted. */
+  noteDeletions(targets) {
+    for (const { key } of targets) this.#uncertain.add(key);
+  }
+
+  #giveUpOnLast() {
+    for (const key of this.#last?.request.keyNames ?? []) this.#uncertain.add(key);
+    this.#isAllUncertain ||= this.#last?.request.names.some((name) => /^(?:flush|swapdb)/.test(name)) ?? false;
+    this.#last = undefined;
+  }
+
+  /** Checks the recovered database, and deletes the keys on all sides that the crash has left uncertain. */
+  async check(hasTimePassed) {
+    const world = this.#world;
+    const { request, before } = this.#last ?? {};
+    if (before && !hasTimePassed && !request.keyNames.some((key) => this.#uncertain.has(key))) {
+      const options = { keys: request.keyNames };
+      const [actual, after] = [await world.subject.contents(options), await contentsOf(world.model.control, options)];
+      const isEvicted = (await world.absorbEvictions("comparison")) > 0;
+      try {
+        assertContents("", actual, before);
+      } catch {
+        if (!isEvicted) assertContents(`crash during ${request.label}`, actual, after);
+      }
+      world.count("interrupted requests");
+    }
+    this.#giveUpOnLast();
+    // Whichever value they have, it must be readable.
+    await world.subject.contents(this.#isAllUncertain ? {} : { keys: [...this.#uncertain] });
+    await world.discard([...this.#uncertain], this.#isAllUncertain);
+  }
+}
+
+/** Drops the database without warning, and opens what the disk has kept. */
+async function recover(world, started, compare) {
+  const { subject, crash, simulation } = world;
+  await world.absorbEvictions("background work");
+  world.crash = undefined;
+  subject.db.instance.close();
+  subject.disk.restart();
+  await world.openSubject();
+  world.history.isReloaded = true;
+  world.count("crashes");
+  await world.expiry.follow();
+  await crash.check(simulation.now !== started);
+  world.expiry.noteRestart();
+  await world.expiry.settle();
+  if (compare) await world.compare("crash");
+}
+
+/** Makes everything so far durable, and schedules a crash. */
+async function scheduleCrash(world, operations, losesPower, isRelaxed) {
+  const { subject, simulation } = world;
+  if (isRelaxed) await simulation.finish("durable()", subject.db.durable());
+  await world.expiry.settle();
+  await world.absorbEvictions("background work");
+  await simulation.turn();
+  world.crash = new Crash(world, isRelaxed);
+  subject.disk.scheduleCrash(operations, losesPower);
+}
+
+/** Runs background work until `holds` resolves to true. Returns false if it never does. */
+async function eventually({ simulation, replica }, holds) {
+  for (let round = 0; round < MAX_ROUNDS; round++) {
+    if (await holds()) return true;
+    simulation.now += ROUND_MS;
+    await simulation.step();
+    replica?.deliver();
+  }
+  return false;
+}
+
+/** Checks that a checkpoint leaves exactly the values that keys refer to. */
+async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
+  let state;
+  const isClean = await eventually(world, async () => {
+    const info = await infoOf(control, "persistence");
+    const [live, orphaned] = ["stored_values_bytes", "stored_values_orphaned_bytes"].map((name) => Number(info(name)));
+    const isIdle = ["aof_rewrite_in_progress", "rdb_bgsave_in_progress"].every((name) => info(name) === "0");
+    // Orphans alone cause a sweep only when there are many.
+    if (isIdle && orphaned > 0 && state?.orphaned !== orphaned) await control.send([["BGREWRITEAOF"]]);
+    state = { live, orphaned: isIdle ? orphaned : -1, stored: disk.valueBytes, space: disk.valueSpace };
+    return isIdle && orphaned === 0 && state.stored === live && (!mustBeEmpty || state.space === 0);
+  });
+  if (!isClean) throw new Failure(`${what} leaks stored values`, JSON.stringify(state));
+}
+
+/** The writes that meet an outage. They have no TTLs, so that they can be mirrored afterwards. */
+function* outageWrites(count, size) {
+  for (let index = 0; index < count; index++) {
+    const [key, value] = [`outage:${index % 24}`, expand(`<bytes:${index}:${size + index}>`)];
+    yield [
+      ["SET", key, value],
+      ["SET", key, value],
+      ["APPEND", key, "more"],
+      ["DEL", key],
+      ["SET", key, value],
+    ][index % 5];
+  }
+}
+
+export const MAXSTORAGE_STEPS = {
+  async unload(world) {
+    await ask(world.subject.control, "DEBUG", "UNLOAD-VALUES");
+    await world.absorbEvictions("DEBUG UNLOAD-VALUES");
+  },
+
+  /** Crashes after this many operations of the steps in `during`, or at their end. */
+  async crash(world, { operations, losesPower, during, compare }, run) {
+    await scheduleCrash(world, operations, losesPower, losesPower && world.settings.appendfsync !== "always");
+    const started = world.simulation.now;
+    for (const step of during) if (!world.crash.hasHappened) await run(step);
+    await recover(world, started, compare);
+  },
+
+  /** Calls to the value store fail during the requests and the background work of these steps. */
+  async faults(world, { percent, during }, run) {
+    world.failurePercent = percent;
+    for (const step of during) await run(step);
+    world.failurePercent = 0;
+  },
+
+  /** The disk is full for a while, or it breaks and then loses power. */
+  async outage(world, { outage, count, size, rounds, save }) {
+    const { subject, simulation, model, redis } = world;
+    const writes = [...outageWrites(count, size)];
+    const keys = [...new Set(writes.map(([, key]) => key))];
+    await world.send(writes, { keys });
+    if (outage === "broken") await scheduleCrash(world, Infinity, true, true);
+    await world.crash?.noteRequest(
+      new Request(
+        writes,
+        "plain",
+        keys.map((name) => ({ name })),
+      ),
+    );
+    const [accepted, uncertain] = [[], []];
+    await world.expiry.settle();
+    await world.absorbEvictions("background work");
+    const evicted = world.statistics["evicted keys"];
+    subject.db.call("SELECT", world.selected);
+    subject.disk.outage = outage;
+    if (save) await subject.control.send([[save]]);
+    for (const argv of writes.toReversed()) {
+      try {
+        subject.db.call(...argv);
+        accepted.push(argv);
+      } catch (error) {
+        if (error.name === "StorageError") uncertain.push(argv[1]);
+        else if (!/^(?:MISCONF|OOM|TRYAGAIN|out of memory for a request)/.test(error.message)) throw error;
+      }
+    }
+    for (let round = 0; round < rounds; round++) await simulation.step();
+    for (const side of [model, redis])
+      if (side)
+        await side.run(
+          new Request(
+            accepted,
+            "plain",
+            keys.map((name) => ({ name })),
+          ),
+        );
+    if (outage === "broken") return recover(world, NaN, true);
+    subject.disk.outage = undefined;
+    const isWritable = async () => {
+      const [reply] = await subject.control.send([["DEL", "no such key"]]);
+      if (/snapshot/.test(reply.text)) await subject.control.send([["BGSAVE"]]);
+      return !reply.isError;
+    };
+    if (!(await eventually(world, isWritable))) throw new Failure("no recovery from a full disk", "Writes still fail");
+    await world.expiry.settle();
+    await world.absorbEvictions("outage");
+    // A key may have been evicted before it was written again.
+    await world.discard(world.statistics["evicted keys"] > evicted ? keys : uncertain);
+    world.count("outages");
+  },
+
+  /** Copies database 0 to another node with the same limits, as a slot migration does, while it is being written. */
+  async migrate(world, { batchBytes, during }, run) {
+    const { subject, simulation, settings, model } = world;
+    const storage = new Disk("packs", settings.seed).storage;
+    const config = { maxstorage: "1gb" };
+    const target = await simulation.open({ databases: DATABASES, memoryLimit: settings.memoryLimit, storage, config });
+    const [source, sink] = [
+      new Slots(subject.db.instance).export(ALL_SLOTS),
+      new Slots(target.instance).import(ALL_SLOTS),
+    ];
+    const steps = [...during];
+    try {
+      for (let batches = 0; source.left > 0 || steps.length > 0; batches++) {
+        sink.apply(source.next(batches, batchBytes));
+        if (steps.length > 0) await run(steps.shift());
+        await world.expiry.settle();
+        await world.absorbEvictions("migration");
+      }
+      sink.end();
+      const control = new EngineConnection(target);
+      const others = [...(await model.contents())].filter(([id]) => targetOf(id).db > 0);
+      await world.compare("migration", {
+        contents: async (options) => new Map([...(await contentsOf(control, options)), ...others]),
+      });
+      world.count("migrations");
+    } catch (error) {
+      if (!error.message.startsWith("OOM") || (await world.hasOnlySmallKeys())) throw error;
+      world.count("migrations that did not fit");
+    } finally {
+      source.end();
+      target.instance.close();
+    }
+  },
+
+  /** With `deletes`, it first deletes each key, after which no value may remain. */
+  async leaks(world, { deletes }) {
+    const { subject, replica, model } = world;
+    if (deletes) await world.discard([...(await model.contents()).keys()].map((id) => targetOf(id).key));
+    await checkNoLeak(world, "the database", subject, deletes);
+    if (replica?.disk && (await replica.catchUp())) await checkNoLeak(world, "the replica", replica, deletes);
+    await world.expiry.settle();
+    await world.absorbEvictions("background work");
+  },
+
+  /** A copy of the store opens without `maxstorage` and without limits, and gives up its values. */
+  async disable(world) {
+    const { subject, simulation, settings } = world;
+    await world.expiry.settle();
+    const disk = new Disk(settings.disk, settings.seed, subject.disk.objects);
+    const options = { databases: DATABASES, storage: disk.storage, loadOnDemand: settings.store === "on demand" };
+    let db = await simulation.open(options);
+    if (!(await eventually(world, () => disk.valueSpace === 0)))
+      throw new Failure("values stay without maxstorage", kilobytes(disk.valueSpace));
+    db.instance.close();
+    db = await simulation.open(options);
+    await world.expiry.settle();
+    await world.compare("without maxstorage", { contents: (how) => contentsOf(new EngineConnection(db), how) });
+    db.instance.close();
+  },
+};
