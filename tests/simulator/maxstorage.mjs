@@ -172,18 +172,18 @@ export const MAXSTORAGE_STEPS = {
 
   /** The disk is full for a while, or it breaks and then loses power. */
   async outage(world, { outage, count, size, rounds, save }) {
-    const { subject, simulation, model, redis } = world;
+    const { subject, simulation, model } = world;
     const writes = [...outageWrites(count, size)];
     const keys = [...new Set(writes.map(([, key]) => key))];
-    await world.send(writes, { keys });
-    if (outage === "broken") await scheduleCrash(world, Infinity, true, true);
-    await world.crash?.noteRequest(
+    const requestOf = (commands) =>
       new Request(
-        writes,
+        commands,
         "plain",
         keys.map((name) => ({ name })),
-      ),
-    );
+      );
+    await world.send(writes, { keys });
+    if (outage === "broken") await scheduleCrash(world, Infinity, true, true);
+    await world.crash?.noteRequest(requestOf(writes));
     const [accepted, uncertain] = [[], []];
     await world.expiry.settle();
     await world.absorbEvictions("background work");
@@ -201,15 +201,7 @@ export const MAXSTORAGE_STEPS = {
       }
     }
     for (let round = 0; round < rounds; round++) await simulation.step();
-    for (const side of [model, redis])
-      if (side)
-        await side.run(
-          new Request(
-            accepted,
-            "plain",
-            keys.map((name) => ({ name })),
-          ),
-        );
+    await model.run(requestOf(accepted));
     if (outage === "broken") return recover(world, NaN, true);
     subject.disk.outage = undefined;
     const isWritable = async () => {
@@ -244,6 +236,9 @@ export const MAXSTORAGE_STEPS = {
         await world.absorbEvictions("migration");
       }
       sink.end();
+      // A node that does not own the slots yet deletes their old keys in the background.
+      for (let round = 0; round < 20; round++) await simulation.step();
+      await world.expiry.settle();
       const control = new EngineConnection(target);
       const others = [...(await model.contents())].filter(([id]) => targetOf(id).db > 0);
       await world.compare("migration", {
@@ -263,6 +258,8 @@ export const MAXSTORAGE_STEPS = {
   async leaks(world, { deletes }) {
     const { subject, replica, model } = world;
     if (deletes) await world.discard([...(await model.contents()).keys()].map((id) => targetOf(id).key));
+    // No value can be swept during a full synchronization.
+    await replica?.catchUp();
     await checkNoLeak(world, "the database", subject, deletes);
     if (replica?.disk && (await replica.catchUp())) await checkNoLeak(world, "the replica", replica, deletes);
     await world.expiry.settle();

@@ -79,6 +79,8 @@ function withMaxstorage(settings, random) {
     maxstorage: random.pick([1, 2, 100, 100]) * memoryLimit,
     store,
     ...(disk && { disk }),
+    // The other seeds compare the model with Redis.
+    reference: null,
     appendfsync: { packs: random.pick(["always", "everysec", "no"]), rows: "always" }[disk] ?? "no",
     replicaLimit: !hasReplica ? null : replicaHasMaxstorage ? memoryLimit : LARGE_REPLICA_LIMIT,
     replicaHasStore: hasReplica && (replicaHasMaxstorage || random.percent(30)),
@@ -329,7 +331,12 @@ class MaxstoragePlanner extends Planner {
   /** The weights of its own kinds of steps. */
   weights() {
     const { random, settings } = this;
-    const faulty = { crash: random.pick([1, 3]), faults: random.pick([0, 2]), outage: random.pick([0, 1]), leaks: 0.3 };
+    const faulty = {
+      crash: random.pick([3, 10]),
+      faults: random.pick([1, 3]),
+      outage: random.pick([0.5, 2]),
+      leaks: 0.3,
+    };
     return {
       values: 2,
       unload: random.pick([0, 5, 30]),

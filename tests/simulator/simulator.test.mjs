@@ -10,15 +10,22 @@ import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
 /** These run only in the full tier, which keeps CI's run to about two minutes. */
-const SLOW_SEEDS = [1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 516];
+const SLOW_SEEDS = [
+  1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 110, 324, 371, 407, 516, 520, 568,
+];
 const isSelected = (seed) => process.env.CACHELET_ALL_CASES === "1" || !SLOW_SEEDS.includes(seed);
+
+/** These cover packs, rows, a replica, a slot migration and every kind of fault. */
+const MAXSTORAGE_SEEDS = [110, 227, 290, 308, 371, 407];
 
 /**
  * The first 60 cover the command table. The others depend on the layout of the heap: many small copies for a snapshot,
  * a push of two large elements, a replica's input buffer, hash order, eviction in a shared log, a replay, and
  * a pipeline whose output cannot grow.
  */
-const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568, 7072].filter(isSelected);
+const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568, 7072, ...MAXSTORAGE_SEEDS].filter(
+  isSelected,
+);
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;
