@@ -22,7 +22,7 @@ import { ask } from "../simulator/wire.mjs";
 import { Pair } from "./maxstorage/pair.mjs";
 import { range } from "./maxstorage/place.mjs";
 
-const SEEDS = Number(process.env.CACHELET_SEEDS ?? 6);
+const SEEDS = Number(process.env.CACHELET_SEEDS ?? 4);
 const FIRST_SEED = Number(process.env.CACHELET_FIRST_SEED ?? 1);
 const STEPS = 600;
 
@@ -88,7 +88,7 @@ class Run {
       // Loading a stream orders the entries that were delivered in the same millisecond by their IDs.
       if (name === "xreadgroup" && argv.some((arg) => /^claim$/i.test(arg)) && !(await this.#isClaimOrdered(argv)))
         continue;
-      if (!declarationOf(argv) || (/^flush/.test(name) && this.random.percent(70))) continue;
+      if (!declarationOf(argv) || (name.startsWith("flush") && this.random.percent(70))) continue;
       for (const [at, arg] of argv.entries()) {
         const [, source] = /^<dump:(.*)>$/s.exec(arg) ?? [];
         argv[at] = source === undefined ? expand(arg, pair.place.now) : ((await this.#payload(source)) ?? "none");

@@ -11,7 +11,7 @@ import { Supervisor } from "./supervisor.mjs";
 
 /** These run only in the full tier, which keeps CI's run to about two minutes. */
 const SLOW_SEEDS = [
-  1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 110, 324, 371, 407, 516, 520, 568,
+  1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 110, 227, 324, 371, 407, 516, 568,
 ];
 const isSelected = (seed) => process.env.CACHELET_ALL_CASES === "1" || !SLOW_SEEDS.includes(seed);
 
