@@ -173,8 +173,12 @@ impl ValueLoader {
             let (used, wanted, needed) = (reader.position(), reader.wanted(), reader.needed());
             let has_more = self.bytes.left() > 0;
             match result.map_err(|damage| damage.kind.clone()) {
-                Ok(value) if !has_more && value.view().type_name() == self.bytes.reference.type_name() => {
-                    return Ok(value)
+                Ok(mut value) if !has_more && value.view().type_name() == self.bytes.reference.type_name() => {
+                    // No limit excludes a listpack of one element.
+                    if let (Value::List(list), false) = (&mut value, self.bytes.reference.is_compact()) {
+                        list.expand();
+                    }
+                    return Ok(value);
                 }
                 Err(Kind::Truncated) if has_more => {
                     let wanted = usize::try_from(wanted).unwrap_or(usize::MAX).max(self.input.bytes().len() + 1);

@@ -214,6 +214,11 @@ impl List {
         }
     }
 
+    /// Switches to the quicklist encoding, whatever the size.
+    pub fn expand(&mut self) {
+        self.make_quicklist();
+    }
+
     fn make_quicklist(&mut self) -> &mut Quick {
         if let Form::Pack(pack) = &mut self.form {
             let pack = std::mem::take(pack);
