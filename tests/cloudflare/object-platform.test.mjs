@@ -65,7 +65,9 @@ const scenarios = {
     // A new client knows the slot map of the earlier ones, and so is not redirected.
     same(cache.cost().requests, 4);
     same(await open({ readFrom: "eeur" }).get("b"), null);
-    same(objectsOf(name), ["0", "0@eeur", "1", "2", "3", "map"].map((object) => "eu/" + name + ":" + object));
+    // The map also asks the eight shards after the last one whether they have slots.
+    const objects = [...Array(12).keys(), "0@eeur", "map"];
+    same(objectsOf(name), objects.map((object) => "eu/" + name + ":" + object).sort());
   },
 
   async foreignIds(env) {
