@@ -100,7 +100,9 @@ async function inTurns({ time }, samplers, { rounds, warmUp, summarize }) {
   const all = [() => time("nothing"), ...samplers];
   const samples = all.map(() => []);
   for (let round = 0; round < warmUp + rounds; round++) {
-    for (const [index, sample] of all.entries()) samples[index].push(await sample(round));
+    // A sample can pay for the garbage of the one before it, so the order alternates.
+    const turns = round % 2 === 0 ? [...all.entries()] : [...all.entries()].reverse();
+    for (const [index, sample] of turns) samples[index].push(await sample(round));
   }
   const [overhead, ...results] = samples.map((times) => summarize(times.slice(warmUp)));
   return results.map((ms) => ms - overhead);
