@@ -1,5 +1,5 @@
 //! Implements [`ValueStore`] with a JavaScript callback, `values(operation, id, offset, buffer)`. The operations are those of
-//! [`value_operation`]. It returns a number, or a string if the store has failed.
+//! [`operation`]. It returns a number, or a string if the store has failed.
 
 use super::Door;
 use crate::catalog::numbers::value_operation as operation;
