@@ -7,6 +7,7 @@
 //
 // The cluster state is one SQLite row. It is committed in the same transaction as the database's writes, before any
 // reply leaves the object.
+import { withTimeout } from "../../cache/breaker.js";
 import { word } from "../../client/marks.js";
 import type { Connection, Instance } from "../../database/instance.js";
 import { concat, type Reply } from "../../resp/codec.js";
@@ -121,12 +122,7 @@ const CLOCK = {
 /** Waking shards wait for the map, so the map does not wait longer than this for a busy shard. */
 const REPORT_TIMEOUT_MS = 3_000;
 
-function withTimeout<T>(report: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no reply in ${REPORT_TIMEOUT_MS} ms`)), REPORT_TIMEOUT_MS);
-    void report.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
-}
+const noReport = () => new Error(`no reply in ${REPORT_TIMEOUT_MS} ms`);
 
 /** Whether an object runs a release that lacks a call. */
 const isUnknownCall = (error: unknown) => /is not a function|unknown cluster call/.test(String(error));
@@ -231,7 +227,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       reportOf: async (index, sealBelow) =>
         this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
       promptly: (report) =>
-        withTimeout(report).catch((error: unknown) => (isUnknownCall(error) ? undefined : Promise.reject(error))),
+        withTimeout(report, REPORT_TIMEOUT_MS, noReport).catch((error: unknown) =>
+          isUnknownCall(error) ? undefined : Promise.reject(error),
+        ),
       shard: (index) => {
         const stub = this.#stubOf(index);
         return {
