@@ -1,8 +1,7 @@
 // Helpers for clusters of Cachelet and redis-server nodes: redis-cli management commands, and clients that increment
 // counters while the cluster changes.
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Cluster } from "ioredis";
 import { redisProgram } from "../../scripts/servers.mjs";
@@ -40,16 +39,13 @@ export async function manage(...args) {
   return stdout;
 }
 
-/** Runs `redis-cli --cluster`, and kills it after it has printed `lines` "Moving slot" lines. */
-export async function interrupt(lines, ...args) {
-  const child = spawn(program(), ["--cluster", ...args.map(String)], { stdio: ["ignore", "pipe", "ignore"] });
-  const ended = once(child, "exit");
-  let said = "";
-  child.stdout.setEncoding("utf8").on("data", (text) => {
-    said += text;
-    if (said.split("\n").filter((line) => line.startsWith("Moving slot")).length >= lines) child.kill("SIGKILL");
-  });
-  await ended;
+/** Leaves a slot as an interrupted `redis-cli --cluster reshard` does, with `count` of its keys on the target. */
+export async function migratePartly(slot, count, from, to) {
+  await to.call("CLUSTER", "SETSLOT", slot, "IMPORTING", from.id);
+  await from.call("CLUSTER", "SETSLOT", slot, "MIGRATING", to.id);
+  const keys = await from.link.call("CLUSTER", "GETKEYSINSLOT", slot, count);
+  assert.equal(keys.length, count);
+  for (const key of keys) assert.equal(await from.call("MIGRATE", "127.0.0.1", to.port, String(key), 0, 60_000), "OK");
 }
 
 export const isServed = (server) =>

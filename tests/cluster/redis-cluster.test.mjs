@@ -5,7 +5,16 @@ import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
 import slotOf from "cluster-key-slot";
 import { createCluster } from "redis";
-import { agree, clusterClient as openClient, Counters, interrupt, isServed, manage, moved, node } from "./nodes.mjs";
+import {
+  agree,
+  clusterClient as openClient,
+  Counters,
+  isServed,
+  manage,
+  migratePartly,
+  moved,
+  node,
+} from "./nodes.mjs";
 import { served, until } from "../replication/servers.mjs";
 import { Raw } from "../clients/_server.mjs";
 
@@ -108,17 +117,7 @@ describe("a cluster of Cachelet and redis-server nodes", () => {
   test("a node joins, receives slots and leaves, and redis-cli fixes an interrupted migration", async () => {
     const [a, b] = nodes;
     const one = await node(cachelet);
-    const move = (from, to) => [
-      "reshard",
-      a.address,
-      "--cluster-from",
-      from.id,
-      "--cluster-to",
-      to.id,
-      "--cluster-slots",
-      MOVED,
-      "--cluster-yes",
-    ];
+    const slot = slotOf(String(tags.at(-1)));
     await counters.during(async () => {
       await manage("add-node", one.address, b.address);
       await until("all know it", async () =>
@@ -127,18 +126,17 @@ describe("a cluster of Cachelet and redis-server nodes", () => {
         ),
       );
       await agree([...nodes, one]);
-      await interrupt(5, ...move(a, one));
-      await manage("fix", b.address);
-      await agree([...nodes, one]);
-      const slots = (await one.call("CLUSTER", "NODES"))
-        .split("\n")
-        .find((line) => line.startsWith(one.id))
-        .split(" ")
-        .slice(8);
-      const count = slots
-        .map((range) => range.split("-").map(Number))
-        .reduce((sum, [first, last = first]) => sum + last - first + 1, 0);
-      assert.ok(count > 0 && count <= MOVED);
+    });
+    // redis-cli gives the slot to the node that has most of its keys.
+    await counters.during(() => until(async () => Number(await a.call("CLUSTER", "COUNTKEYSINSLOT", slot)) >= 5));
+    const keys = Number(await a.call("CLUSTER", "COUNTKEYSINSLOT", slot));
+    await counters.during(() => migratePartly(slot, keys - 1, a, one));
+    await counters.write(500);
+    // `fix` assigns the slot before it moves the remaining keys, so writes must pause, also on Redis.
+    assert.match(await manage("fix", b.address), new RegExp(`Configuring ${one.address} as the slot owner`));
+    await agree([...nodes, one]);
+    await counters.check();
+    await counters.during(async () => {
       await manage(
         "reshard",
         a.address,
@@ -147,7 +145,7 @@ describe("a cluster of Cachelet and redis-server nodes", () => {
         "--cluster-to",
         a.id,
         "--cluster-slots",
-        count,
+        1,
         "--cluster-yes",
       );
       await agree([...nodes, one]);
