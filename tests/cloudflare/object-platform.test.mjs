@@ -65,8 +65,7 @@ const scenarios = {
     // A new client knows the slot map of the earlier ones, and so is not redirected.
     same(cache.cost().requests, 4);
     same(await open({ readFrom: "eeur" }).get("b"), null);
-    // The map also asks the eight shards after the last one whether they have slots.
-    const objects = [...Array(12).keys(), "0@eeur", "map"];
+    const objects = [0, 1, 2, 3, "0@eeur", "map", "witness"];
     same(objectsOf(name), objects.map((object) => "eu/" + name + ":" + object).sort());
   },
 

@@ -334,7 +334,7 @@ test("shards that are younger than the bookmark can be erased instead of restore
   assert.deepEqual([await cache.mget(KEYS), await cache.dbsize()], [all("old"), KEYS.length]);
 });
 
-test("an isolate that missed a restore and the next resize recovers, although the epoch is the same", async () => {
+test("an isolate that missed a restore and the next resize recovers, because no epoch is used twice", async () => {
   const cache = await filledCluster("same");
   const point = await bookmark();
   const sleeper = remote("cluster", "same", { isolate: "same" });
@@ -342,7 +342,7 @@ test("an isolate that missed a restore and the next resize recovers, although th
   const { epoch } = await sleeper.status();
   await restore(point, ...objectsOf("same"));
   await resize(cache, 3);
-  assert.equal((await cache.status()).epoch, epoch);
+  assert.ok((await cache.status()).epoch > epoch);
   assert.deepEqual(await sleeper.mget(KEYS), all("old"));
 });
 
@@ -416,6 +416,29 @@ test("the map and only some shards, restored to one layout, keep the current lay
   await restore(point, "partial:0");
   await until(async () => count(await cache.mget(KEYS).catch(() => []), "old") === KEYS.length);
   assert.equal((await cache.status()).problem, undefined);
+});
+
+test("a restore that misses the last shard keeps the layout, also while the map cannot reach that shard", async () => {
+  const cache = await filledCluster("missed");
+  const point = await bookmark();
+  await resize(cache, 4);
+  await fill(cache, "new");
+  await restore(point, ...objectsOf("missed").slice(0, -1));
+  const stranger = remote("cluster", "missed", { isolate: "missed" });
+  await runtime.silenceShard(3);
+  await assert.rejects(fill(stranger, "refused"), /CLUSTERDOWN .* until it reaches shard 3.* ran no command/);
+  await runtime.silenceShard(null);
+  await fill(stranger, "newest");
+  assert.deepEqual(await cache.mget(KEYS), all("newest"));
+  assert.match((await cache.status()).problem, /restored without shard 3\./);
+});
+
+test("the witness refuses to be restored", async () => {
+  await filledCluster("guarded");
+  for (const _ of ["new", "woken"]) {
+    await assert.rejects(runtime.prepareRestore("guarded:witness"), /cannot be restored itself. Skip this object/);
+    await runtime.stopObjects();
+  }
 });
 
 test("the map and the targets, restored to a time during a resize, report why the moves cannot finish", async () => {

@@ -11,12 +11,16 @@ import unsafe from "workerd:unsafe";
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 
 let refusesMoves = false;
+let silentShard;
 let mapFailure;
 let mapCalls = 0;
 
 class Restartable extends CacheletObject {
   restart() {
     this.ctx.abort("restore");
+  }
+  prepareRestore() {
+    return this.ctx.storage.onNextSessionRestoreBookmark("0");
   }
   erase() {
     return this.ctx.storage.deleteAll();
@@ -30,6 +34,7 @@ export class Cache extends Restartable {
   }
   cacheletCluster(cluster, call, ...args) {
     if (refusesMoves && call === "take") throw new Error("moves are paused");
+    if (call === "report" && args[0] === silentShard) throw new Error("the shard is down");
     if (call === "table") mapCalls++;
     if (call === "table" && mapFailure) throw Object.assign(new Error("the map is down"), { [mapFailure]: true });
     return super.cacheletCluster(cluster, call, ...args);
@@ -91,6 +96,8 @@ const targets = {
     stopObjects: () => unsafe.abortAllDurableObjects(),
     stopObject: (name) => Promise.allSettled([env.CACHE, env.TIMED].map((space) => space.getByName(name).restart())),
     erase: (name) => env.CACHE.getByName(name).erase(),
+    prepareRestore: (name) => env.CACHE.getByName(name).prepareRestore(),
+    silenceShard: (index) => void (silentShard = index),
     pauseMoves: (isPaused) => void (refusesMoves = isPaused),
     runAlarm: (name) => env.CACHE.getByName(name).runAlarm(),
     failMap(failure) {

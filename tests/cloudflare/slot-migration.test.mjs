@@ -13,6 +13,7 @@ import {
   initialTable,
 } from "../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./slot-migration/cluster.mjs";
+import { playClusterRestores } from "./slot-migration/cluster-restore.mjs";
 import { left } from "./slot-migration/engine.mjs";
 import { replicaScenarios } from "./slot-migration/replica.mjs";
 import { restoreScenarios } from "./slot-migration/restores.mjs";
@@ -31,7 +32,7 @@ async function play(seed) {
     keys.map((key) => [key, { slot: world.upTo(SLOTS), parts: world.chance(0.2) ? 2 + world.upTo(10) : 1 }]),
   );
   const slotOf = (key) => shapes.get(key).slot;
-  const { map, askMap, shard, shards, model } = simulatedCluster(world, born, shapes);
+  const { map, witness, askMap, shard, shards, model } = simulatedCluster(world, born, shapes);
   const { problems } = model;
   model.failureRate = world.chance(0.6) ? 0.15 * world.random() : 0;
   model.capacity = world.chance(0.3) ? 4 + world.upTo(16) : Infinity;
@@ -145,7 +146,7 @@ async function play(seed) {
       const index = world.upTo(Math.max(born, size));
       bookmarks.push({ index, disk: copyOf(shard(index).disk) });
       if (world.chance(0.4)) {
-        const places = [map, ...shards.filter(Boolean)];
+        const places = [map, witness, ...shards.filter(Boolean)];
         places[world.upTo(places.length)].end();
       }
       if (restoresDuringMoves && map.disk.state && world.chance(0.1))
@@ -243,7 +244,7 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     throw error;
   });
 }
-let [acknowledged, moves, rollbacks, restores] = [0, 0, 0, 0];
+let [acknowledged, moves, rollbacks, restores, layoutsRestored] = [0, 0, 0, 0, 0];
 for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
   try {
     const played = await play(seed);
@@ -251,6 +252,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
     moves += played.moves;
     rollbacks += played.rollbacks;
     restores += played.restores;
+    if (seed % 3 === 0) layoutsRestored += await playClusterRestores(seed);
   } catch (error) {
     console.log(`seed ${seed} (CACHELET_SEED=${seed} CACHELET_SEEDS=1 plays it again)`);
     throw error;
@@ -259,6 +261,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
 assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
 assert.ok(SEEDS < 100 || rollbacks > 0, "no resharding was rolled back");
 assert.ok(SEEDS < 100 || restores > 0, "no shard was restored");
+assert.ok(SEEDS < 100 || layoutsRestored > 0, "no layout was restored");
 console.log(
-  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${restores} restored shards, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
+  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${restores} restored shards, ${layoutsRestored} restored layouts, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
 );

@@ -1,117 +1,158 @@
-// Detects that point-in-time recovery has restored the map, but not all shards.
+// Keeps a cluster on one layout while point-in-time recovery restores its objects one by one.
 //
-// A restored map and restored shards agree with each other, and would accept writes to slots that other shards still
-// serve. So once per wake, the map asks some shards for their tables. While one has confirmed a later table than the map's,
-// the map hands out that table instead of its own. The earlier layout returns only when the restore is complete.
+// No table reaches a shard before the witness has stored it, and no epoch is used twice. So a map that wakes with an epoch
+// that the witness has left behind was restored. It then asks every shard that has ever been used:
 //
-// For an operator, and before a resharding, the map audits all shards. That changes no routing.
+//   - If one has confirmed a later table, the restore is incomplete. The map hands out the witness's table.
+//   - Otherwise, if one does not answer, the map hands out no table, because either layout could lose writes.
+//   - Otherwise it makes all shards wait for the map, and gives its own table to the witness. The restore takes effect.
+import { ReplyError } from "../../errors/index.js";
 import { removedShards, type Report, type ReportOf } from "./map-recovery.js";
-import { RECHECK_MS } from "./provisional.js";
 import { shardsOf, type SlotTable } from "./table.js";
+import type { WitnessRecord, WitnessUpdate } from "./witness.js";
 
-/** This limits the requests per wake. A resharding involves nearly every shard, so one unrestored shard among them suffices. */
-const MAX_ASKED = 16;
+export const named = (shards: readonly number[]): string => `shard${shards.length > 1 ? "s" : ""} ${shards.join(", ")}`;
 
-/** The shards to ask about a table: its own, evenly sampled, and the first one that a later resharding would add. */
-function witnessesOf(table: SlotTable): number[] {
-  const shards = shardsOf(table);
-  const step = Math.max(1, (shards.length - 1) / (MAX_ASKED - 1));
-  const sample = Array.from({ length: Math.min(shards.length, MAX_ASKED) }, (_, at) => shards[Math.round(at * step)]!);
-  return [...sample, shards.at(-1)! + 1];
-}
+const extentOf = (table: SlotTable) => shardsOf(table).at(-1)! + 1;
+
+const undecided = (silent: readonly number[]) =>
+  new ReplyError(`ERR the cluster's map cannot tell whether a restore is complete until it reaches ${named(silent)}`);
 
 export interface MapCheckHost {
   /** The map's own table. */
   table(): SlotTable;
+  /** Whether the map's state was written by a release without a witness. */
+  predatesWitness(): boolean;
   readonly reportOf: ReportOf;
-  pause(milliseconds: number): Promise<void>;
-  now(): number;
+  /** Makes a shard ask the map before it serves another command. */
+  recheck(shard: number): Promise<void>;
+  /** Reads the witness, after applying `update`. */
+  witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined>;
 }
 
-/** The shards that have a later table than the map, and those that did not answer. */
+/** The answers of all shards. */
 export interface Audit {
+  /** The reports of the shards that store something. */
+  readonly reports: ReadonlyMap<number, Report>;
+  /** The shards that have confirmed a later table than the map's. */
   readonly ahead: readonly number[];
   readonly silent: readonly number[];
 }
 
 export class MapCheck {
   readonly #host: MapCheckHost;
-  /** A table that a shard has, and that is later than the map's. */
-  #later: SlotTable | undefined;
-  /** When the shards must be asked again. */
-  #dueAt = -Infinity;
-  #pending: Promise<void> | undefined;
+  #record: WitnessRecord | undefined;
+  /** The map's table is known to be the one in use. A restore restarts the map, so this stays true. */
+  #isCurrent = false;
+  /** A shard that the restore had not reached at the latest check. */
+  #unrestored: number | undefined;
+  #checking: Promise<SlotTable | undefined> | undefined;
+  #publishing: Promise<void> | undefined;
 
   constructor(host: MapCheckHost) {
     this.#host = host;
   }
 
-  /** Records that the map has just taken its table from the shards. */
-  skip(): void {
-    [this.#later, this.#dueAt] = [undefined, Infinity];
+  get hasRecord(): boolean {
+    return this.#record !== undefined;
   }
 
-  /** Returns a later table than the map's, if a shard has one. Asks the shards only if that is due. */
-  async laterTable(): Promise<SlotTable | undefined> {
-    await (this.#pending ?? (this.#host.now() >= this.#dueAt && this.#check()));
-    return this.#later;
+  /** Reads the witness. */
+  async read(): Promise<WitnessRecord | undefined> {
+    return (this.#record = await this.#host.witness());
   }
 
-  /** The same, but shards that did not answer are not asked again. Migration retries them with its own backoff. */
-  async laterTableForMoves(): Promise<SlotTable | undefined> {
-    return this.#dueAt === -Infinity || this.#later ? this.laterTable() : undefined;
+  /** Records that the map has just taken its table from the shards, after {@link read}. */
+  rebuilt(): void {
+    this.#isCurrent = !this.#record || this.#follows(this.#record);
   }
 
-  /** The same, but always asks. */
-  async refresh(): Promise<SlotTable | undefined> {
-    while (this.#pending) await this.#pending;
-    await this.#check();
-    return this.#later;
+  /** Raises the epoch of a new table above those that a restore has undone. */
+  withUnusedEpoch(table: SlotTable): SlotTable {
+    return { ...table, epoch: Math.max(table.epoch, (this.#record?.highestEpoch ?? -1) + 1) };
   }
 
-  /** Asks all shards of the map's table, the first `count` in any case, and any further ones that store something. */
+  /** Returns the table in use if a restore is incomplete, and undefined if the map's own is in use. */
+  async tableDuringRestore(): Promise<SlotTable | undefined> {
+    if (this.#isCurrent) return undefined;
+    return (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
+  }
+
+  /** Returns the map's table once the witness has stored it. No restore may be in progress. */
+  async publishedTable(): Promise<SlotTable> {
+    const table = this.#host.table();
+    while ((this.#record?.highestEpoch ?? -1) < table.epoch)
+      await (this.#publishing ??= this.#write(this.#host.table()).finally(() => (this.#publishing = undefined)));
+    return table;
+  }
+
+  /** Asks all shards that are known to have been used, the first `count` in any case, and any further ones that store something. */
   async audit(count = 0): Promise<Audit> {
-    const reports = new Map<number, Report | undefined>();
+    const reports = new Map<number, Report>();
     const silent: number[] = [];
     const ask: ReportOf = async (shard) => {
-      reports.set(shard, await this.#host.reportOf(shard).catch(() => void silent.push(shard)));
-      return reports.get(shard);
+      const report = await this.#host.reportOf(shard).catch(() => void silent.push(shard));
+      if (report) reports.set(shard, report);
+      return report;
     };
-    const length = Math.max(count, shardsOf(this.#host.table()).at(-1)! + 1);
-    await Promise.all([...Array.from({ length }, (_, shard) => ask(shard)), removedShards(length, ask)]);
+    const length = Math.max(count, extentOf(this.#host.table()), this.#record?.extent ?? 0);
+    await Promise.all([
+      ...Array.from({ length }, (_, shard) => ask(shard)),
+      this.#record ? undefined : removedShards(length, ask),
+    ]);
+    const ahead = [...reports.keys()].filter((shard) => this.#isAhead(reports.get(shard)));
+    return { reports, ahead: ahead.sort((a, b) => a - b), silent: silent.sort((a, b) => a - b) };
+  }
+
+  #isAhead(report: Report | undefined): boolean {
+    return report !== undefined && report.confirmedEpoch > this.#host.table().epoch;
+  }
+
+  /** Whether the map has the witness's table, or one that it has yet to publish. */
+  #follows({ table, highestEpoch }: WitnessRecord): boolean {
     const { epoch } = this.#host.table();
-    const ahead = [...reports].filter(([, report]) => report && report.confirmedEpoch > epoch).map(([shard]) => shard);
-    return { ahead: ahead.sort((a, b) => a - b), silent: silent.sort((a, b) => a - b) };
+    return epoch === table.epoch || epoch > highestEpoch;
   }
 
-  #check(): Promise<void> {
-    return (this.#pending = this.#ask().finally(() => (this.#pending = undefined)));
+  async #write(table: SlotTable, options?: Partial<WitnessUpdate>): Promise<void> {
+    this.#record = await this.#host.witness({ table, extent: extentOf(table), ...options });
   }
 
-  async #ask(): Promise<void> {
-    const asked = new Set<number>();
-    let later: SlotTable | undefined;
-    let isComplete = true;
-    /** The highest epoch of a provisional table that a shard is serving by. */
-    let leased = -1;
-    for (let shards = witnessesOf(this.#host.table()); shards.length > 0;) {
-      for (const shard of shards) asked.add(shard);
-      // An unreachable shard must not stop the others from waking.
-      const failed = () => void (isComplete = false);
-      const reports = await Promise.all(shards.map((shard) => this.#host.reportOf(shard).catch(failed)));
-      // The map may have committed a move meanwhile.
-      const { epoch } = this.#host.table();
-      for (const { table, confirmedEpoch, hasLease } of reports.filter((report) => report !== undefined)) {
-        if (confirmedEpoch > epoch && table.epoch > (later?.epoch ?? epoch)) later = table;
-        if (hasLease) leased = Math.max(leased, table.epoch);
-      }
-      shards = later ? witnessesOf(later).filter((shard) => !asked.has(shard)) : [];
+  async #check(): Promise<SlotTable | undefined> {
+    // Restored shards ask every second, and one request is enough to show that nothing has changed.
+    if (this.#unrestored !== undefined) {
+      if (this.#isAhead(await this.#host.reportOf(this.#unrestored).catch(() => undefined))) return this.#record!.table;
+      this.#unrestored = undefined;
     }
-    // The shard that had the later table may be among those that did not answer.
-    if (!isComplete && (later?.epoch ?? -1) < (this.#later?.epoch ?? -1)) later = this.#later;
-    // No shard may return to an earlier layout while another still serves the later one without asking.
-    if (leased > (later ?? this.#host.table()).epoch) await this.#host.pause(RECHECK_MS);
-    this.#later = later;
-    this.#dueAt = isComplete && !later ? Infinity : this.#host.now() + RECHECK_MS;
+    if (!(await this.read())) await this.#createRecord();
+    while (!this.#follows(this.#record!)) {
+      const { table, extent, revision } = this.#record!;
+      const { ahead, silent } = await this.audit();
+      this.#unrestored = ahead[0];
+      if (ahead.length > 0) return table;
+      if (silent.length > 0) throw undecided(silent);
+      await this.#recheck([...Array(extent).keys()]);
+      await this.#write(this.#host.table(), { replaces: revision });
+    }
+    this.#isCurrent = true;
+    return undefined;
+  }
+
+  /** The shards' requests wait for the check in progress, so none of them serves a layout that another has given up. */
+  async #recheck(shards: readonly number[]): Promise<void> {
+    const results = await Promise.allSettled(shards.map((shard) => this.#host.recheck(shard)));
+    const silent = shards.filter((_, at) => results[at]!.status === "rejected");
+    if (silent.length > 0) throw undecided(silent);
+  }
+
+  /** The witness is empty after an upgrade, or if its storage was deleted. It gets the newest table that any object has. */
+  async #createRecord(): Promise<void> {
+    const { reports, silent } = await this.audit();
+    // An upgrade must not stop a cluster in which one shard is out of order.
+    if (silent.length > 0 && !this.#host.predatesWitness()) throw undecided(silent);
+    const tables = [this.#host.table(), ...Array.from(reports.values(), ({ table }) => table)];
+    const newest = tables.reduce((newest, table) => (table.epoch > newest.epoch ? table : newest));
+    const extent = Math.max(...tables.map(extentOf), ...[...reports.keys(), ...silent].map((shard) => shard + 1));
+    await this.#write(newest, { extent });
   }
 }

@@ -4,14 +4,13 @@
 // one, no slot has moved since, and that table is the cluster's. If the table has moves, the deleted map may have
 // committed one in a message that has not arrived yet. The shards are then sealed, which makes them refuse that message.
 import { planned, shardsOf, type SlotTable } from "./table.js";
+import type { WitnessRecord } from "./witness.js";
 
 /** A shard's answer to the map. The shard calls no object for it, so asking cannot deadlock. */
 export interface Report {
   readonly table: SlotTable;
   /** The epoch of its last confirmed table. See provisional.ts. */
   readonly confirmedEpoch: number;
-  /** See `TableCheck.hasLease`. */
-  readonly hasLease?: boolean;
 }
 
 /**
@@ -29,14 +28,19 @@ const REBUILD_EPOCH_GAP = 1_000;
 /** A cancelled plan may have reached only some of its new shards, so the search for them does not stop at the first gap. */
 const REMOVED_PER_ROUND = 8;
 
-/** Asks the shards that a table names for their tables, and repeats this with the newest one. */
-async function newestTable(known: SlotTable, reportOf: ReportOf, sealBelow?: number): Promise<SlotTable> {
+/** Asks the first `extent` shards and those that a table names for their tables, and repeats this with the newest one. */
+async function newestTable(
+  known: SlotTable,
+  reportOf: ReportOf,
+  { extent = 0, sealBelow }: { extent?: number | undefined; sealBelow?: number },
+): Promise<SlotTable> {
   let newest = known;
   for (let asked; asked !== newest;) {
     asked = newest;
     const named = shardsOf(asked).slice(0, asked.epoch === 0 ? MAX_ASKED_AT_EPOCH_0 : undefined);
     // If the only shard was restored, shard 1 is the one that knows of a later resharding.
-    for (const report of await Promise.all(Array.from(new Set([...named, 1]), (shard) => reportOf(shard, sealBelow))))
+    const shards = new Set([...named, 1, ...Array(extent).keys()]);
+    for (const report of await Promise.all(Array.from(shards, (shard) => reportOf(shard, sealBelow))))
       if (report && report.table.epoch > newest.epoch) newest = report.table;
   }
   return newest;
@@ -47,17 +51,21 @@ async function newestTable(known: SlotTable, reportOf: ReportOf, sealBelow?: num
  * again, with IDs from `firstMove` on.
  *
  * @param initial the table at epoch 0
+ * @param record the state of the witness. Its table is not adopted, because all shards may have been restored or deleted
  */
 export async function rebuiltTable(
   initial: SlotTable,
+  record: WitnessRecord | undefined,
   reportOf: ReportOf,
   firstMove: number,
 ): Promise<SlotTable | undefined> {
-  let newest = await newestTable(initial, reportOf);
-  if (newest.epoch === 0) return undefined;
-  if (newest.moves.length > 0) newest = await newestTable(newest, reportOf, newest.epoch + REBUILD_EPOCH_GAP);
+  let newest = await newestTable(initial, reportOf, { extent: record?.extent });
+  // A plan of the deleted map may still be on its way to the shards.
+  if (newest.epoch === 0 && !record?.table.moves.length) return undefined;
+  const epochAfter = ({ epoch }: SlotTable) => Math.max(epoch, record?.highestEpoch ?? 0) + REBUILD_EPOCH_GAP;
+  if (newest.moves.length > 0) newest = await newestTable(newest, reportOf, { sealBelow: epochAfter(newest) });
   const table = newest.moves.length > 0 ? planned(newest, newest.shards, firstMove) : newest;
-  return { ...table, epoch: newest.epoch + REBUILD_EPOCH_GAP };
+  return { ...table, epoch: epochAfter(newest) };
 }
 
 /** Finds the shards from `from` on that store anything. */

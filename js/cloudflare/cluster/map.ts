@@ -20,8 +20,8 @@
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
 import { ReplyError } from "../../errors/index.js";
-import { MapCheck } from "./map-check.js";
-import { rebuiltTable, removedShards, type Report, type ReportOf } from "./map-recovery.js";
+import { MapCheck, type MapCheckHost, named } from "./map-check.js";
+import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
 import {
   checkShards,
@@ -42,10 +42,11 @@ const MAX_MOVE_FAILURES = 3;
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 60_000;
 
-const named = (shards: readonly number[]) => `shard${shards.length > 1 ? "s" : ""} ${shards.join(", ")}`;
-
 const incompleteRestore = (shards: readonly number[]) =>
   `this cluster's map object was restored without ${named(shards)}. Restore the shards that existed at that time and empty those that were added later, or undo the restore`;
+
+const aheadOfMap = (shards: readonly number[]) =>
+  `the cluster's map does not know the layout of ${named(shards)}. Restore the map and all shards to the same time`;
 
 /** Why a resharding was abandoned. */
 export interface ReshardFailure {
@@ -80,6 +81,8 @@ export interface MapState {
   readonly backoff?: Backoff | undefined;
   /** At epoch 0: the shards knew no later table when this one was created. */
   readonly hasAskedShards?: true;
+  /** Earlier releases have no witness object, and omit this. */
+  readonly hasWitness?: true;
 }
 
 /** Identifies a shard that has woken. */
@@ -103,15 +106,13 @@ export interface ShardCalls {
 }
 
 /** The storage, clock and RPC that the map runs on. */
-export interface MapHost {
+export interface MapHost extends Pick<MapCheckHost, "reportOf" | "recheck" | "witness"> {
   load(): MapState | undefined;
   /** The state is written at the end of the current turn of the event loop, before any message leaves the object. */
   save(state: MapState): void;
   shard(index: number): ShardCalls;
-  readonly reportOf: ReportOf;
-  /** Rejects if a report takes longer than waking shards should wait. A shard of an earlier release has none. */
-  promptly(report: Promise<Report | undefined>): Promise<Report | undefined>;
-  pause(milliseconds: number): Promise<void>;
+  /** Rejects if a call takes longer than waking shards should wait. Returns undefined if the shard's release lacks it. */
+  promptly<T>(call: Promise<T>): Promise<T | undefined>;
   /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
@@ -124,8 +125,6 @@ export class ClusterMap {
   #state: MapState | undefined;
   #recovering: Promise<void> | undefined;
   readonly #check: MapCheck;
-  /** An audit since the wake has found all shards in order. */
-  #isAudited = false;
   /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
   /** The calls of the current round that have succeeded and failed. */
@@ -137,13 +136,15 @@ export class ClusterMap {
     this.#check = new MapCheck({
       table: () => this.#state!.table,
       reportOf: (shard) => host.promptly(host.reportOf(shard)),
-      pause: host.pause,
-      now: host.now,
+      recheck: (shard) => host.promptly(host.recheck(shard)),
+      witness: host.witness,
+      predatesWitness: () => !this.#state!.hasWitness,
     });
     this.problems = new Map(this.#state?.backoff?.problems);
   }
 
-  #save(state: MapState): void {
+  #save(changed: MapState): void {
+    const state = this.#check.hasRecord || !this.#state ? ({ ...changed, hasWitness: true } as const) : changed;
     this.#host.save(state);
     this.#state = state;
   }
@@ -177,14 +178,18 @@ export class ClusterMap {
       });
     // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
     const firstMove = this.#host.now();
-    const table = await rebuiltTable(initial, reportOf, firstMove);
-    // The deleted map may have had yet to make removed shards delete their keys.
-    const shards = table ? [...shardsOf(table), ...(await removedShards(table.shards, reportOf))] : [];
-    this.#check.skip();
-    if (!table) return void (this.#state ?? this.#save({ ...newState(initial), hasAskedShards: true }));
-    const behind = Object.fromEntries(shards.map((shard) => [shard, table.epoch]));
-    this.#save({ table, nextMove: firstMove + table.moves.length, floors: {}, behind });
-    this.#host.wake();
+    const record = await this.#check.read();
+    const table = await rebuiltTable(initial, record, reportOf, firstMove);
+    if (table) {
+      // The deleted map may have had yet to make removed shards delete their keys.
+      const others = record ? Array(record.extent).keys() : await removedShards(table.shards, reportOf);
+      const behind = Object.fromEntries([...shardsOf(table), ...others].map((shard) => [shard, table.epoch]));
+      this.#save({ table, nextMove: firstMove + table.moves.length, floors: {}, behind });
+      this.#host.wake();
+    } else if (!this.#state) {
+      this.#save({ ...newState(initial), hasAskedShards: true });
+    }
+    this.#check.rebuilt();
   }
 
   /**
@@ -193,31 +198,19 @@ export class ClusterMap {
    */
   async currentTable(wake?: Wake): Promise<SlotTable> {
     if (wake) this.#fenceBefore(wake);
-    let later = await this.#check.laterTable();
-    const confirmed = wake?.confirmedEpoch ?? -1;
-    if (confirmed > (later ?? this.#state!.table).epoch) later = await this.#check.refresh();
-    const own = this.#state!.table;
-    // A plan of a deleted map has arrived after the rebuild. No slot has moved, so this map can take the plan over.
-    if (later && later.moves.length > 0 && own.moves.length === 0 && String(later.runs) === String(own.runs)) {
-      await this.recover(own);
-      return this.#state!.table;
-    }
-    // If the map and its shards agree on a layout, they already serve this shard's slots.
-    if (!later && confirmed > own.epoch) throw new ReplyError(`ERR ${incompleteRestore([wake!.shard])}`);
-    return later ?? own;
+    const table = (await this.#check.tableDuringRestore()) ?? (await this.#check.publishedTable());
+    // Other shards serve this shard's slots.
+    if ((wake?.confirmedEpoch ?? -1) > table.epoch) throw new ReplyError(`ERR ${aheadOfMap([wake!.shard])}`);
+    return table;
   }
 
-  /** Describes a restore that is incomplete, or may be. The map must be open. */
+  /** Describes an incomplete restore. The map must be open. */
   async restoreProblem(): Promise<string | undefined> {
-    await this.currentTable();
-    if (this.#isAudited && !(await this.#check.laterTable())) return undefined;
-    const { ahead, silent } = await this.#check.audit();
-    this.#isAudited = ahead.length + silent.length === 0;
-    if (ahead.length > 0) return incompleteRestore(ahead);
-    if (silent.length > 0)
-      return `${named(silent)} did not answer the map, which cannot rule out an incomplete restore`;
-    // The restore may have been completed a moment ago.
-    if (await this.#check.laterTable()) await this.#check.refresh();
+    while (await this.#check.tableDuringRestore()) {
+      const { ahead } = await this.#check.audit();
+      // Otherwise the last shard has just been restored.
+      if (ahead.length > 0) return incompleteRestore(ahead);
+    }
     return undefined;
   }
 
@@ -244,9 +237,10 @@ export class ClusterMap {
 
   /** Throws if the map is behind a shard, because its moves would then discard keys. */
   async checkBeforeResharding(shards: number): Promise<void> {
-    await this.currentTable();
+    const problem = await this.restoreProblem();
+    if (problem) throw new ReplyError(`ERR cannot reshard: ${problem}`);
     const { ahead } = await this.#check.audit(checkShards(shards));
-    if (ahead.length > 0) throw new ReplyError(`ERR cannot reshard: ${incompleteRestore(ahead)}`);
+    if (ahead.length > 0) throw new ReplyError(`ERR cannot reshard: ${aheadOfMap(ahead)}`);
   }
 
   /** Plans the moves from the current layout to this number of shards. They replace any pending moves. */
@@ -265,7 +259,8 @@ export class ClusterMap {
   }
 
   /** Replaces the pending moves with those of a new table. */
-  #replan(table: SlotTable, rest: Pick<MapState, "previous" | "failure">): void {
+  #replan(plan: SlotTable, rest: Pick<MapState, "previous" | "failure">): void {
+    const table = this.#check.withUnusedEpoch(plan);
     const state = this.#state!;
     // Partial imports must be deleted, and holds released, before these shards take part in another move.
     const behind = { ...state.behind };
@@ -289,13 +284,13 @@ export class ClusterMap {
   }
 
   /** Withdraws an attempt, so that it can no longer be committed. The returned table shows whether it already was. */
-  fence(move: number, attempt: number): SlotTable {
+  fence(move: number, attempt: number): Promise<SlotTable> {
     const state = this.#state;
     if (!state) throw new ReplyError("ERR no such cluster");
     if (state.table.moves.some(({ id }) => id === move) && (state.floors[move] ?? 0) <= attempt) {
       this.#save({ ...state, floors: { ...state.floors, [move]: attempt + 1 } });
     }
-    return state.table;
+    return this.currentTable();
   }
 
   /** Withdraws every attempt that a shard made before it woke. */
@@ -312,7 +307,7 @@ export class ClusterMap {
     const state = this.#state!;
     const move = state.table.moves.find((move) => move.id === id);
     if (!move || attempt < (state.floors[id] ?? 0)) return false;
-    const table = committed(state.table, move);
+    const table = this.#check.withUnusedEpoch(committed(state.table, move));
     const { [id]: _, ...floors } = state.floors;
     this.#save({
       ...state,
@@ -326,7 +321,8 @@ export class ClusterMap {
   /** Delivers the table to shards that are behind, and advances the moves. Returns whether work remains. */
   async round(): Promise<boolean> {
     if (!this.#state) return false;
-    if (await this.#check.laterTableForMoves()) {
+    // status() runs the same check, and reports its error.
+    if (await this.#check.tableDuringRestore().catch(() => true)) {
       this.#calls = { succeeded: 0, failed: 1 };
       this.#updateBackoff();
       return this.isBusy;
@@ -359,7 +355,7 @@ export class ClusterMap {
   async #advance({ id, from, to }: Move): Promise<void> {
     const attempt = await this.#callShard(
       to,
-      (shard) => shard.take(this.#state!.table, id),
+      (shard, table) => shard.take(table, id),
       (reason) => this.#refused(id, reason),
     );
     if (attempt !== undefined && this.#commit(id, attempt))
@@ -367,11 +363,11 @@ export class ClusterMap {
   }
 
   async #deliverTable(index: number): Promise<void> {
-    const { table } = this.#state!;
-    if (!(await this.#callShard(index, (shard) => shard.learn(table)))) return;
+    const { epoch } = this.#state!.table;
+    if (!(await this.#callShard(index, (shard, table) => shard.learn(table)))) return;
     const state = this.#state!;
     // A newer table may have become due during the call.
-    if (!(state.behind[index]! <= table.epoch)) return;
+    if (!(state.behind[index]! <= epoch)) return;
     const { [index]: _, ...behind } = state.behind;
     this.#save({ ...state, behind });
   }
@@ -379,11 +375,11 @@ export class ClusterMap {
   /** Calls a shard. Returns undefined if the call fails, and the next round tries again. */
   async #callShard<T>(
     index: number,
-    call: (shard: ShardCalls) => Promise<T>,
+    call: (shard: ShardCalls, table: SlotTable) => Promise<T>,
     onRefusal?: (reason: string) => void,
   ): Promise<T | undefined> {
     try {
-      const answer = await call(this.#host.shard(index));
+      const answer = await call(this.#host.shard(index), await this.#check.publishedTable());
       this.problems.delete(index);
       this.#calls.succeeded++;
       return answer;

@@ -1,13 +1,13 @@
-// Handles the cluster RPC of a Durable Object, which is a shard, the map or a read replica. Its first caller decides
-// which.
+// Handles the cluster RPC of a Durable Object, which is a shard, the map, the witness or a read replica. Its first
+// caller decides which.
 //
 //   name:0 … name:N-1    the shards, each with an engine
 //   name:map             the slot table
+//   name:witness         a copy of the slot table, which reveals a restore of the map
 //   name:0@apac          a read replica, which stores nothing
 //
 // The cluster state is one SQLite row. It is committed in the same transaction as the database's writes, before any
 // reply leaves the object.
-import { withTimeout } from "../../cache/breaker.js";
 import { word } from "../../client/marks.js";
 import type { Connection, Instance } from "../../database/instance.js";
 import { concat, type Reply } from "../../resp/codec.js";
@@ -18,6 +18,7 @@ import type { ObjectStorage } from "../../storage/durable-object.js";
 import { asRpcReplies } from "../object/replies.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
+import { isUnknownCall, mapCalls } from "./map-calls.js";
 import type { Report } from "./map-recovery.js";
 import { decoded, withOwnKeys } from "./own-keys.js";
 import {
@@ -41,6 +42,7 @@ import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { EngineSlots } from "./slots.js";
 import { type Range, rangesOf, type SlotTable } from "./table.js";
 import { TableCheck } from "./table-check.js";
+import { forbidRestore, updatedRecord, type WitnessRecord, type WitnessUpdate } from "./witness.js";
 
 export type { ClusterName, MemberCalls, ObjectNamespace } from "./peers.js";
 
@@ -90,6 +92,7 @@ export interface Membership {
   readonly cluster: ClusterName;
   readonly map?: MapState;
   readonly shard?: ShardState;
+  readonly witness?: WitnessRecord;
 }
 
 const CREATE = "CREATE TABLE IF NOT EXISTS cachelet_cluster (part INTEGER PRIMARY KEY, state TEXT)";
@@ -118,14 +121,6 @@ const CLOCK = {
   now: () => Date.now(),
   pause: (milliseconds: number) => new Promise<void>((wake) => setTimeout(wake, milliseconds)),
 };
-
-/** Waking shards wait for the map, so the map does not wait longer than this for a busy shard. */
-const REPORT_TIMEOUT_MS = 3_000;
-
-const noReport = () => new Error(`no reply in ${REPORT_TIMEOUT_MS} ms`);
-
-/** Whether an object runs a release that lacks a call. */
-const isUnknownCall = (error: unknown) => /is not a function|unknown cluster call/.test(String(error));
 
 const TRY_AGAIN = encode("-TRYAGAIN ");
 
@@ -164,6 +159,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
   #creatingShard: Promise<Shard> | undefined;
+  /** The map has asked for a new check, so a table that a new shard is waiting for may be out of date. */
+  #mustRecheck = false;
   #resharding: Promise<unknown> = Promise.resolve();
   readonly #sessions = new Set<SlotSession>();
 
@@ -176,6 +173,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const jurisdiction = (host.id as ObjectId).jurisdiction ?? stored.cluster.jurisdiction;
     this.#cluster = { ...stored.cluster, jurisdiction, version: CLUSTER_VERSION };
     if (stored.shard) this.#shard = this.#makeShard();
+    else if (stored.witness) forbidRestore(host.storage, stored.cluster.name);
     else if (stored.map) {
       this.#map = this.#makeMap();
       if (this.#map.isBusy) host.ringBy(Math.max(Date.now(), this.#map.nextRoundAt));
@@ -194,7 +192,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return (this[name] as (...args: unknown[]) => Promise<unknown>)(...args);
   }
 
-  #save(part: Pick<Membership, "map" | "shard">): void {
+  #save(part: Pick<Membership, "map" | "shard" | "witness">): void {
     const stored = { version: CLUSTER_VERSION, cluster: this.#cluster, ...part };
     const { sql } = this.#host.storage;
     const write = () =>
@@ -212,31 +210,21 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   /**
    * Creates a stub for another object of the cluster. Stubs are not cached, because one that has failed stays broken.
    */
-  #stubOf(which: number | "map"): MemberStub {
+  #stubOf(which: number | "map" | "witness"): MemberStub {
     return stubOf((this.#namespace ??= namespaceOf(this.#host)), this.#cluster, which);
   }
 
   #makeMap(): ClusterMap {
-    const cluster = this.#cluster;
     return new ClusterMap({
       load: () => this.#stored.map,
       save: (map) => this.#save({ map }),
       wake: () => this.#host.ringBy(Date.now()),
-      ...CLOCK,
-      // Otherwise the call would create objects that no client uses.
-      reportOf: async (index, sealBelow) =>
-        this.#derivesOwnId() ? this.#stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
-      promptly: (report) =>
-        withTimeout(report, REPORT_TIMEOUT_MS, noReport).catch((error: unknown) =>
-          isUnknownCall(error) ? undefined : Promise.reject(error),
-        ),
-      shard: (index) => {
-        const stub = this.#stubOf(index);
-        return {
-          take: (table, move) => stub.cacheletCluster(cluster, "take", index, table, move),
-          learn: (table) => stub.cacheletCluster(cluster, "learn", index, table),
-        };
-      },
+      now: CLOCK.now,
+      ...mapCalls(
+        this.#cluster,
+        (which) => this.#stubOf(which),
+        () => this.#derivesOwnId(),
+      ),
     });
   }
 
@@ -292,7 +280,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (table) return (this.#shard = this.#makeShard({ index, table }));
     return (this.#creatingShard ??= this.#stubOf("map")
       .cacheletCluster(this.#cluster, "table", { shard: index, firstAttempt: Date.now() })
-      .then((table) => (this.#shard ??= this.#makeShard({ index, table }, true)))
+      .then((table) => (this.#shard ??= this.#makeShard({ index, table }, !this.#mustRecheck)))
       .finally(() => (this.#creatingShard = undefined)));
   }
 
@@ -424,23 +412,26 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     checkRouting(caller, shard.table);
     await shard.meet(epoch);
     const session = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
-    if (session.ranges.length > 0) this.#sessions.add(session);
+    this.#sessions.add(session);
     return () => void this.#sessions.delete(session);
   }
 
-  /** Makes a session's input wait while slots are held, as other commands do, so that its commands never get TRYAGAIN. */
-  pausedByHolds(session: Connection): Connection {
-    const shard = this.#shard!;
+  /**
+   * Makes a session's input wait for holds and table checks, as other commands do, so that its commands never get
+   * TRYAGAIN. `end` is called if a check fails.
+   */
+  pausedByHolds(session: Connection, end: () => void): Connection {
+    const obstacle = () => this.#shard!.settled ?? this.checkTable();
     const backlog: Uint8Array[] = [];
     const resume = async (held: Promise<void> | undefined) => {
-      for (; held; held = shard.settled) await held;
+      for (; held; held = obstacle()) await held;
       if (backlog.length > 0) session.receive(concat(backlog.splice(0)));
     };
     return {
       receive(bytes) {
         if (backlog.push(bytes) > 1) return;
-        const held = shard.settled;
-        if (held) void resume(held);
+        const held = obstacle();
+        if (held) resume(held).catch(end);
         else session.receive(backlog.pop()!);
       },
       drained: () => session.drained(),
@@ -500,7 +491,23 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async report(_index: number, sealBelow?: number): Promise<Report | undefined> {
-    return this.#shard && { ...this.#shard.report(sealBelow), hasLease: this.#tableCheck!.hasLease };
+    return this.#shard?.report(sealBelow);
+  }
+
+  async recheck(): Promise<void> {
+    this.#mustRecheck = true;
+    this.#tableCheck?.invalidate();
+    // Subscribers and blocked clients send nothing that would start the check. They reconnect, as after a restart.
+    for (const session of this.#sessions) session.end();
+  }
+
+  async witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined> {
+    const witness = update && updatedRecord(this.#stored.witness, update);
+    if (witness && witness !== this.#stored.witness) {
+      this.#save({ witness });
+      forbidRestore(this.#host.storage, this.#cluster.name);
+    }
+    return this.#stored.witness;
   }
 
   async fence(move: number, attempt: number): Promise<SlotTable> {

@@ -8,6 +8,7 @@ import type { Region } from "./regions.js";
 import type { Position, Update } from "./replica.js";
 import type { Batch, Pull } from "./shard.js";
 import type { SlotTable } from "./table.js";
+import type { WitnessRecord, WitnessUpdate } from "./witness.js";
 
 /**
  * The version of the cluster's RPC and of its stored state. Two releases run at once during a deploy, so raise it only
@@ -90,6 +91,8 @@ export interface MemberCalls {
   /** Maps of earlier releases ignore `wake`. */
   table(wake?: Wake): Promise<SlotTable>;
   report(index: number, sealBelow?: number): Promise<Report | undefined>;
+  recheck(index: number): Promise<void>;
+  witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
   progress(): Promise<Progress>;
@@ -126,11 +129,11 @@ function idOf(namespace: ObjectNamespace, name: string): unknown {
   return id;
 }
 
-/** Creates a stub for a shard, for its replica in `region`, or for the map. */
+/** Creates a stub for a shard, for its replica in `region`, for the map or for the witness. */
 export function stubOf(
   namespace: ObjectNamespace,
   cluster: ClusterName,
-  which: number | "map",
+  which: number | "map" | "witness",
   region?: Region,
 ): MemberStub {
   const { name, jurisdiction } = cluster;

@@ -16,6 +16,7 @@ export class TableCheck {
   /** When the latest check ended, or a background check began. Undefined until the first one has succeeded. */
   #checkedAt: number | undefined;
   #pending: Promise<void> | undefined;
+  #invalidations = 0;
 
   /** @param isCurrent whether the shard has just been created, with a table from the map */
   constructor(shard: Shard, clock: Pick<ShardHost, "now" | "pause">, isCurrent: boolean) {
@@ -45,9 +46,10 @@ export class TableCheck {
     return undefined;
   }
 
-  /** Whether the shard serves provisional slots for now without asking the map. */
-  get hasLease(): boolean {
-    return this.#shard.hasProvisionalSlots && this.#clock.now() - (this.#checkedAt ?? -Infinity) < RECHECK_MS;
+  /** Stops serving until the map has answered a new request. The map calls this before a restore takes effect. */
+  invalidate(): void {
+    this.#invalidations++;
+    this.#checkedAt = undefined;
   }
 
   /** Like {@link beforeServing}, for a call from another object of the cluster. Its table is older if it is late, or the map was restored. */
@@ -70,7 +72,11 @@ export class TableCheck {
   async #askMap(): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
-        await this.#shard.checkTable();
+        // A reply that was on its way during an invalidation may be out of date.
+        for (let seen; seen !== this.#invalidations;) {
+          seen = this.#invalidations;
+          await this.#shard.checkTable();
+        }
         this.#checkedAt = this.#clock.now();
         return;
       } catch (cause) {

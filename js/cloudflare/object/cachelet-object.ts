@@ -297,7 +297,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const leave = await member.attach(index, epoch, slots, () => endSession(), cluster);
     const connect = (transport: Transport) => {
       endSession = transport.close;
-      return member.pausedByHolds(this.#openSession(transport));
+      return member.pausedByHolds(this.#openSession(transport), endSession);
     };
     return attach(write, ended, connect, leave, member.tableUpdates());
   }

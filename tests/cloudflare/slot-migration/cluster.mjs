@@ -2,6 +2,7 @@
 import { ClusterMap } from "../../../dist/cloudflare/cluster/map.js";
 import { Shard } from "../../../dist/cloudflare/cluster/shard.js";
 import { TableCheck } from "../../../dist/cloudflare/cluster/table-check.js";
+import { updatedRecord } from "../../../dist/cloudflare/cluster/witness.js";
 import { Engine, Model } from "./engine.mjs";
 import { call, never, Place } from "./world.mjs";
 
@@ -31,6 +32,11 @@ export function simulatedCluster(world, born, shapes) {
     now: () => world.now,
   });
 
+  const witness = new Place(world, (object) => (update) => {
+    if (update) hostOf(object).save(updatedRecord(object.state, update));
+    return object.state;
+  });
+
   const map = new Place(world, (object) => {
     const host = hostOf(object);
     let isAwake = false;
@@ -49,6 +55,8 @@ export function simulatedCluster(world, born, shapes) {
       ...host,
       wake,
       reportOf: (index, sealBelow) => call(world, object, shard(index), (works) => works.report(sealBelow)),
+      recheck: (index) => call(world, object, shard(index), (works) => works.recheck()),
+      witness: (update) => call(world, object, witness, (works) => works(update)),
       promptly: (report) => report,
       shard: (index) => ({
         take: (table, move) =>
@@ -97,7 +105,8 @@ export function simulatedCluster(world, born, shapes) {
           return works.give(table, pull);
         },
         shard: (table, index) => (works ??= new Shard(host, { index, table })),
-        report: (sealBelow) => works && { ...works.report(sealBelow), hasLease: tableCheck().hasLease },
+        report: (sealBelow) => works?.report(sealBelow),
+        recheck: () => works && tableCheck().invalidate(),
         async request(epoch, key, value) {
           if (!works) {
             const table = await host.map.table({ shard: index, firstAttempt: world.now });
@@ -115,5 +124,5 @@ export function simulatedCluster(world, born, shapes) {
       };
     }));
 
-  return { map, askMap, shard, shards, model, counts, hooks };
+  return { map, witness, askMap, shard, shards, model, counts, hooks };
 }

@@ -40,6 +40,25 @@ async function restoredWithoutMap({ isEmpty }) {
   return cluster;
 }
 
+/** Grows a cluster of one shard, and then restores every object except the owner of k0, which stays awake. */
+async function restoredWithoutOwner(size) {
+  const cluster = prepared(1, [Math.ceil(SLOTS / size) + 1, 1]);
+  const { world, map, shard, start, finish } = cluster;
+  const owner = size - 1;
+  await ask(cluster, 0, 1);
+  await world.run(() => false, 100);
+  const bookmarks = [map, shard(0)].map(({ disk }) => structuredClone(disk));
+  start(size);
+  await finish();
+  assert.equal(await ask(cluster, owner, 2), 2);
+  await world.run(() => false, 100);
+  const undo = [map, shard(0), shard(owner)].map(({ disk }) => structuredClone(disk));
+  restore(map, bookmarks[0]);
+  restore(shard(0), bookmarks[1]);
+  for (let index = 1; index < owner; index++) restore(shard(index), EMPTY);
+  return { ...cluster, undo };
+}
+
 export const restoreScenarios = {
   async "a target that is restored to the middle of an import does not serve a truncated key"() {
     const cluster = prepared(1, [LAST, 10]);
@@ -188,12 +207,13 @@ export const restoreScenarios = {
     }
   },
 
-  async "a plan of a deleted map that arrives after the rebuild is carried out"() {
+  async "a plan of a deleted map that arrives after the rebuild moves no slot"() {
     const cluster = prepared(1, [LAST, 4]);
-    const { world, map, shard, start } = cluster;
+    const { world, map, witness, shard, start } = cluster;
     await ask(cluster, 0, 1);
     start(2);
     const plan = map.get().works.table(1);
+    await world.run(() => witness.disk.state.table.epoch === plan.epoch, HOUR);
     restore(map, EMPTY);
     shard(0).end();
     assert.equal(await ask(cluster, 0, 2), 2);
@@ -203,7 +223,7 @@ export const restoreScenarios = {
     shard(0).end();
     await ask(cluster, 0, 0);
     assert.ok(await world.run(() => !map.get().works.isBusy, HOUR));
-    assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 0)], ["MOVED", 2]);
+    assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 0)], [2, "MOVED"]);
   },
 
   async "no shard serves the later layout once a restore has taken effect"() {
@@ -221,27 +241,78 @@ export const restoreScenarios = {
     assert.deepEqual([await ask(cluster, 0, 0), await ask(cluster, 1, 2)], [1, "MOVED"]);
   },
 
-  async "a later shard that a restore has left out refuses commands, and blocks a resharding"() {
-    const cluster = prepared(1, [LAST / 2 + 0.5, 1]);
-    const { world, map, shard, start, finish } = cluster;
-    await ask(cluster, 0, 1);
-    await world.run(() => false, 100);
-    const bookmarks = [map, shard(0)].map(({ disk }) => structuredClone(disk));
-    start(3);
-    await finish();
-    restore(map, bookmarks[0]);
-    restore(shard(0), bookmarks[1]);
+  async "any shard that a restore has left out keeps its slots, and blocks a resharding"() {
+    for (const size of [3, 30]) {
+      const cluster = await restoredWithoutOwner(size);
+      assert.deepEqual([await ask(cluster, 0, 3), await ask(cluster, size - 1, 0)], ["MOVED", 2]);
+      const { works } = cluster.map.get();
+      let problems;
+      const refusal = works.checkBeforeResharding(3).catch(String);
+      void Promise.all([works.restoreProblem(), refusal]).then((both) => (problems = both));
+      await cluster.world.run(() => problems, HOUR);
+      for (const problem of problems) assert.match(problem, new RegExp(`restored without shard ${size - 1}\\.`));
+    }
+  },
+
+  async "a restore does not take effect while a shard is unreachable, even if the witness was deleted"() {
+    for (const deletesWitness of [false, true]) {
+      const cluster = await restoredWithoutOwner(2);
+      if (deletesWitness) restore(cluster.witness, EMPTY);
+      cluster.shard(1).isDown = true;
+      assert.match(await ask(cluster, 0, 3), /^CLUSTERDOWN .* until it reaches shard 1/);
+      cluster.shard(1).isDown = false;
+      assert.deepEqual([await ask(cluster, 0, 3), await ask(cluster, 1, 0)], ["MOVED", 2]);
+    }
+  },
+
+  async "an unreachable shard does not stop the others without a restore, or after an upgrade"() {
+    for (const isUpgrade of [false, true]) {
+      const cluster = prepared(2, [0, 1]);
+      const { world, map, witness, shard } = cluster;
+      await ask(cluster, 0, 1);
+      await world.run(() => false, 100);
+      if (isUpgrade) {
+        delete map.disk.state.hasWitness;
+        restore(witness, EMPTY);
+      }
+      for (const place of [map, shard(0)]) place.end();
+      shard(1).isDown = true;
+      assert.equal(await ask(cluster, 0, 2), 2);
+    }
+  },
+
+  async "a shard that is restored to a layout that was undone does not bring it back"() {
+    const cluster = await restoredWithoutOwner(2);
+    const { map, shard, undo } = cluster;
     restore(shard(1), EMPTY);
-    shard(2).end();
-    assert.match(await ask(cluster, 2, 0), /^CLUSTERDOWN .* empty those that were added later/);
-    const { works } = map.get();
-    let problems;
-    const refusal = works.checkBeforeResharding(3).catch(String);
-    void Promise.all([works.restoreProblem(), refusal]).then((both) => (problems = both));
-    await world.run(() => problems, HOUR);
-    for (const problem of problems) assert.match(problem, /restored without shard 2\./);
-    shard(0).end();
+    assert.equal(await ask(cluster, 0, 3), 3);
+    await cluster.world.run(() => false, 100);
+    restore(shard(1), undo[2]);
+    for (const place of [map, shard(0)]) place.end();
+    assert.match(await ask(cluster, 1, 4), /^CLUSTERDOWN .* does not know the layout of shard 1/);
+    assert.equal(await ask(cluster, 0, 0), 3);
+  },
+
+  async "a shard that is awake gives up its slots when the restore of the others is undone"() {
+    const cluster = await restoredWithoutOwner(2);
+    const { map, shard, undo } = cluster;
+    restore(shard(1), EMPTY);
     assert.equal(await ask(cluster, 0, 0), 1);
+    restore(map, undo[0]);
+    restore(shard(1), undo[2]);
+    assert.deepEqual([await ask(cluster, 1, 0), await ask(cluster, 0, 3)], [2, "MOVED"]);
+  },
+
+  async "a source does not resume a move that was committed before the map was restored"() {
+    const cluster = prepared(1, [LAST, 4]);
+    const { world, map, hooks, shard, start } = cluster;
+    await ask(cluster, 0, 1);
+    const bookmark = structuredClone(map.disk);
+    hooks.beforeLearn = (index) => (index === 0 ? never : undefined);
+    start(2);
+    await world.run(() => shard(1).disk.state?.table.moves.length === 0, HOUR);
+    restore(map, bookmark);
+    assert.deepEqual([await ask(cluster, 0, 2), await ask(cluster, 1, 2)], ["MOVED", 2]);
   },
 
   async "a shard without a map serves nothing until the other shards have answered"() {

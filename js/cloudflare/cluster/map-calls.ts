@@ -1,0 +1,48 @@
+// The map's RPC to the shards and the witness. During a deploy, they may run a release that lacks some of these calls.
+import { withTimeout } from "../../cache/breaker.js";
+import { ReplyError } from "../../errors/index.js";
+import type { MapHost } from "./map.js";
+import type { ClusterName, MemberStub } from "./peers.js";
+import { updatedRecord, type WitnessRecord } from "./witness.js";
+
+/** Waking shards wait for the map, so the map does not wait longer than this for another object. */
+const SHARD_TIMEOUT_MS = 3_000;
+const WITNESS_TIMEOUT_MS = 10_000;
+
+const within = <T>(ms: number, call: Promise<T>) => withTimeout(call, ms, () => new Error(`no reply in ${ms} ms`));
+
+/** Whether an object runs a release that lacks a call. */
+export const isUnknownCall = (error: unknown): boolean => /is not a function|unknown cluster call/.test(String(error));
+
+/** @param reachesCluster whether the stubs lead to the objects that clients use. Otherwise a call would create others */
+export function mapCalls(
+  cluster: ClusterName,
+  stubOf: (which: number | "witness") => MemberStub,
+  reachesCluster: () => boolean,
+): Pick<MapHost, "reportOf" | "recheck" | "witness" | "promptly" | "shard"> {
+  /** Stands in for a witness that cannot exist, until the map hibernates. */
+  let substitute: WitnessRecord | undefined;
+  return {
+    reportOf: async (index, sealBelow) =>
+      reachesCluster() ? stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
+    recheck: (index) => stubOf(index).cacheletCluster(cluster, "recheck", index),
+    async witness(update) {
+      try {
+        if (reachesCluster())
+          return await within(WITNESS_TIMEOUT_MS, stubOf("witness").cacheletCluster(cluster, "witness", update));
+      } catch (error) {
+        if (!isUnknownCall(error))
+          throw new ReplyError(`ERR the cluster's map cannot reach "${cluster.name}:witness" (${String(error)})`);
+      }
+      return update ? (substitute = updatedRecord(substitute, update)) : substitute;
+    },
+    promptly: (call) =>
+      within(SHARD_TIMEOUT_MS, call).catch((error: unknown) =>
+        isUnknownCall(error) ? undefined : Promise.reject(error),
+      ),
+    shard: (index) => ({
+      take: (table, move) => stubOf(index).cacheletCluster(cluster, "take", index, table, move),
+      learn: (table) => stubOf(index).cacheletCluster(cluster, "learn", index, table),
+    }),
+  };
+}
