@@ -101,3 +101,17 @@ fn a_lazy_flush_frees_memory_in_slices() {
     assert!((12..40).contains(&slices), "{slices} slices");
     assert!(!space.has_garbage());
 }
+
+#[test]
+fn a_page_of_scan_ends_before_an_unloaded_segment() {
+    let mut space = space();
+    for i in 0..5000 {
+        space.keys(1).put(format!("key:{i}").as_bytes(), Value::string(b"x"));
+    }
+    let unloaded = SEGMENTS + 100;
+    space.unload(unloaded..unloaded + 1);
+    let mut last = 0;
+    let cursor = space.scan_page(1, 0, usize::MAX, &mut |entry| last = last.max(position_of(1, entry.key())));
+    assert!((SEGMENTS..unloaded).contains(&last));
+    assert_eq!(space.unloaded_in_page(1, cursor, 1), Some(unloaded));
+}

@@ -217,10 +217,10 @@ impl Offloader<'_> {
     /// The effects of a change must be logged before its result, or a replay would apply them twice.
     fn may_move_out(&self) -> bool {
         let changes = &self.keyspace.changes;
-        changes.dirty == 0 && changes.effects.is_empty() && changes.removals.is_empty() && self.may_store()
+        changes.dirty == 0 && changes.effects.is_empty() && changes.removals.is_empty() && self.is_store_writable()
     }
 
-    fn may_store(&self) -> bool {
+    fn is_store_writable(&self) -> bool {
         self.keyspace.stored.limit() > 0
             && self.persist.is_attached()
             && !self.persist.log.has_failed()
@@ -262,7 +262,7 @@ impl Offloader<'_> {
     /// Whether a command has just overwritten all its keys with large values, and has changed nothing else.
     pub(in crate::engine) fn can_log_references(&self, db: usize, spec: &Spec, args: Args) -> bool {
         let (mut count, mut is_possible) = (0, spec.has(flags::WRITE) && args.size() >= crate::keyspace::MIN_STORED);
-        if !is_possible || !self.may_store() || self.effects.has_host() || self.effects.mutes(LOG) {
+        if !is_possible || !self.is_store_writable() || self.effects.has_host() || self.effects.mutes(LOG) {
             return false;
         }
         spec.visit_keys(args, &mut |index, usage| {
