@@ -156,7 +156,9 @@ test("one shard, restored to a time before a resize, redirects writes to its for
     assert.equal(count(await client.mget(KEYS), "old"), own);
     assert.deepEqual([await client.dbsize(), (await client.keys("*")).length], [KEYS.length, KEYS.length]);
   }
-  assert.equal((await cache.status()).shards[0].keys, own);
+  const { shards, problem } = await cache.status();
+  assert.equal(shards[0].keys, own);
+  assert.match(problem, /a restore of shard 0 has left out the map/);
 });
 
 test("a restored shard checks its table before it serves a session, a replica or a direct call", async () => {
@@ -455,6 +457,8 @@ test("the map alone, restored to a time during a resize, reports why its moves c
   await fill(cache, "new");
   await restore(point, "stuck:map");
   await runtime.runAlarm("stuck:map");
-  assert.match((await cache.status()).problem, /restored/);
+  const { isBusy, problem } = await cache.status();
+  assert.equal(isBusy, false);
+  assert.match(problem, /restored/);
   assert.deepEqual(await cache.mget(KEYS), all("new"));
 });

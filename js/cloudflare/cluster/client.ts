@@ -15,6 +15,7 @@ import { checkPrefix } from "./ratelimit-keys.js";
 import { type Region, regionOf } from "./regions.js";
 import { answerRest } from "./rest.js";
 import { upgrade } from "./socket.js";
+import { restoredWithoutMap } from "./restore-messages.js";
 import { checkShards, rangesOf, shardsOf } from "./table.js";
 import { type ClusterCost, View } from "./view.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
@@ -65,7 +66,7 @@ export interface ClusterStatus {
   moves: { from: number; to: number; slots: number; problem?: string }[];
   /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
   failure?: { shards: number; reason: string };
-  /** Present while point-in-time recovery has restored the map, but not all shards. */
+  /** Present while point-in-time recovery has restored only some objects to another layout. */
   problem?: string;
 }
 
@@ -136,22 +137,27 @@ export class Cluster extends AsyncClient {
   /** Returns each shard's slots, keys and memory, and the progress of a resharding. */
   async status(): Promise<ClusterStatus> {
     const { cluster, namespace, cost } = this.#view;
-    const [table, { isBusy, problems, failure, problem }] = await Promise.all([
+    const [table, { isBusy, problems, failure, problem: mapProblem }] = await Promise.all([
       this.#view.refresh(),
       this.#view.ask("progress"),
     ]);
     const count = (ranges: readonly (readonly [number, number])[]) =>
       ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+    const restored: number[] = [];
     const shards = await Promise.all(
       shardsOf(table).map(async (shard) => {
         cost.requests++;
-        return {
-          shard,
-          slots: count(rangesOf(table, shard)),
-          ...(await stubOf(namespace, cluster, shard).cacheletCluster(cluster, "figures", shard)),
-        };
+        const { keys, memory, isRestored } = await stubOf(namespace, cluster, shard)
+          .cacheletCluster(cluster, "figures", shard)
+          .catch((error: Error) => {
+            throw Object.assign(error, { message: `${error.message} (status of shard ${shard})` });
+          });
+        // During a resharding, a shard can also learn of a move before the map delivers it.
+        if (isRestored && !isBusy) restored.push(shard);
+        return { shard, slots: count(rangesOf(table, shard)), keys, memory };
       }),
     );
+    const problem = mapProblem ?? (restored.length > 0 ? restoredWithoutMap(restored) : undefined);
     const moves = table.moves.map(({ from, to, ranges }) => {
       const problem = problems.find(([shard]) => shard === to || shard === from)?.[1];
       return { from, to, slots: count(ranges), ...(problem === undefined ? {} : { problem }) };

@@ -3,20 +3,16 @@
 // No table reaches a shard before the witness has stored it, and no epoch is used twice. So a map that wakes with an epoch
 // that the witness has left behind was restored. It then asks every shard that has ever been used:
 //
-//   - If one has confirmed a later table, the restore is incomplete. The map hands out the witness's table.
+//   - If one still has the layout in use, the restore is incomplete. The map hands out the witness's table.
 //   - Otherwise, if one does not answer, the map hands out no table, because either layout could lose writes.
 //   - Otherwise it makes all shards wait for the map, and gives its own table to the witness. The restore takes effect.
 import { ReplyError } from "../../errors/index.js";
 import { removedShards, type Report, type ReportOf } from "./map-recovery.js";
-import { shardsOf, type SlotTable } from "./table.js";
+import { awaitingShards } from "./restore-messages.js";
+import { rangesOf, shardsOf, type SlotTable } from "./table.js";
 import type { WitnessRecord, WitnessUpdate } from "./witness.js";
 
-export const named = (shards: readonly number[]): string => `shard${shards.length > 1 ? "s" : ""} ${shards.join(", ")}`;
-
 const extentOf = (table: SlotTable) => shardsOf(table).at(-1)! + 1;
-
-const undecided = (silent: readonly number[]) =>
-  new ReplyError(`ERR the cluster's map cannot tell whether a restore is complete until it reaches ${named(silent)}`);
 
 export interface MapCheckHost {
   /** The map's own table. */
@@ -34,8 +30,8 @@ export interface MapCheckHost {
 export interface Audit {
   /** The reports of the shards that store something. */
   readonly reports: ReadonlyMap<number, Report>;
-  /** The shards that have confirmed a later table than the map's. */
-  readonly ahead: readonly number[];
+  /** The shards whose layout does not fit the map's. */
+  readonly mismatched: readonly number[];
   readonly silent: readonly number[];
 }
 
@@ -44,8 +40,10 @@ export class MapCheck {
   #record: WitnessRecord | undefined;
   /** The map's table is known to be the one in use. A restore restarts the map, so this stays true. */
   #isCurrent = false;
-  /** A shard that the restore had not reached at the latest check. */
-  #unrestored: number | undefined;
+  /** The shards that the restore had not reached at the latest audit. */
+  #unrestored: readonly number[] = [];
+  /** A shard that has made the latest check fail. */
+  #silent: number | undefined;
   #checking: Promise<SlotTable | undefined> | undefined;
   #publishing: Promise<void> | undefined;
 
@@ -55,6 +53,10 @@ export class MapCheck {
 
   get hasRecord(): boolean {
     return this.#record !== undefined;
+  }
+
+  get unrestored(): readonly number[] {
+    return this.#unrestored;
   }
 
   /** Reads the witness. */
@@ -89,10 +91,12 @@ export class MapCheck {
   /** Asks all shards that are known to have been used, the first `count` in any case, and any further ones that store something. */
   async audit(count = 0): Promise<Audit> {
     const reports = new Map<number, Report>();
+    const mismatched: number[] = [];
     const silent: number[] = [];
     const ask: ReportOf = async (shard) => {
       const report = await this.#host.reportOf(shard).catch(() => void silent.push(shard));
       if (report) reports.set(shard, report);
+      if (!silent.includes(shard) && this.#isMismatched(shard, report)) mismatched.push(shard);
       return report;
     };
     const length = Math.max(count, extentOf(this.#host.table()), this.#record?.extent ?? 0);
@@ -100,12 +104,22 @@ export class MapCheck {
       ...Array.from({ length }, (_, shard) => ask(shard)),
       this.#record ? undefined : removedShards(length, ask),
     ]);
-    const ahead = [...reports.keys()].filter((shard) => this.#isAhead(reports.get(shard)));
-    return { reports, ahead: ahead.sort((a, b) => a - b), silent: silent.sort((a, b) => a - b) };
+    return { reports, mismatched, silent };
   }
 
-  #isAhead(report: Report | undefined): boolean {
-    return report !== undefined && report.confirmedEpoch > this.#host.table().epoch;
+  #isMismatched(shard: number, report: Report | undefined): boolean {
+    const [own, record] = [this.#host.table(), this.#record];
+    if (report && report.confirmedEpoch > own.epoch) return true;
+    if (!record || this.#follows(record) || own.epoch < record.table.epoch) return false;
+    // A restore is being undone, so the map has the higher epoch. A shard is behind if it has yet to get its slots back.
+    const ranges = String(report?.confirmedRanges ?? []);
+    const hasCurrentSlots = ranges === String(rangesOf(record.table, shard));
+    return hasCurrentSlots && ranges !== String(rangesOf(own, shard)) && report?.table.epoch !== own.epoch;
+  }
+
+  #requireAnswers(silent: readonly number[]): void {
+    this.#silent = silent[0];
+    if (silent.length > 0) throw new ReplyError(`ERR ${awaitingShards(silent)}`);
   }
 
   /** Whether the map has the witness's table, or one that it has yet to publish. */
@@ -119,18 +133,21 @@ export class MapCheck {
   }
 
   async #check(): Promise<SlotTable | undefined> {
-    // Restored shards ask every second, and one request is enough to show that nothing has changed.
-    if (this.#unrestored !== undefined) {
-      if (this.#isAhead(await this.#host.reportOf(this.#unrestored).catch(() => undefined))) return this.#record!.table;
-      this.#unrestored = undefined;
+    // Shards keep asking, and one request is enough to show that nothing has changed.
+    const [silent, unrestored] = [this.#silent, this.#unrestored[0]];
+    if (silent !== undefined) await this.#host.reportOf(silent).catch(() => this.#requireAnswers([silent]));
+    if (unrestored !== undefined) {
+      const answer = this.#host.reportOf(unrestored).then((report) => this.#isMismatched(unrestored, report));
+      if (await answer.catch(() => false)) return this.#record!.table;
     }
+    [this.#silent, this.#unrestored] = [undefined, []];
     if (!(await this.read())) await this.#createRecord();
     while (!this.#follows(this.#record!)) {
       const { table, extent, revision } = this.#record!;
-      const { ahead, silent } = await this.audit();
-      this.#unrestored = ahead[0];
-      if (ahead.length > 0) return table;
-      if (silent.length > 0) throw undecided(silent);
+      const audit = await this.audit();
+      this.#unrestored = audit.mismatched;
+      if (audit.mismatched.length > 0) return table;
+      this.#requireAnswers(audit.silent);
       await this.#recheck([...Array(extent).keys()]);
       await this.#write(this.#host.table(), { replaces: revision });
     }
@@ -141,15 +158,14 @@ export class MapCheck {
   /** The shards' requests wait for the check in progress, so none of them serves a layout that another has given up. */
   async #recheck(shards: readonly number[]): Promise<void> {
     const results = await Promise.allSettled(shards.map((shard) => this.#host.recheck(shard)));
-    const silent = shards.filter((_, at) => results[at]!.status === "rejected");
-    if (silent.length > 0) throw undecided(silent);
+    this.#requireAnswers(shards.filter((_, at) => results[at]!.status === "rejected"));
   }
 
   /** The witness is empty after an upgrade, or if its storage was deleted. It gets the newest table that any object has. */
   async #createRecord(): Promise<void> {
     const { reports, silent } = await this.audit();
     // An upgrade must not stop a cluster in which one shard is out of order.
-    if (silent.length > 0 && !this.#host.predatesWitness()) throw undecided(silent);
+    if (!this.#host.predatesWitness()) this.#requireAnswers(silent);
     const tables = [this.#host.table(), ...Array.from(reports.values(), ({ table }) => table)];
     const newest = tables.reduce((newest, table) => (table.epoch > newest.epoch ? table : newest));
     const extent = Math.max(...tables.map(extentOf), ...[...reports.keys(), ...silent].map((shard) => shard + 1));

@@ -3,7 +3,7 @@
 // Slots leave a shard only under a plan that it has stored. So if all shards of a table without moves report no newer
 // one, no slot has moved since, and that table is the cluster's. If the table has moves, the deleted map may have
 // committed one in a message that has not arrived yet. The shards are then sealed, which makes them refuse that message.
-import { planned, shardsOf, type SlotTable } from "./table.js";
+import { planned, type Range, shardsOf, type SlotTable } from "./table.js";
 import type { WitnessRecord } from "./witness.js";
 
 /** A shard's answer to the map. The shard calls no object for it, so asking cannot deadlock. */
@@ -11,6 +11,8 @@ export interface Report {
   readonly table: SlotTable;
   /** The epoch of its last confirmed table. See provisional.ts. */
   readonly confirmedEpoch: number;
+  /** Its slots in that table. */
+  readonly confirmedRanges: readonly Range[];
 }
 
 /**

@@ -20,9 +20,10 @@
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
 import { ReplyError } from "../../errors/index.js";
-import { MapCheck, type MapCheckHost, named } from "./map-check.js";
+import { MapCheck, type MapCheckHost } from "./map-check.js";
 import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
+import { aheadOfMap, incompleteRestore } from "./restore-messages.js";
 import {
   checkShards,
   committed,
@@ -41,12 +42,6 @@ const MAX_MOVE_FAILURES = 3;
 /** The first and the longest delay after a round in which every call failed. */
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 60_000;
-
-const incompleteRestore = (shards: readonly number[]) =>
-  `this cluster's map object was restored without ${named(shards)}. Restore the shards that existed at that time and empty those that were added later, or undo the restore`;
-
-const aheadOfMap = (shards: readonly number[]) =>
-  `the cluster's map does not know the layout of ${named(shards)}. Restore the map and all shards to the same time`;
 
 /** Why a resharding was abandoned. */
 export interface ReshardFailure {
@@ -124,6 +119,8 @@ export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
   #recovering: Promise<void> | undefined;
+  /** A shard that has made a rebuild fail. The next one asks it first, which saves the requests to all others. */
+  #silent: number | undefined;
   readonly #check: MapCheck;
   /** By shard, the error of the latest call, if it failed. */
   readonly problems: Map<number, string>;
@@ -172,10 +169,12 @@ export class ClusterMap {
   async #rebuild(initial: SlotTable): Promise<void> {
     const reportOf: ReportOf = (shard, sealBelow) =>
       this.#host.reportOf(shard, sealBelow).catch((error: unknown) => {
+        this.#silent = shard;
         throw new ReplyError(
           `ERR shard ${shard} did not report its slots to the cluster's map (${String(error)}). No data was moved. Try again when it is available`,
         );
       });
+    if (this.#silent !== undefined) await reportOf(this.#silent);
     // A move's ID must never be used again, and the deleted map cannot have counted up to the current time.
     const firstMove = this.#host.now();
     const record = await this.#check.read();
@@ -199,17 +198,18 @@ export class ClusterMap {
   async currentTable(wake?: Wake): Promise<SlotTable> {
     if (wake) this.#fenceBefore(wake);
     const table = (await this.#check.tableDuringRestore()) ?? (await this.#check.publishedTable());
+    if ((wake?.confirmedEpoch ?? -1) <= table.epoch) return table;
     // Other shards serve this shard's slots.
-    if ((wake?.confirmedEpoch ?? -1) > table.epoch) throw new ReplyError(`ERR ${aheadOfMap([wake!.shard])}`);
-    return table;
+    const { unrestored } = this.#check;
+    throw new ReplyError(`ERR ${unrestored.length > 0 ? incompleteRestore(unrestored) : aheadOfMap([wake!.shard])}`);
   }
 
   /** Describes an incomplete restore. The map must be open. */
   async restoreProblem(): Promise<string | undefined> {
     while (await this.#check.tableDuringRestore()) {
-      const { ahead } = await this.#check.audit();
+      const { mismatched } = await this.#check.audit();
       // Otherwise the last shard has just been restored.
-      if (ahead.length > 0) return incompleteRestore(ahead);
+      if (mismatched.length > 0) return incompleteRestore(mismatched);
     }
     return undefined;
   }
@@ -239,8 +239,8 @@ export class ClusterMap {
   async checkBeforeResharding(shards: number): Promise<void> {
     const problem = await this.restoreProblem();
     if (problem) throw new ReplyError(`ERR cannot reshard: ${problem}`);
-    const { ahead } = await this.#check.audit(checkShards(shards));
-    if (ahead.length > 0) throw new ReplyError(`ERR cannot reshard: ${aheadOfMap(ahead)}`);
+    const { mismatched } = await this.#check.audit(checkShards(shards));
+    if (mismatched.length > 0) throw new ReplyError(`ERR cannot reshard: ${aheadOfMap(mismatched)}`);
   }
 
   /** Plans the moves from the current layout to this number of shards. They replace any pending moves. */

@@ -33,7 +33,6 @@ import {
   type Progress,
   type Ran,
   type Run,
-  type ShardFigures,
   stubOf,
 } from "./peers.js";
 import type { Region } from "./regions.js";
@@ -459,11 +458,12 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     }
   }
 
-  async figures(index: number): Promise<ShardFigures> {
+  async figures(index: number): ReturnType<MemberCalls["figures"]> {
     const shard = await this.#forClient(index);
     const { door } = this.#host.instance;
-    const keys = shard.hasProvisionalSlots ? this.#slots!.count(rangesOf(shard.table, index)) : door.figures().keys;
-    return { keys, memory: door.memory };
+    const keys = shard.hasOthers ? this.#slots!.count(rangesOf(shard.table, index)) : door.figures().keys;
+    const isRestored = shard.hasProvisionalSlots && shard.report().confirmedEpoch >= 0;
+    return { keys, memory: door.memory, ...(isRestored ? { isRestored } : {}) };
   }
 
   async learn(index: number, table: SlotTable): Promise<boolean> {
@@ -545,7 +545,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async progress(): Promise<Progress> {
     const map = await this.#openMap();
     const problem = await map.restoreProblem();
-    const { isBusy, problems, failure } = map;
+    const { problems, failure } = map;
+    // No slot moves during a restore, whatever the restored map had planned.
+    const isBusy = map.isBusy && !problem;
     return { isBusy, problems: [...problems], ...(failure ? { failure } : {}), ...(problem ? { problem } : {}) };
   }
 

@@ -84,7 +84,8 @@ export interface MemberCalls {
   run(index: number, run: Run, acceptsBare?: true): Promise<Ran | RpcReplies>;
   read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran>;
   update(index: number, region: Region, position: Position): Promise<Update>;
-  figures(index: number): Promise<ShardFigures>;
+  /** `isRestored` is set if the shard has followed the map to other slots than those it has keys for. */
+  figures(index: number): Promise<ShardFigures & { readonly isRestored?: true }>;
   learn(index: number, table: SlotTable): Promise<boolean>;
   take(index: number, table: SlotTable, move: number): Promise<number | undefined>;
   pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;

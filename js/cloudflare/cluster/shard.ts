@@ -252,7 +252,12 @@ export class Shard {
   /** Answers the map. With `sealBelow`, the shard refuses new tables with a lower epoch from now on. */
   report(sealBelow?: number): Report {
     if (sealBelow !== undefined && sealBelow > this.table.epoch) this.#save({ sealedBelow: sealBelow });
-    return { table: this.table, confirmedEpoch: this.#confirmedEpoch };
+    const { table, index, provisional } = this.#state;
+    return {
+      table,
+      confirmedEpoch: this.#confirmedEpoch,
+      confirmedRanges: provisional?.ranges ?? rangesOf(table, index),
+    };
   }
 
   /** Attempt numbers must never be reused. A restore turns the stored counter back, so they also follow the clock. */

@@ -10,6 +10,9 @@ import type { Shard, ShardHost } from "./shard.js";
 /** The delays before the second and third attempt to reach the map. */
 const RETRY_DELAYS_MS = [50, 250];
 
+/** An attempt that fails later than this is not repeated, so that the client gets the error before its own timeout. */
+const RETRY_WITHIN_MS = 1_000;
+
 export class TableCheck {
   readonly #shard: Shard;
   readonly #clock: Pick<ShardHost, "now" | "pause">;
@@ -70,6 +73,7 @@ export class TableCheck {
   }
 
   async #askMap(): Promise<void> {
+    const start = this.#clock.now();
     for (let attempt = 0; ; attempt++) {
       try {
         // A reply that was on its way during an invalidation may be out of date.
@@ -80,7 +84,7 @@ export class TableCheck {
         this.#checkedAt = this.#clock.now();
         return;
       } catch (cause) {
-        const delay = RETRY_DELAYS_MS[attempt];
+        const delay = this.#clock.now() - start < RETRY_WITHIN_MS ? RETRY_DELAYS_MS[attempt] : undefined;
         // Cloudflare advises against retrying a call to an overloaded object.
         if (delay === undefined || (cause as { overloaded?: boolean }).overloaded) throw this.#unavailable(cause);
         await this.#clock.pause(delay);

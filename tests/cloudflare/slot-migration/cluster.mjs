@@ -10,7 +10,7 @@ import { call, never, Place } from "./world.mjs";
 export function simulatedCluster(world, born, shapes) {
   const model = new Model(shapes);
   const shards = [];
-  const counts = { mapCalls: 0 };
+  const counts = { mapCalls: 0, reports: 0 };
   /**
    * `beforeCommit` is awaited when a target has reported a complete import, before the map hears of it. `beforeLearn` is
    * awaited before the map sends a table.
@@ -54,7 +54,10 @@ export function simulatedCluster(world, born, shapes) {
     const works = new ClusterMap({
       ...host,
       wake,
-      reportOf: (index, sealBelow) => call(world, object, shard(index), (works) => works.report(sealBelow)),
+      reportOf(index, sealBelow) {
+        counts.reports++;
+        return call(world, object, shard(index), (works) => works.report(sealBelow));
+      },
       recheck: (index) => call(world, object, shard(index), (works) => works.recheck()),
       witness: (update) => call(world, object, witness, (works) => works(update)),
       promptly: (report) => report,

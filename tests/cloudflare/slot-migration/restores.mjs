@@ -293,14 +293,30 @@ export const restoreScenarios = {
     assert.equal(await ask(cluster, 0, 0), 3);
   },
 
-  async "a shard that is awake gives up its slots when the restore of the others is undone"() {
+  async "undoing a restore takes effect only once it has reached every shard"() {
     const cluster = await restoredWithoutOwner(2);
     const { map, shard, undo } = cluster;
     restore(shard(1), EMPTY);
     assert.equal(await ask(cluster, 0, 0), 1);
     restore(map, undo[0]);
+    shard(0).end();
+    assert.equal(await ask(cluster, 0, 0), 1);
     restore(shard(1), undo[2]);
+    assert.match(await ask(cluster, 1, 0), /^CLUSTERDOWN .* restored without shards? 0/);
+    restore(shard(0), undo[1]);
     assert.deepEqual([await ask(cluster, 1, 0), await ask(cluster, 0, 3)], [2, "MOVED"]);
+  },
+
+  async "a map that waits for one shard does not ask the others again"() {
+    for (const deleted of [undefined, "map", "witness"]) {
+      const cluster = await restoredWithoutOwner(6);
+      if (deleted) restore(cluster[deleted], EMPTY);
+      cluster.shard(5).isDown = true;
+      await ask(cluster, 0, 0);
+      cluster.counts.reports = 0;
+      assert.match(await ask(cluster, 0, 0), /^CLUSTERDOWN .* shard 5/);
+      assert.equal(cluster.counts.reports, 3, "one for each attempt of the shard");
+    }
   },
 
   async "a source does not resume a move that was committed before the map was restored"() {
