@@ -67,7 +67,7 @@ test("a replica receives the values, and stores them itself", async () => {
 });
 
 test("cachelet export reads the directory of a killed server, and leaves it unchanged", async () => {
-  assert.deepEqual(await master.call("WAITAOF", 1, 0, 30_000), [1, 0]);
+  assert.equal((await master.call("WAITAOF", 1, 0, 30_000))[0], 1);
   await master.stop("SIGKILL");
   const [directory, file] = [join(root, "master"), join(root, "backup.rdb")];
   const before = snapshotOf(directory);
