@@ -164,6 +164,17 @@ export default handlerFor({
     }
   },
 
+  async overfullShrink(env, name) {
+    const [db, count] = [cluster(env.Small, { name, shards: 2 }), 300];
+    await fill(db, count);
+    await db.call("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "noeviction", "maxstorage", "9mb");
+    await db.reshard(1);
+    const { shards, failure } = await until(() => db.status().then((status) => !status.isBusy && status));
+    same([shards.length, /'maxstorage'/.test(failure?.reason)], [2, true], "the result");
+    await checkAll(db, count);
+    await db.mset({ a: 1, b: 2 });
+  },
+
   async readFrom(env, name) {
     const options = { name, shards: 2, locationHint: "weur" };
     const [writer, reader] = [cluster(env.Unset, options), cluster(env.Unset, { ...options, readFrom: "apac" })];

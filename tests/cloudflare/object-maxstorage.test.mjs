@@ -27,6 +27,7 @@ test("FLUSHALL deletes the values, and leaves no timer or alarm", () => run("flu
 test("more data than fits in memory is exported and imported", () => run("export"));
 test("a shard feeds no read replica, and clients read from it directly", () => run("readFrom"));
 test("a cluster grows and shrinks with more data than a shard's memory", () => run("reshard"));
+test("a shrink that exceeds maxstorage is rolled back", () => run("overfullShrink"));
 
 test("values survive hibernation, and /metrics counts their reads", async () => {
   await hibernation;

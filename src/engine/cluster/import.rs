@@ -137,7 +137,8 @@ impl Engine {
         }
         // The batch and its copy in the log are temporary.
         let used = self.memory.usage().map_or(0, |usage| usage.used);
-        if self.memory.limit() == 0 || used.saturating_sub(4 * batch.size) > self.memory.limit() {
+        let fits = self.memory.limit() > 0 && used.saturating_sub(4 * batch.size) <= self.memory.limit();
+        if !fits || self.keyspace.stored.is_full() {
             return Err(fault);
         }
         self.check_room(batch.session, command, args)
