@@ -6,7 +6,7 @@ use super::value_loading::load_value;
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
-use crate::keyspace::{Class, EvictionLog, Order, Ranked, Value, ValueRef};
+use crate::keyspace::{Class, EvictionLog, Keyspace, Order, Ranked, Value, ValueRef, STORES_VALUES};
 use crate::rdb::{self, file::FileReader, file::FileWriter};
 use crate::resp::{Fault, Reply};
 
@@ -134,7 +134,13 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             let mut reply = call.reply();
             reply.array(args.len() - 2);
             for key in args.iter_from(2) {
-                let value = engine.keyspace.find(db, key).map(|entry| digest::of_value(&engine.keyspace, db, entry));
+                let digest_in = |space: &Keyspace| space.find(db, key).map(|entry| digest::of_value(space, db, entry));
+                let mut value = digest_in(&engine.keyspace);
+                if STORES_VALUES && matches!(value, Some(Err(_))) {
+                    // Unlike the digest, loading makes room for a stored value.
+                    load_value(engine, engine.keyspace.handle(db, key), true, Eviction::None)?;
+                    value = digest_in(&engine.keyspace);
+                }
                 reply.simple(&value.transpose()?.unwrap_or_default().text());
             }
         }

@@ -67,6 +67,7 @@ fn take_values_back(engine: &mut Engine) -> Result<(), Fault> {
 pub(super) fn end_command(engine: &mut Engine, id: SessionId, db: usize, command: Command, args: Args) -> Option<u8> {
     let changes = &engine.keyspace.changes;
     let has_changed = changes.dirty > 0 || !changes.effects.is_empty();
+    engine.memory.note_use(&engine.keyspace, command.spec, if has_changed { args.size() } else { 0 });
     end_use(&mut engine.keyspace, db, command.spec, args, has_changed);
     if engine.effects.mutes(LOG) || !engine.persist.log.is_on() {
         engine.keyspace.stored.orphan_released();

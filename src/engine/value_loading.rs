@@ -169,11 +169,11 @@ pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args
     };
     let mut need = Need::default();
     need.spare = total / 9 * 8;
-    if total > RESERVE
-        && engine.memory.usage().is_some_and(|usage| usage.free() < need.spare)
-        && !engine.provide(&need, eviction)
-    {
-        return Err(Unloadable::no_memory(total));
+    if total > RESERVE && engine.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
+        engine.memory.retry_store();
+        if !engine.provide(&need, eviction) {
+            return Err(Unloadable::no_memory(total));
+        }
     }
     for index in 0..engine.keyspace.keys_in_use().len() {
         load_value(engine, engine.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
@@ -204,6 +204,7 @@ pub(super) fn load_value(
                 Err(error) => return Err(Unloadable::new(&engine.keyspace, key, error)),
             };
             attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
+            engine.memory.retry_store();
             std::mem::swap(&mut engine.loading.decoder, &mut loader.decoder);
             let has_room = attempts.1 <= MAX_ATTEMPTS
                 && engine.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);

@@ -6,6 +6,7 @@ import { exportRdb, importRdb } from "../../dist/rdb.js";
 import { open as openSlim } from "../../dist/slim/node.js";
 import { memory } from "../../dist/storage/memory.js";
 import { minimalStorage } from "../memory/support/stores.mjs";
+import { attempt } from "../support/attempt.mjs";
 import { DEBUG, MB, Place, range, text } from "./maxstorage/place.mjs";
 
 const KEYS = 1_000;
@@ -181,14 +182,62 @@ test("a large value stays readable when keys fill memory, whether it is stored o
   }
 });
 
-test("a value that is too large for maxstorage or maxmemory stays in memory", () => {
-  for (const config of [{ maxstorage: "400kb", "maxmemory-policy": "allkeys-lru" }, { maxmemory: "2mb" }]) {
-    const place = new Place({ config });
+test("a value that is too large for maxstorage stays in memory", () => {
+  const place = new Place({ config: { maxstorage: "400kb", "maxmemory-policy": "allkeys-lru" } });
+  const db = place.wake();
+  db.set("small", text(0));
+  assert.equal(place.counted(() => db.set("large", text(1, 1.1 * MB))).put, 0);
+  assert.equal(db.dbsize(), 2);
+});
+
+test("values above half of maxmemory evict no stored key", () => {
+  const place = filled({ memoryLimit: 16 * MB, config: { maxmemory: "3mb", "maxmemory-policy": "allkeys-lru" } });
+  for (const index of range(3)) place.db.set(`large:${index}`, text(index, 1.7 * MB));
+  place.pass();
+  assert.equal(place.db.dbsize(), KEYS + 3);
+});
+
+for (const [maxmemory, policy, lengths] of [
+  ["8mb", "allkeys-lru", [3_000, 300, 100]],
+  ["8mb", "noeviction", [3_000, 300, 100]],
+  [0, "allkeys-lru", [2_000]],
+  [0, "noeviction", [2_000]],
+]) {
+  test(`busy values stay loaded when small ones fill memory (maxmemory ${maxmemory}, ${policy})`, () => {
+    const place = new Place({ memoryLimit: 16 * MB, config: { maxmemory, "maxmemory-policy": policy } });
     const db = place.wake();
-    db.set("small", text(0));
-    assert.equal(place.counted(() => db.set("large", text(1, 1.1 * MB))).put, 0);
-    assert.equal(db.dbsize(), 2);
-  }
+    for (const length of lengths) range(length).forEach((index) => db.rpush(`queue:${length}`, text(index, 1_000)));
+    let count = 0;
+    const addSmall = () => attempt(db, "SET", `small:${count++}`, text(count, 800));
+    const use = (work) => lengths.forEach((length) => work(`queue:${length}`));
+    while (count < 20_000 && addSmall()) {
+      if (count % 500 > 0) continue;
+      place.pass(1_000);
+      use((key) => db.llen(key));
+    }
+    if (policy === "noeviction") db.del(range(1_500).map((index) => `small:${index}`));
+    const rounds = (first, end) => {
+      for (let round = first; round < end; round++) {
+        use((key) => (round < 20 ? db.llen(key) : db.rpush(key, "job")));
+        assert.ok(addSmall());
+        place.pass(100);
+      }
+    };
+    rounds(0, 3);
+    const { get, put } = place.counted(() => rounds(3, 100));
+    assert.deepEqual({ get, put }, { get: 0, put: 0 });
+    place.wake();
+    for (const length of lengths) assert.equal(place.db.llen(`queue:${length}`), length + 80);
+  });
+}
+
+test("a busy value makes way for another large one, and no key is evicted", () => {
+  const place = new Place({ memoryLimit: 32 * MB, config: { maxmemory: "16mb", "maxmemory-policy": "allkeys-lru" } });
+  const db = place.wake();
+  for (const key of ["a", "b"]) db.set(key, text(0, 7 * MB));
+  for (const index of range(10_000)) db.set(`small:${index}`, text(index, 800));
+  place.pass();
+  assert.deepEqual([db.strlen("a"), db.append("b", "!"), place.info("evicted_keys")], [7 * MB, 7 * MB + 1, 0]);
 });
 
 test("old copies of values are deleted even if no timer runs", () => {

@@ -240,7 +240,7 @@ impl Engine {
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         if matches!(result, Err(LoadError::Object(_, Failure::NoMemory(_)))) && self.keyspace.stored.is_active() {
             // Its patch may read a stored value, which takes memory that no summary counts.
-            while offloader(self).shed_loaded() {}
+            offloader(self).shed_all_loaded();
             result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         }
         for share in RETRY_SHARES {

@@ -17,6 +17,7 @@ use super::offload::offloader;
 use super::piece::Moves;
 use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
+use super::working_set::WorkingSet;
 use crate::commands::spec::{flags, marks};
 use crate::commands::Room as _;
 use crate::engine::table::Command;
@@ -131,6 +132,7 @@ pub struct Memory {
     pub(in crate::engine) is_measuring: bool,
     /// When a value could last not be moved to the store.
     pub(super) store_failed_at: i64,
+    pub(super) working_set: WorkingSet,
 }
 
 /// The result of an attempt to get below `maxmemory`.
@@ -182,6 +184,7 @@ impl Default for Memory {
             free_at_last_failure: None,
             is_measuring: false,
             store_failed_at: i64::MIN,
+            working_set: WorkingSet::default(),
         }
     }
 }
@@ -324,7 +327,7 @@ impl Memory {
 
     /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
     /// and the output for replicas. The others are temporary: requests, replies and the values of scripts.
-    /// The state of many clients has a bound of its own.
+    /// The state of many clients and the working set of stored values have bounds of their own.
     pub(super) fn not_counted(
         &self,
         keyspace: &Keyspace,
@@ -344,7 +347,8 @@ impl Memory {
         let has_written = self.settled_changes != Some(persist.changes);
         let counts_ordinary = has_written && self.input_in_use <= ORDINARY_BUFFERS / 2;
         let temporary: usize = temporary.iter().filter(|&&bytes| !counts_ordinary || bytes > ORDINARY_BUFFERS).sum();
-        effects.bytes() + records + copies + temporary + client_bytes.saturating_sub(ORDINARY_BUFFERS)
+        let bounded = client_bytes.saturating_sub(ORDINARY_BUFFERS) + self.working_set.bytes();
+        effects.bytes() + records + copies + temporary + bounded
     }
 }
 

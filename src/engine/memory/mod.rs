@@ -20,6 +20,7 @@ mod removals;
 mod retry;
 mod room;
 mod supply;
+mod working_set;
 
 pub(super) use buffers::has_room_for_reply;
 pub(super) use clients::{MIN_CLIENTS, SHARE};

@@ -20,6 +20,9 @@ const CACHE_SHARE: usize = 4;
 /// Values above this fraction of the memory limit stay resident, because there might be no room to load them again.
 const LARGEST_SHARE: usize = 3;
 
+/// The working set may take this fraction of the budget, beside its largest value.
+const WORKING_SHARE: usize = 8;
+
 /// A resident value is cold after this many seconds without use. Moving it out earlier could write it again and again.
 const COLD_SECONDS: u32 = 10;
 
@@ -82,17 +85,35 @@ impl Memory {
         max_visits: usize,
         accepts: &dyn Fn(&Entry, u32) -> bool,
     ) -> Option<(usize, Vec<u8>)> {
-        let key = space.cold_resident(max_visits, &|entry, idle| accepts(entry, idle) && self.may_store(entry))?;
+        let key = space.cold_resident(max_visits, &|key, entry, idle| {
+            !self.working_set.contains(key) && accepts(entry, idle) && self.may_store(entry)
+        })?;
         let entry = space.entry_of(key, |entry| entry.reference().is_none() && entry.is_storable())?;
         Some((key.db(), copy_sparing(entry.key())?))
     }
 
     /// Whether neither the name nor the value is too large for the value to be moved out.
     fn may_store(&self, entry: &Entry) -> bool {
-        let bytes = entry.value_bytes(64);
-        // A value near `maxmemory` would be written again after each use, and one above `maxstorage` would evict every key.
-        let fits_limits = (self.limit == 0 || bytes <= self.limit / 2) && bytes as u64 <= self.storage_limit;
-        entry.key().len() <= MAX_KEY && bytes <= self.max_stored() && fits_limits
+        entry.key().len() <= MAX_KEY && entry.value_bytes(64) <= self.max_storable()
+    }
+
+    /// [`Memory::max_stored`] within the configured limits. A value above `maxstorage` would evict every key.
+    fn max_storable(&self) -> usize {
+        let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
+        self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
+    }
+
+    /// Updates the working set after a command that has `written` so many bytes, while its values are still in use.
+    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
+        self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
+        if self.working_set.is_admitting || self.working_set.bytes() > 0 {
+            self.working_set.update(space, written, self.max_storable(), self.budget() / WORKING_SHARE);
+        }
+    }
+
+    /// Ends the pause that follows a failure of the store, because a command would otherwise be refused.
+    pub(in crate::engine) fn retry_store(&mut self) {
+        self.store_failed_at = i64::MIN;
     }
 
     /// Whether values should be moved out of memory.
@@ -140,7 +161,7 @@ fn write_value(
 }
 
 impl Offloader<'_> {
-    /// Frees some memory that is needed now. Returns false if all large values are unloaded or in use.
+    /// Frees some memory that is needed now. Returns false if all large values are unloaded, in use or in the working set.
     #[inline]
     pub(in crate::engine) fn shed(&mut self) -> bool {
         // Without eviction, a write would be refused unless every chunk has been looked at.
@@ -148,9 +169,15 @@ impl Offloader<'_> {
         self.keyspace.stored.is_active() && (self.shed_loaded() || self.load_residents(min_mean))
     }
 
-    /// The same without loading chunks.
+    /// Frees all loaded values that are not in use.
+    pub(in crate::engine) fn shed_all_loaded(&mut self) {
+        self.memory.working_set.release_all();
+        while self.shed_loaded() {}
+    }
+
+    /// Like [`Offloader::shed`], without loading chunks.
     #[inline(never)]
-    pub(in crate::engine) fn shed_loaded(&mut self) -> bool {
+    fn shed_loaded(&mut self) -> bool {
         // Snapshots start over if they are all that keeps values in memory.
         self.shed_one(usize::MAX, &|_, _| true)
             || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.keyspace.give_up_cuts()
@@ -164,22 +191,29 @@ impl Offloader<'_> {
     /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
     pub(in crate::engine) fn make_room(&mut self, incoming: usize) {
         let budget = self.memory.budget();
+        if incoming > 0 {
+            self.memory.working_set.make_room(incoming, budget / WORKING_SHARE);
+        }
         while self.memory.data_bytes().saturating_add(incoming) > budget {
             // In a burst of writes, no value has had the time to go cold.
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
             if !self.shed_one(SHORT_SEARCH, &accepts) && !self.load_residents(LARGE_MEAN) {
-                break;
+                self.memory.working_set.is_admitting |= incoming > 0;
+                return;
             }
         }
+        self.memory.working_set.release_all();
+    }
+
+    fn drop_cached(&mut self) -> bool {
+        self.keyspace.drop_cached_except(&|key| self.memory.working_set.contains(key))
     }
 
     #[inline(never)]
     fn shed_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
         let is_cache_large = self.keyspace.max_cached_bytes() > self.memory.budget() / CACHE_SHARE;
-        is_cache_large && self.keyspace.drop_cached()
-            || self.move_out_one(max_visits, accepts)
-            || self.keyspace.drop_cached()
+        is_cache_large && self.drop_cached() || self.move_out_one(max_visits, accepts) || self.drop_cached()
     }
 
     /// Moves out every large value that is not in use. An import does this so that it displaces no cached values.
@@ -189,6 +223,7 @@ impl Offloader<'_> {
 
     /// Moves out all values that can be, however small, and drops the cached ones. It lets tests reach the store with any data.
     pub(in crate::engine) fn unload_all(&mut self) {
+        self.memory.working_set.release_all();
         for db in 0..self.keyspace.databases() {
             let can_store =
                 |entry: &&Entry| entry.reference().is_none() && !entry.value().is_timed() && entry.encoding() != "int";

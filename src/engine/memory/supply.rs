@@ -102,10 +102,23 @@ impl Memory {
         // Loading a store takes buffers of the same size at any limit.
         let for_loading = if self.has_store { RESERVE.min(usage.limit.saturating_sub(MIN_LIMIT) / 4) } else { 0 };
         let base = base.max(for_loading);
-        // A large write makes room for stored values itself, by being moved out.
-        let for_values = self.room_for_values().saturating_sub(need.stored);
+        // A large write makes room for stored values itself, by being moved out. So does the working set.
+        let for_values = self.room_for_values().saturating_sub(need.stored).saturating_sub(self.working_set.bytes());
+        // The room that a growing string needs for its copy is free again afterwards.
+        let for_copy = if need.is_move { need.spare.saturating_add(need.pieces().next().unwrap_or(0)) } else { 0 };
+        let for_values = for_values.saturating_sub(for_copy);
         let share = if need.halves_margin { base / 2 } else { base + for_values };
         share + if largest > base / 4 { largest + largest / 8 } else { 0 }
+    }
+
+    /// Gives up a value of the working set, unless the margin would only grow by as much. Returns whether it did.
+    fn shrink_working_set(&mut self, need: &Need) -> bool {
+        let bytes = self.working_set.bytes();
+        let is_within_margin = !need.halves_margin
+            && (1..=LARGE).contains(&need.stored)
+            && bytes <= self.room_for_values()
+            && self.free_bytes() > need.total().saturating_add(RESERVE);
+        bytes > 0 && !is_within_margin && self.working_set.release_one()
     }
 
     /// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
@@ -519,7 +532,7 @@ impl Engine {
                     self.keyspace.free_some(GARBAGE_BATCH);
                     true
                 }
-                false if offloader(self).shed() => true,
+                false if offloader(self).shed() || self.memory.shrink_working_set(need) => true,
                 false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,

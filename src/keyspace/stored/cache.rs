@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 const MIN_COMPACTED: usize = 64;
 
 /// Identifies a key without a copy of its name.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handle {
     pub(super) db: usize,
     pub(super) place: Place,
@@ -261,6 +261,11 @@ impl Keyspace {
 
     /// Drops the coldest cached value that is not in use. Returns whether there was one.
     pub fn drop_cached(&mut self) -> bool {
+        self.drop_cached_except(&|_| false)
+    }
+
+    /// The same, but it skips each key that `is_kept`.
+    pub fn drop_cached_except(&mut self, is_kept: &dyn Fn(Handle) -> bool) -> bool {
         for _ in 0..2 * self.stored.cache.queue.len() {
             let Some(item) = self.stored.cache.queue.pop_front() else { break };
             let is_in_use = self.stored.cache.is_in_use(item.key);
@@ -270,7 +275,7 @@ impl Keyspace {
             }
             let mut dropped = None;
             if let Some(entry) = self.entry_of_mut(item.key, &|entry| item.is_of(entry)) {
-                if is_in_use || entry.reference().is_some_and(|one| one.has(REUSED)) {
+                if is_in_use || is_kept(item.key) || entry.reference().is_some_and(|one| one.has(REUSED)) {
                     entry.update_reference(|one| one.set(REUSED, false));
                     self.stored.cache.queue.push_back(item);
                     continue;

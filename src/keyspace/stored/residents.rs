@@ -56,7 +56,11 @@ impl Keyspace {
 
     /// The coldest of a few large resident values that `accepts` takes, given the seconds since their last use. It gives
     /// up after about `max_visits` keys.
-    pub fn cold_resident(&mut self, mut max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> Option<Handle> {
+    pub fn cold_resident(
+        &mut self,
+        mut max_visits: usize,
+        accepts: &dyn Fn(Handle, &Entry, u32) -> bool,
+    ) -> Option<Handle> {
         let (mut best, mut samples, mut is_blocked): (Option<(u32, Handle)>, _, _) = (None, 0, false);
         // The search may begin in the middle of a segment, which it then visits twice.
         let mut segments_left = if self.stored.residents.flags == [0; SEGMENTS / 64] { 0 } else { SEGMENTS + 1 };
@@ -80,7 +84,7 @@ impl Keyspace {
                     // A reading or a cut would copy the value, so moving it out would free nothing.
                     let is_used =
                         self.stored.cache.is_in_use(key) || self.tracker.readings.is_reading(db, entry.key(), self.now);
-                    if is_used || !accepts(entry, idle) {
+                    if is_used || !accepts(key, entry, idle) {
                         return;
                     }
                     if self.tracker.would_copy(db, key.place) {
