@@ -108,6 +108,7 @@ fn a_page_of_scan_ends_before_an_unloaded_segment() {
     for i in 0..5000 {
         space.keys(1).put(format!("key:{i}").as_bytes(), Value::string(b"x"));
     }
+    space.tracker.start(2);
     let unloaded = SEGMENTS + 100;
     space.unload(unloaded..unloaded + 1);
     let mut last = 0;

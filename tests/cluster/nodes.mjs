@@ -74,6 +74,21 @@ export async function agree(nodes) {
   await Promise.all(nodes.map(isServed));
 }
 
+/**
+ * Waits until all nodes know the same, distinct configuration epochs of these masters. A node that receives a slot before
+ * that may not raise its epoch above the former owner's, whose next heartbeat then takes the slot back.
+ */
+export async function agreeOnEpochs(masters) {
+  const epochsSeenBy = async (server) => {
+    const lines = (await server.call("CLUSTER", "NODES")).split("\n");
+    return masters.map(({ id }) => lines.find((line) => line.startsWith(id))?.split(" ")[6]);
+  };
+  await until("all agree about the epochs", async () => {
+    const views = await Promise.all(masters.map(epochsSeenBy));
+    return new Set(views.map(String)).size === 1 && new Set(views[0]).size === masters.length;
+  });
+}
+
 /** Creates an ioredis cluster client that retries long enough to outlast a failover or resharding. */
 export function clusterClient(server) {
   const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {

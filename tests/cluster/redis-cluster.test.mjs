@@ -7,6 +7,7 @@ import slotOf from "cluster-key-slot";
 import { createCluster } from "redis";
 import {
   agree,
+  agreeOnEpochs,
   clusterClient as openClient,
   Counters,
   isServed,
@@ -126,6 +127,7 @@ describe("a cluster of Cachelet and redis-server nodes", () => {
         ),
       );
       await agree([...nodes, one]);
+      await agreeOnEpochs([...nodes, one]);
     });
     // redis-cli gives the slot to the node that has most of its keys.
     await counters.during(() => until(async () => Number(await a.call("CLUSTER", "COUNTKEYSINSLOT", slot)) >= 5));
@@ -135,6 +137,7 @@ describe("a cluster of Cachelet and redis-server nodes", () => {
     // `fix` assigns the slot before it moves the remaining keys, so writes must pause, also on Redis.
     assert.match(await manage("fix", b.address), new RegExp(`Configuring ${one.address} as the slot owner`));
     await agree([...nodes, one]);
+    await agreeOnEpochs([...nodes, one]);
     await counters.check();
     await counters.during(async () => {
       await manage(

@@ -14,9 +14,9 @@ const MB = 1 << 20;
 const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
 const member = (index, size = 85) => String(index).padStart(size, "m");
 
-function open(t, policy, { memoryLimit, maxmemory = 0 }) {
+function open(t, policy, { maxmemory = 0, ...options }) {
   const config = { maxmemory, "maxmemory-policy": policy, "enable-debug-command": "yes" };
-  const db = openSync({ memoryLimit, seed: 1, config });
+  const db = openSync({ ...options, seed: 1, config });
   t.after(() => db.close());
   return db;
 }
@@ -262,8 +262,11 @@ test("the slim engine's slow log leaves room for a large value", async (t) => {
 
 test("a request that can never fit evicts nothing", (t) => {
   for (const maxmemory of [0, 8 * MB]) {
-    const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB, maxmemory });
+    let time = 1_800_000_000_000;
+    const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB, maxmemory, now: () => time });
     fillStrings(db, 20_000);
+    // LRU counts in seconds, and the next two keys must be newer than the rest.
+    time += 2_000;
     db.call("SET", "large", "x".repeat(2 * MB));
     db.call("JSON.SET", "doc", "$", JSON.stringify(Array(2000).fill(0)));
     for (let at = 0; at < 100; at++) db.call("PING");

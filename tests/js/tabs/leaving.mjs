@@ -72,14 +72,11 @@ export function leaving({ browser, context, url, only = [] }) {
           await t.pause(300);
           await leave(page);
           if (exit !== "close") await shows(t, page, false);
-          if (!(await other.evaluate(() => !!window.db)))
-            await t.until(
-              () =>
-                open(other, name)
-                  .then(Boolean, Boolean)
-                  .then((failed) => !failed),
-              "it does not open",
-            );
+          if (!(await other.evaluate(() => !!window.db))) {
+            let failure;
+            const opens = async () => !(failure = await open(other, name).catch(String));
+            await t.until(opens).catch(() => t.ok(false, `it does not open after ${exit}: ${failure}`));
+          }
           const saved = () => other.evaluate(async (exit) => (await window.db.keys(`${exit} *`)).length, exit);
           await t.until(async () => (await saved()) === 4, `writes were lost on ${exit}`);
           await other.evaluate(async () => void (await window.db.close(), (window.db = undefined)));
