@@ -3,6 +3,9 @@ import { takenError } from "./browser.js";
 import { failure } from "./indexeddb-connection.js";
 import { withTimeout } from "./stalls.js";
 
+/** How long a request waits for a lock that is held. */
+const WAIT_MS = 500;
+
 /** A Web Lock that is held. */
 export interface Held {
   /** Releases the lock. Resolves when others can acquire it. */
@@ -18,21 +21,25 @@ export async function claim(name: string, description: string, takeOver: boolean
   const granted = new Promise<Held>((resolve, reject) => {
     let steal: () => void;
     const stolen = new Promise<void>((settle) => (steal = settle));
-    const over = locks
-      .request(name, takeOver ? { steal: true } : { ifAvailable: true }, (lock) => {
-        if (!lock)
-          return reject(takenError(description, "Close it there, or use openShared() from cachelet/tabs in every tab"));
-        return new Promise<void>((free) => {
-          const release = async () => {
-            free();
-            // Browsers manage locks in another process. Its answer to a query shows that it has handled the release.
-            const confirmed = over.then(() => locks.query());
-            // If the lock is still held after all, the next open reports that.
-            await withTimeout("release the lock", confirmed).catch(() => {});
-          };
-          resolve({ release, stolen });
-        });
-      })
+    const hold = () =>
+      new Promise<void>((free) => {
+        const release = async () => {
+          free();
+          // Browsers manage locks in another process. Its answer to a query shows that it has handled the release.
+          const confirmed = over.then(() => locks.query());
+          // If the lock is still held after all, the next open reports that.
+          await withTimeout("release the lock", confirmed).catch(() => {});
+        };
+        resolve({ release, stolen });
+      });
+    // A page in the back/forward cache keeps its lock. Chromium 148 discards that page only for a request that waits.
+    const wait = () =>
+      locks.request(name, { signal: AbortSignal.timeout(WAIT_MS) }, hold).catch(() => {
+        steal();
+        reject(takenError(description, "Close it there, or use openShared() from cachelet/tabs in every tab"));
+      });
+    const over: Promise<unknown> = locks
+      .request(name, takeOver ? { steal: true } : { ifAvailable: true }, (lock) => (lock ? hold() : wait()))
       .catch((error: unknown) => {
         steal();
         reject(failure(description, error));
