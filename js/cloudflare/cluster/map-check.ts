@@ -88,7 +88,7 @@ export class MapCheck {
     return table;
   }
 
-  /** Asks all shards that are known to have been used, the first `count` in any case, and any further ones that store something. */
+  /** Asks all shards that have been used, and the first `count` in any case. Without a record, it searches for them. */
   async audit(count = 0): Promise<Audit> {
     const reports = new Map<number, Report>();
     const mismatched: number[] = [];

@@ -129,7 +129,7 @@ const startsWith = (reply: Uint8Array, prefix: Uint8Array) => prefix.every((byte
 
 const isTryAgain = (reply: Uint8Array) => startsWith(reply, TRY_AGAIN);
 
-/** Whether a caller with a table of `epoch` needs this one. After a restore, one epoch can name two different tables. */
+/** Whether a caller with a table of `epoch` needs this one. A map without its witness can use an epoch twice. */
 const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Array[]) =>
   table.epoch !== epoch || replies.some((reply) => startsWith(reply, MOVED));
 

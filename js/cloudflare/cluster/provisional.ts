@@ -26,6 +26,6 @@ export const CONFIRM_AFTER_MS = 3_600_000;
 export const changesSlots = ({ ranges }: Provisional, table: SlotTable, index: number): boolean =>
   String(ranges) !== String(rangesOf(table, index));
 
-/** Whether a shard may return to an older table. After a restore, one epoch can name two layouts. */
+/** Whether a shard may return to an older table. A map without its witness can use an epoch twice. */
 export const mayReturnTo = (provisional: Provisional, table: SlotTable, index: number): boolean =>
   table.epoch > provisional.epoch || (table.epoch === provisional.epoch && !changesSlots(provisional, table, index));
