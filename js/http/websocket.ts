@@ -6,6 +6,7 @@ import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
 import { isForeign, isSecret } from "./guard.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
+import { offeredProtocols, plainProtocol, type Subprotocol, upgraded } from "./subprotocol.js";
 import { requireInProcess } from "../client/in-process.js";
 
 /** Who may open a WebSocket. */
@@ -23,8 +24,10 @@ export interface UpgradeOptions {
   context?: RequestContext;
 }
 
-/** The subprotocol that is agreed to when a client asks for it. */
-export const SUBPROTOCOL = "resp";
+/** The access rules of a server, for one upgrade request. */
+export interface UpgradeRules extends UpgradeOptions {
+  subprotocol?: Subprotocol;
+}
 
 /** Why an upgrade is refused, as a status; 0 when it is not. */
 export function refusedUpgrade(header: (name: string) => string | null, url: URL, options: UpgradeOptions): number {
@@ -59,15 +62,14 @@ export function upgradeWebSocket(request: Request, db: Cachelet, options: Upgrad
 }
 
 /** The same; what closes the socket stands in `open` for as long as it is open. */
-export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeOptions, open: Set<() => void>): Response {
+export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeRules, open: Set<() => void>): Response {
   if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
     return new Response("expected a WebSocket upgrade request", { status: 426, headers: { upgrade: "websocket" } });
   }
   const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
   if (status !== 0) return new Response(null, { status });
   if (isApart(db.instance, options.context)) return new Response(APART, { status: 501 });
-  const offered = (request.headers.get("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
-  const protocol = offered.includes(SUBPROTOCOL) ? SUBPROTOCOL : undefined;
+  const protocol = options.subprotocol?.name ?? plainProtocol(offeredProtocols((name) => request.headers.get(name)));
 
   // Asked now: an upgraded request tells nothing more.
   const local = request.headers.get("host") ?? "";
@@ -81,8 +83,7 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeO
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept?.();
   bridge(server, db, local, open, options);
-  const headers = protocol ? { "sec-websocket-protocol": protocol } : {};
-  return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
+  return upgraded(client, protocol);
 }
 
 /** Bytes a socket may hold before the engine keeps the rest. */
@@ -93,7 +94,7 @@ const LOOK = 20;
 
 const encoder = new TextEncoder();
 
-function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeOptions): void {
+function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeRules): void {
   let connection: Connection | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const isHere = border();
@@ -134,7 +135,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   const start = () => {
     open.add(leave);
-    connection ??= db.instance.connect(transport, { address: "", local });
+    connection ??= (options.subprotocol ?? db.instance).connect(transport, { address: "", local });
     if (options.readOnly) makeReadOnly(db.instance, connection.id!);
     if (db.instance.persistence?.store.hold) return;
     rest = watchFor(() => isLost, () => {

@@ -23,7 +23,7 @@ export async function serveHttp(instance: Instance, site: HttpSite, host: string
     });
   });
   server.on("upgrade", (request, socket, head) => {
-    if (site.isAllowedHost(request.headers.host ?? "")) acceptWebSocket(hub, request, socket, head, site.upgrade());
+    if (site.isAllowedHost(request.headers.host ?? "")) acceptWebSocket(hub, request, socket, head, site);
     else socket.end("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
   });
   const address = await bind(server, host, port);

@@ -5,6 +5,7 @@ import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
 import { hideHostClient } from "../http/session-control.js";
+import { requireToken, type Subprotocol, TOKEN_PROTOCOL } from "../http/subprotocol.js";
 import { reportingOnce, watchEngine } from "./lost.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
@@ -121,7 +122,12 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   const site: HttpSite = {
     rest: new Rest(db, { token: options.httpToken || null, asDefaultUser: !options.httpToken, ...(options.httpReadOnlyToken ? { readOnlyToken: options.httpReadOnlyToken } : {}) }),
     pages: options.console === false ? undefined : new URL("../../", import.meta.url),
-    upgrade: () => {
+    upgrade: (offered = []) => {
+      const { httpToken } = options;
+      if (httpToken && offered.includes(TOKEN_PROTOCOL)) {
+        const connect: Subprotocol["connect"] = (transport, peer) => requireToken(httpToken, transport, () => db.instance.connect(transport, { ...peer, trusted: true }));
+        return { anyOrigin: true, subprotocol: { name: TOKEN_PROTOCOL, connect } };
+      }
       // What a password or token protects, pages from elsewhere may reach: they do not have it.
       return { anyOrigin: isGuarded(), readOnly: isHttpReadOnly(), ...(options.httpToken && isOpen(db) ? { token: options.httpToken } : {}) };
     },

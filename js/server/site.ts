@@ -1,6 +1,6 @@
 // The platform-independent types of a server's listeners: TLS options, listening sockets and the HTTP handlers.
 import type { Rest } from "../http/rest.js";
-import type { UpgradeOptions } from "../http/websocket.js";
+import type { UpgradeRules } from "../http/websocket.js";
 
 /** The TLS options of a port. Certificates and keys are in PEM format, as strings or bytes. */
 export interface TlsOptions {
@@ -38,8 +38,8 @@ export interface HttpSite {
   rest: Rest;
   /** The package's directory, if its web pages are served. */
   pages: URL | undefined;
-  /** Returns the current access rules for WebSocket upgrades. */
-  upgrade(): UpgradeOptions;
+  /** Returns the current access rules for a WebSocket upgrade that offers these subprotocols. */
+  upgrade(offered?: readonly string[]): UpgradeRules;
   /** Whether requests with this Host header are accepted. */
   isAllowedHost(host: string): boolean;
 }

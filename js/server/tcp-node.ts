@@ -200,10 +200,10 @@ export class SocketTransport implements Transport {
   constructor(protected readonly hub: Hub, protected readonly socket: Socket, private readonly isDirect = false) {}
 
   /** Opens a session for the socket. */
-  start(): void {
+  start(sessions: Pick<Instance, "connect"> = this.hub.instance): void {
     const { socket } = this;
     const file = socket.remoteAddress === undefined ? this.hub.file : undefined;
-    this.connection = this.hub.instance.connect(this, {
+    this.connection = sessions.connect(this, {
       address: file ?? `${socket.remoteAddress}:${socket.remotePort}`,
       local: file ?? `${socket.localAddress}:${socket.localPort}`,
       node: this.hub.isBus,

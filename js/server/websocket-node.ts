@@ -10,7 +10,9 @@ import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { type Hub, SocketTransport } from "./tcp-node.js";
 import { makeReadOnly } from "../http/session-control.js";
-import { refusedUpgrade, SUBPROTOCOL, type UpgradeOptions } from "../http/websocket.js";
+import { offeredProtocols, plainProtocol } from "../http/subprotocol.js";
+import { refusedUpgrade, type UpgradeRules } from "../http/websocket.js";
+import type { HttpSite } from "./site.js";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
@@ -22,7 +24,7 @@ const PING = 9;
 const PONG = 10;
 
 /** Answers an upgrade request of an HTTP server and connects the client. */
-export function acceptWebSocket(hub: Hub, request: IncomingMessage, stream: Duplex, head: Buffer, options: UpgradeOptions): void {
+export function acceptWebSocket(hub: Hub, request: IncomingMessage, stream: Duplex, head: Buffer, site: HttpSite): void {
   const socket = stream as Socket;
   const header = (name: string) => {
     const value = request.headers[name];
@@ -41,12 +43,14 @@ export function acceptWebSocket(hub: Hub, request: IncomingMessage, stream: Dupl
   } catch {
     return refuse("400 Bad Request");
   }
+  const offered = offeredProtocols(header);
+  const options = site.upgrade(offered);
   const status = refusedUpgrade(header, url, options);
   if (status !== 0) return refuse(status === 401 ? "401 Unauthorized" : "403 Forbidden");
 
-  const offered = (header("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
+  const chosen = options.subprotocol?.name ?? plainProtocol(offered);
   const accept = createHash("sha1").update(key + GUID).digest("base64");
-  const protocol = offered.includes(SUBPROTOCOL) ? `Sec-WebSocket-Protocol: ${SUBPROTOCOL}\r\n` : "";
+  const protocol = chosen ? `Sec-WebSocket-Protocol: ${chosen}\r\n` : "";
   socket.write(`HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${accept}\r\n${protocol}\r\n`);
   // The HTTP server's own limit of idle time ends with its protocol.
   socket.setTimeout(0);
@@ -74,12 +78,12 @@ class WebSocketTransport extends SocketTransport {
   #control: number[] = [];
   #ended = false;
 
-  constructor(hub: Hub, socket: Socket, readonly options: UpgradeOptions) {
+  constructor(hub: Hub, socket: Socket, readonly options: UpgradeRules) {
     super(hub, socket);
   }
 
   override start(): void {
-    super.start();
+    super.start(this.options.subprotocol);
     if (this.options.readOnly && this.connection) makeReadOnly(this.hub.instance, this.connection.id!);
   }
 

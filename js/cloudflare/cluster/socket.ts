@@ -12,7 +12,9 @@ import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
-import { refusedUpgrade, SUBPROTOCOL } from "../../http/websocket.js";
+import type { Connection, Transport } from "../../database/connection.js";
+import { offeredProtocols, plainProtocol, requireToken, TOKEN_PROTOCOL, upgraded } from "../../http/subprotocol.js";
+import { refusedUpgrade } from "../../http/websocket.js";
 
 type Args = readonly Arg[];
 
@@ -294,26 +296,30 @@ export function upgrade(
   token: string | null,
   executors: Executors,
 ): Response {
-  const status = refusedUpgrade(header, url, token === null ? {} : { anyOrigin: true, token });
+  const offered = offeredProtocols(header);
+  const sendsToken = token !== null && offered.includes(TOKEN_PROTOCOL);
+  const status = sendsToken ? 0 : refusedUpgrade(header, url, token === null ? {} : { anyOrigin: true, token });
   if (status !== 0) return new Response(null, { status });
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept();
-  const session = new ClusterSession(
-    executors,
-    (bytes) => server.send(bytes as Uint8Array<ArrayBuffer>),
-    () => server.close(1000),
-  );
+  const transport: Transport = {
+    write: (bytes) => (server.send(bytes as Uint8Array<ArrayBuffer>), true),
+    close: () => server.close(1000),
+  };
+  const open = (): Connection => {
+    const opened = new ClusterSession(executors, transport.write, transport.close);
+    return { receive: (bytes) => opened.receive(bytes), drained() {}, close: () => opened.end() };
+  };
+  const session = sendsToken ? requireToken(token, transport, open) : open();
   server.binaryType = "arraybuffer";
   server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) =>
     session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)),
   );
-  server.addEventListener("error", () => session.end());
+  server.addEventListener("error", () => session.close());
   server.addEventListener("close", () => {
-    session.end();
+    session.close();
     // Unless this end closes too, workerd reports the request as hung.
     if (server.readyState !== WebSocket.CLOSED) server.close(1000);
   });
-  const offered = (header("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
-  const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};
-  return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
+  return upgraded(client, sendsToken ? TOKEN_PROTOCOL : plainProtocol(offered));
 }

@@ -4,7 +4,7 @@
 // object wakes. Transactions, watched keys and blocking commands cannot be saved, so such connections are closed with 1012.
 import type { Connection, Instance, Transport } from "../../database/instance.js";
 import { makeReadOnly } from "../../http/session-control.js";
-import { SUBPROTOCOL } from "../../http/websocket.js";
+import { requireToken, upgraded } from "../../http/subprotocol.js";
 import { isBytes } from "../../resp/bytes.js";
 import { encode } from "../../resp/text.js";
 import type { ObjectContext } from "./context.js";
@@ -55,16 +55,14 @@ export class Sockets {
     }
   }
 
-  /** Accepts an upgrade request that has passed the access checks. */
-  accept(request: Request, isReadOnly: boolean): Response {
-    const offered = (request.headers.get("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
+  /** Accepts an upgrade request that has passed the access checks, or whose first command must present `token`. */
+  accept(protocol: string | undefined, { isReadOnly, token }: { isReadOnly?: boolean; token?: string }): Response {
     const { 0: client, 1: server } = new WebSocketPair();
     this.#ctx.acceptWebSocket(server, [TAG]);
-    const connection = this.#connect(server);
+    const connection = this.#connect(server, token);
     if (isReadOnly) makeReadOnly(this.#instance, connection.id!);
     this.#save(server);
-    const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};
-    return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
+    return upgraded(client, protocol);
   }
 
   /** Handles a message. Sockets of a subclass are ignored. */
@@ -88,7 +86,7 @@ export class Sockets {
     }
   }
 
-  #connect(socket: ObjectSocket): Connection {
+  #connect(socket: ObjectSocket, token?: string): Connection {
     const transport: Transport = {
       write: (bytes) => {
         // Sending would throw into the command that caused the output. The close event ends the session.
@@ -103,7 +101,8 @@ export class Sockets {
         socket.close(1000);
       },
     };
-    const connection = this.#instance.connect(transport, { address: "", local: "" });
+    const open = () => this.#instance.connect(transport, { address: "", local: "", trusted: token !== undefined });
+    const connection = token === undefined ? open() : requireToken(token, transport, open);
     // A connection beyond `maxclients` has been closed by now.
     if (socket.readyState === OPEN) this.#clients.set(socket, { connection, saved: "" });
     return connection;
@@ -122,7 +121,7 @@ export class Sockets {
 
   #save(socket: ObjectSocket): void {
     const client = this.#clients.get(socket);
-    if (!client) return;
+    if (client?.connection.id === undefined) return;
     const state = this.#instance.door.rarely((engine) => engine.remember(client.connection.id!)) ?? null;
     const saved = String(state);
     if (saved === client.saved) return;
