@@ -6,7 +6,7 @@ import { transform } from "esbuild";
 import { filesBelow } from "./shell.mjs";
 
 const EXCLUDED =
-  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^cache[\\/]workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
+  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^cache[\\/]workerd\.|^remote[\\/]dial-workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
 
 /**
  * Replaces wasm/packed.js. require() implies a file system, and bundlers use the ES modules, so the engine is not
@@ -42,13 +42,17 @@ async function toCommonJs(source, original) {
   // Bundlers take the ES modules, so these always run beside the wasm file.
   const unbundled = source
     .replace(/"#embedded(?:-slim)?"/, '"../platform/not-embedded.js"')
-    // The package.json of dist/cjs hides the package's own name, and Jest has no import().
+    // The package.json of dist/cjs hides the package's own name and imports, and Jest has no import().
+    .replace('import("#tcp")', 'require("./dial-node.js")')
+    .replace('import("#websocket")', 'require("./websocket-node.js")')
     .replace('await import("cachelet")', 'require("./platform/node.js")');
   const { code } = await transform(unbundled, {
     format: "cjs",
     platform: "node",
     target: "node20",
     charset: "utf8",
+    // `cachelet/remote` loads its clients on demand, which must work in Jest too.
+    supported: { "dynamic-import": !/[\\/]remote[\\/]/.test(original) },
     define: { "import.meta.url": "cachelet_url" },
     banner,
   });

@@ -4,15 +4,11 @@ import module from "../wasm/cachelet.wasm";
 import { setDial } from "../database/links.js";
 import { OPEN_OPTIONS, openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
+import { dial } from "../remote/dial-workerd.js";
 
 export * from "../index.js";
 
-// A bundler that does not know the name leaves it alone where its absence is seen to.
-setDial(async (hostname, port, options) => {
-  const sockets = await import("cloudflare:sockets").catch(() => undefined);
-  if (!sockets) throw new Error("cloudflare:sockets is not available on this platform");
-  return sockets.connect({ hostname, port }, { secureTransport: options?.tls ? "on" : "off" });
-});
+setDial(dial);
 
 /** The compiled engine, for `module` of {@link open}. */
 export async function loadEngine(): Promise<WebAssembly.Module> {

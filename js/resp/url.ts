@@ -1,4 +1,4 @@
-// Parses `redis://` and `rediss://` URLs.
+// Parses Redis and WebSocket URLs.
 
 /** The parts of a Redis URL. A part that the URL omits is empty or undefined, so each caller applies its own default. */
 export interface RedisUrl {
@@ -10,6 +10,13 @@ export interface RedisUrl {
   database: number | undefined;
   /** Whether the scheme is `rediss:`. */
   tls: boolean;
+}
+
+export type Login = Pick<RedisUrl, "user" | "password">;
+
+export interface WebSocketUrl extends Login {
+  /** The address to open, without the credentials. */
+  href: string;
 }
 
 export const DEFAULT_PORT = 6379;
@@ -35,6 +42,18 @@ export function parseRedisUrl(text: string): RedisUrl | undefined {
     database: url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined,
     tls: url.protocol === "rediss:",
   };
+}
+
+/** Returns undefined if `text` is not a `ws://` or `wss://` URL. */
+export function parseWebSocketUrl(text: string): WebSocketUrl | undefined {
+  // Browsers before 2024 have no URL.canParse().
+  try {
+    const { protocol, origin, pathname, search, username, password } = new URL(text);
+    if (!/^wss?:$/.test(protocol)) return undefined;
+    return { href: origin + pathname + search, user: unescaped(username), password: unescaped(password) };
+  } catch {
+    return undefined;
+  }
 }
 
 /** The message for a URL that was rejected, without its credentials. */

@@ -4,7 +4,7 @@ import { ask, type Runner, TransferError } from "../../redis-files/items.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { type ClientOptions, open } from "../client/connection.js";
 import { placeText, type Transport, Wire } from "../client/wire.js";
-import { connectWebSocket } from "./web-socket.js";
+import { connectWebSocket } from "../../client/core/websocket-node.js";
 
 export interface ConnectionOptions extends ClientOptions {
   /** Takes the place of the host and port. */

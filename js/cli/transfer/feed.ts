@@ -8,7 +8,7 @@ import type { Cachelet } from "../../client/client.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { open } from "../../platform/node.js";
 import { usage } from "../client/connection.js";
-import { connectWebSocket, RefusedError, type WebSocketClient } from "./web-socket.js";
+import { connectWebSocket, RefusedError, type WebSocketClient } from "../../client/core/websocket-node.js";
 
 const HELP = `cachelet feed redis://[user:password@]host[:port] wss://[user:password@]host/path
 

@@ -1,6 +1,6 @@
 // The transport to a Redis server: a byte stream from a `Dial` function.
 import type { ByteStream, Dial } from "../../database/links.js";
-import { DEFAULT_PORT, type RedisUrl } from "../../resp/url.js";
+import { DEFAULT_PORT, type Login, type RedisUrl } from "../../resp/url.js";
 import { type Args, type ConnectionEvents, type Endpoint, timeoutOption } from "./endpoint.js";
 import { type Channel, RespConnection } from "./resp-connection.js";
 import { after } from "./watchdog.js";
@@ -70,19 +70,26 @@ export function tcpChannel(
 }
 
 /** The command that selects RESP3 and logs in. */
-export const hello = ({ user, password }: RedisUrl): Args =>
+export const hello = ({ user, password }: Login): Args =>
   password ? ["HELLO", 3, "AUTH", user || "default", password] : ["HELLO", 3];
 
-export function serverEndpoint(dial: Dial, url: RedisUrl, options: ConnectionOptions): Endpoint {
+/** The parts of a server's endpoint that do not depend on the transport. */
+export function serverSettings(login: Login, options: ConnectionOptions): Omit<Endpoint, "open"> {
   const { connectTimeout = 5_000, commandTimeout = 10_000, maxConnections = 1_024 } = options;
   if (!(maxConnections >= 1)) throw new RangeError(`maxConnections must be 1 or more, got ${maxConnections}`);
   return {
     name: "the server",
     isServer: true,
-    handshake: [hello(url)],
+    handshake: [hello(login)],
     connectTimeout: timeoutOption("connectTimeout", connectTimeout),
     commandTimeout: timeoutOption("commandTimeout", commandTimeout),
     maxConnections,
+  };
+}
+
+export function serverEndpoint(dial: Dial, url: RedisUrl, options: ConnectionOptions): Endpoint {
+  return {
+    ...serverSettings(url, options),
     open: (events) => new RespConnection(events, (onData) => tcpChannel(dial, url, events, onData)),
   };
 }

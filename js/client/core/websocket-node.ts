@@ -6,12 +6,13 @@ import type { Socket } from "node:net";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const CONTINUATION = 0,
+  TEXT = 1,
   BINARY = 2,
   CLOSE = 8,
   PING = 9,
   PONG = 10;
 
-/** The longest frame that is buffered. Binary frames are passed on in pieces, and have no limit. */
+/** The longest frame that is buffered. Data frames are passed on in pieces, and have no limit. */
 const MAX_BUFFERED_FRAME = 1 << 20;
 
 /** The interval between pings, which is also the timeout for a response and for connecting. */
@@ -35,7 +36,7 @@ export class WebSocketClient {
   readonly #listener: Listener;
   readonly #timer: ReturnType<typeof setInterval>;
   #held: Buffer = Buffer.alloc(0);
-  /** The bytes of the current binary frame that have yet to arrive. */
+  /** The bytes of the current data frame that have yet to arrive. */
   #payloadLeft = 0;
   #isAnswered = true;
   #why = "the connection was lost";
@@ -83,7 +84,7 @@ export class WebSocketClient {
       if (held.length < start) return;
       const length = short === 127 ? Number(held.readBigUInt64BE(2)) : short === 126 ? held.readUInt16BE(2) : short;
       const opcode = held[0]! & 0x0f;
-      const isData = opcode === BINARY || opcode === CONTINUATION;
+      const isData = opcode === BINARY || opcode === TEXT || opcode === CONTINUATION;
       if ((length > MAX_BUFFERED_FRAME && !isData) || held[1]! & 0x80)
         return this.#end("received an invalid WebSocket frame");
       if (isData) {
@@ -120,8 +121,8 @@ export class WebSocketClient {
   }
 
   /** Sends a message. Returns false if the caller should wait for `drained` before it sends more. */
-  send(bytes: Uint8Array): boolean {
-    return this.#write(BINARY, bytes);
+  send(data: Uint8Array | string): boolean {
+    return typeof data === "string" ? this.#write(TEXT, Buffer.from(data)) : this.#write(BINARY, data);
   }
 
   close(): void {
@@ -135,6 +136,7 @@ export function connectWebSocket(
   url: URL,
   headers: Record<string, string>,
   listener: Listener,
+  signal?: AbortSignal,
 ): Promise<WebSocketClient> {
   const key = randomBytes(16).toString("base64");
   const address = new URL(url);
@@ -150,6 +152,7 @@ export function connectWebSocket(
         "sec-websocket-version": "13",
       },
       timeout: PING_INTERVAL_MS,
+      signal,
     });
     request.on("timeout", () => request.destroy(new Error(`connection to ${url.host} timed out`)));
     request.on("error", fail);
@@ -174,4 +177,29 @@ export function connectWebSocket(
     });
     request.end();
   });
+}
+
+/** Connects for `openWebSocket()` if there is no global WebSocket. `send` may be used once `opened` has been called. */
+export function openFallback(
+  url: string,
+  protocols: string[],
+  events: { message(bytes: Uint8Array): void; closed(cause: Error): void },
+  opened: () => void,
+): { send(data: Uint8Array | string): void; close(): void } {
+  const connecting = new AbortController();
+  const headers: Record<string, string> =
+    protocols.length > 0 ? { "sec-websocket-protocol": protocols.join(", ") } : {};
+  const listener: Listener = {
+    // A Buffer's slice() does not copy, unlike that of the Uint8Array that other platforms deliver.
+    message: (bytes) => events.message(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)),
+    drained() {},
+    closed: (why) => events.closed(new Error(why)),
+  };
+  let client: WebSocketClient | undefined;
+  connectWebSocket(new URL(url), headers, listener, connecting.signal).then((connected) => {
+    client = connected;
+    if (connecting.signal.aborted) client.close();
+    else opened();
+  }, events.closed);
+  return { send: (data) => client!.send(data), close: () => (client ? client.close() : connecting.abort()) };
 }

@@ -1,0 +1,2 @@
+// `#tcp` in package.json resolves to this module, except in browsers and Workers.
+export { dialNode as dial } from "../database/sockets.js";
