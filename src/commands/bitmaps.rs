@@ -36,6 +36,7 @@ crate::commands! {
         since "2.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access offset:int",
         reply "int",
+        marks [SCOPED],
         run getbit,
     }
     /// Counts the bits that are set, in a whole string or in a range of bytes or bits.

@@ -29,6 +29,7 @@ crate::commands! {
         since "3.2.0", cost "O(1)", flags [READONLY],
         args "key@RO.access member1 member2 [unit=(M | KM | FT | MI)]",
         reply "bytes?",
+        marks [SCOPED],
         run geodist,
     }
     /// Returns the positions of members as standard geohashes.
@@ -43,6 +44,7 @@ crate::commands! {
         since "3.2.0", cost "O(1) for each member", flags [READONLY],
         args "key@RO.access [member...]",
         reply "[[double double]?]",
+        marks [SCOPED],
         run geopos,
     }
     /// Returns or stores the members within a distance of a position.

@@ -44,7 +44,7 @@ crate::commands! {
         args "key@RO...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run exists,
     }
     /// Updates the last access time of keys and counts those that exist.
@@ -61,7 +61,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "simple",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run type_of,
     }
     /// Renames a key, replacing any key with the new name.
@@ -205,7 +205,7 @@ crate::commands! {
         args "key@RO.access",
         reply "int",
         tips "nondeterministic_output",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run ttl,
     }
     /// Returns the TTL of a key in milliseconds: -1 if there is none, -2 if the key is missing.
@@ -214,7 +214,7 @@ crate::commands! {
         args "key@RO.access",
         reply "int",
         tips "nondeterministic_output",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run pttl,
     }
     /// Returns when a key expires, as a Unix time in seconds: -1 if never, -2 if the key is missing.
@@ -222,7 +222,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run expiretime,
     }
     /// Returns when a key expires, as a Unix time in milliseconds: -1 if never, -2 if the key is missing.
@@ -230,7 +230,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
-        marks [IGNORES_VALUES],
+        marks [IGNORES_VALUES SCOPED],
         run pexpiretime,
     }
     /// Removes the TTL of a key.

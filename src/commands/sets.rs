@@ -46,6 +46,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO member",
         reply "int",
+        marks [SCOPED],
         run sismember,
     }
     /// Returns whether each value is a member of a set.
@@ -53,6 +54,7 @@ crate::commands! {
         since "6.2.0", cost "O(1) for each member", flags [READONLY FAST],
         args "key@RO.access member...",
         reply "[int]",
+        marks [SCOPED],
         run smismember,
     }
     /// Counts the members of a set.
@@ -60,6 +62,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run scard,
     }
     /// Lists the members of a set.
@@ -68,6 +71,7 @@ crate::commands! {
         args "key@RO.access",
         reply "<bytes>",
         tips "nondeterministic_output_order",
+        marks [SCOPED],
         run smembers,
     }
     /// Removes and returns random members of a set.

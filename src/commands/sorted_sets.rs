@@ -52,6 +52,7 @@ commands! {
         since "1.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run zcard,
     }
     /// Returns the score of a member.
@@ -59,6 +60,7 @@ commands! {
         since "1.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access member",
         reply "double?",
+        marks [SCOPED],
         run zscore,
     }
     /// Returns the scores of several members.
@@ -66,6 +68,7 @@ commands! {
         since "6.2.0", cost "O(1) for each member", flags [READONLY FAST],
         args "key@RO.access member...",
         reply "[double?]",
+        marks [SCOPED],
         run zmscore,
     }
     /// Returns the zero-based rank of a member, lowest score first.
@@ -73,6 +76,7 @@ commands! {
         since "2.0.0", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access member [WITHSCORE]",
         reply "int? | withscore: [int double]?",
+        marks [SCOPED],
         run zrank,
     }
     /// Returns the zero-based rank of a member, highest score first.
@@ -80,6 +84,7 @@ commands! {
         since "2.0.0", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access member [WITHSCORE]",
         reply "int? | withscore: [int double]?",
+        marks [SCOPED],
         run zrevrank,
     }
     /// Counts the members with scores in a range.
@@ -87,6 +92,7 @@ commands! {
         since "2.0.0", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access min:double max:double",
         reply "int",
+        marks [SCOPED],
         run zcount,
     }
     /// Counts the members in a lexicographic range.
@@ -101,6 +107,7 @@ commands! {
         since "1.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access start stop [sortby=(BYSCORE | BYLEX)] [REV] [LIMIT limit=(offset:int count:int)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
+        marks [SCOPED],
         run zrange,
     }
     /// Stores the result of a ZRANGE and returns its size.
@@ -115,6 +122,7 @@ commands! {
         since "1.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access start:int stop:int [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
+        marks [SCOPED],
         run zrevrange,
     }
     /// Returns the members with scores in a range, lowest first.
@@ -122,6 +130,7 @@ commands! {
         since "1.0.5", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access min:double max:double [WITHSCORES] [LIMIT limit=(offset:int count:int)]",
         reply "[bytes] | withscores: [[bytes double]]",
+        marks [SCOPED],
         run zrangebyscore,
     }
     /// Returns the members with scores in a range, highest first.
@@ -129,6 +138,7 @@ commands! {
         since "2.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access max:double min:double [WITHSCORES] [LIMIT limit=(offset:int count:int)]",
         reply "[bytes] | withscores: [[bytes double]]",
+        marks [SCOPED],
         run zrevrangebyscore,
     }
     /// Returns the members in a lexicographic range. All scores must be equal.

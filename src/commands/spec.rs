@@ -109,6 +109,9 @@ pub mod marks {
     pub const EFFECT_IGNORES_VALUE: u32 = 1 << 22;
     /// The command copies data to or from elsewhere, so its values must not displace hot ones from memory.
     pub const BULK: u32 = 1 << 23;
+    /// Untrusted clients with a scoped token may run the command. It must only read the keys that it names, never block,
+    /// and make at most one pass over a value. No argument may make it repeat work.
+    pub const SCOPED: u32 = 1 << 24;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

@@ -201,6 +201,7 @@ commands! {
         since "5.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run xlen,
     }
     /// Releases pending entries so that any consumer can claim them at once, and returns the number released.
@@ -224,6 +225,7 @@ commands! {
         since "5.0.0", cost "O(N) for N entries returned", flags [READONLY],
         args "key@RO.access start end [COUNT count:int]",
         reply "[[bytes [bytes]]]?",
+        marks [SCOPED],
         run xrange,
     }
     /// Reads the entries after a given ID from each stream, optionally blocking until one arrives.
@@ -247,6 +249,7 @@ commands! {
         since "5.0.0", cost "O(N) for N entries returned", flags [READONLY],
         args "key@RO.access end start [COUNT count:int]",
         reply "[[bytes [bytes]]]?",
+        marks [SCOPED],
         run xrevrange,
     }
     /// Sets the last ID and the counters of a stream.

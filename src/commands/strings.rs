@@ -75,6 +75,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "bytes?",
+        marks [SCOPED],
         run get,
     }
     /// Returns the value of a string key and deletes the key.
@@ -98,6 +99,7 @@ crate::commands! {
         since "2.4.0", cost "O(N) for the N bytes returned", flags [READONLY],
         args "key@RO.access start:int end:int",
         reply "bytes",
+        marks [SCOPED],
         run getrange,
     }
     /// Sets a key to a string and returns the previous value.
@@ -149,6 +151,7 @@ crate::commands! {
         args "key@RO.access...",
         reply "[bytes?]",
         tips "request_policy:multi_shard",
+        marks [SCOPED],
         run mget,
     }
     /// Sets several keys to strings, replacing their values.
@@ -219,6 +222,7 @@ crate::commands! {
         since "2.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run strlen,
     }
     /// Alias of GETRANGE.

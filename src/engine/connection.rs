@@ -44,7 +44,7 @@ crate::commands! {
         args "[message]",
         reply "simple | bytes",
         tips "request_policy:all_shards response_policy:all_succeeded",
-        marks [LISTENS REPEATS HARMLESS],
+        marks [LISTENS REPEATS HARMLESS SCOPED],
         run ping,
     }
     /// Asks the server to close the connection.

@@ -5,6 +5,7 @@
 //! commands. They do so through [`Engine::run_inside`]. The handlers are reached only through the function pointers in
 //! the command table, so this module need not import the modules that define them, which would be a cycle.
 
+use super::acl::scope;
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
@@ -16,7 +17,7 @@ use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Words;
 use crate::memory::{promise, waive_margin};
-use crate::resp::{is_lost, Args, Fault, Reply};
+use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
@@ -92,12 +93,12 @@ impl Engine {
         let start = out.len();
         let Some(session) = self.sessions.get(id) else { return Outcome::Done };
         let (db, resp3) = (session.db, self.scripts.replies_in_resp3(session));
+        let caller = (db, resp3, session.scope().is_some());
         self.keyspace.touches = !session.no_touch || command.spec.name == "touch";
         let begun = self.metrics.start_timing(command);
-        let mut handled = self.handle(id, command, args, out, (db, resp3));
+        let mut handled = self.handle(id, command, args, out, caller);
         if handled.is_err() || is_lost() {
-            let again =
-                &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, (db, resp3));
+            let again = &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, caller);
             handled = self.recover_from_shortage((id, command, args), (out, start), handled, again);
         }
         let has_succeeded = handled.is_ok();
@@ -146,7 +147,7 @@ impl Engine {
         command: Command,
         args: Args,
         out: &mut Vec<u8>,
-        (db, resp3): (usize, bool),
+        (db, resp3, is_scoped): (usize, bool, bool),
     ) -> Handled {
         if self.persist.on_demand.is_some() {
             self.load_for(db, command, args)?;
@@ -172,15 +173,24 @@ impl Engine {
                     has_policy: self.keyspace.policy().order.is_some(),
                     is_measuring,
                 };
+                let start = out.len();
+                // A handler can ask for a little more space than it uses.
+                let max_length = if is_scoped { start + scope::MAX_REPLY + REPLY_SLACK } else { usize::MAX };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
-                    reply: Reply::new(out, resp3).unread_if(is_repeated).within(reply_bounds(command, args)),
+                    reply: Reply::new(out, resp3)
+                        .unread_if(is_repeated)
+                        .within(reply_bounds(command, args))
+                        .up_to(max_length),
                     room,
                     name: command.spec.name,
                     databases,
                     in_script: self.scripts.is_executing(),
                 };
-                handler(&mut context, args)
+                match handler(&mut context, args) {
+                    handled if is_scoped => scope::limit_reply(handled, out, start),
+                    handled => handled,
+                }
             }
             Run::Engine(handler) => handler(self, Call { session: id, args, spec: command.spec, out, resp3 }),
             Run::Container => Err(Fault::Syntax),

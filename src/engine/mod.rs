@@ -95,6 +95,7 @@ mod transport;
 
 mod wait;
 
+pub use acl::scope::scope_includes;
 pub use acl::{Acl, Entropy};
 pub use blocking::Waits;
 pub use call::Call;

@@ -88,6 +88,8 @@ pub struct Reply<'a> {
     is_for_write: bool,
     /// The output length for which a write's reply had to use the `spared` bytes, or 0.
     excessive_length: usize,
+    /// The output is not grown beyond this length. Further bytes count as lost.
+    max_length: usize,
 }
 
 /// Keeps a long reply from taking the memory that its command needs for allocations that cannot fail.
@@ -109,13 +111,28 @@ impl<'a> Reply<'a> {
     /// A writer that appends to `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, resp3: bool) -> Self {
-        Reply { out, resp3, is_unread: false, spared: 0, long_from: 0, is_for_write: false, excessive_length: 0 }
+        Reply {
+            out,
+            resp3,
+            is_unread: false,
+            spared: 0,
+            long_from: 0,
+            is_for_write: false,
+            excessive_length: 0,
+            max_length: usize::MAX,
+        }
     }
 
     /// Applies the bounds of a command's reply.
     #[inline]
     pub fn within(self, ReplyBounds { spared, admitted, is_for_write }: ReplyBounds) -> Self {
         Reply { spared, long_from: self.out.len().max(admitted) + REPLY_SLACK, is_for_write, ..self }
+    }
+
+    /// Stops growing the output at this length.
+    #[inline]
+    pub fn up_to(self, max_length: usize) -> Self {
+        Reply { max_length, ..self }
     }
 
     /// Marks the reply to a replayed command, which nobody reads.
@@ -208,7 +225,7 @@ impl<'a> Reply<'a> {
     fn grow(&mut self, more: usize, exact: usize) -> bool {
         let length = self.out.len().saturating_add(more);
         let spared = self.spared_at(length);
-        if !is_lost() {
+        if !is_lost() && length <= self.max_length {
             if make_room(self.out, more, spared) {
                 return true;
             }

@@ -51,6 +51,16 @@ impl Door {
         self.inner.engine.resume(session, state)
     }
 
+    /// Limits a session to the reads that a scoped token allows.
+    pub fn set_scope(&mut self, session: SessionId, scope: Box<[u8]>) {
+        self.inner.engine.sessions.set_scope(session, scope);
+    }
+
+    /// Whether a scope includes a key or a channel.
+    pub fn scope_includes(&self, scope: &[u8], name: &[u8], is_channel: bool) -> bool {
+        crate::engine::scope_includes(scope, name, is_channel)
+    }
+
     /// Makes a replica synchronize periodically at this interval, instead of staying connected.
     pub fn follow_in_turns(&mut self, millis: f64) {
         self.inner.engine.replication.follow_in_turns(millis as i64);

@@ -50,6 +50,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO.access field",
         reply "bytes?",
+        marks [SCOPED],
         run hget,
     }
     /// Returns the values of several fields.
@@ -57,6 +58,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access field...",
         reply "[bytes?]",
+        marks [SCOPED],
         run hmget,
     }
     /// Returns all fields of a hash with their values.
@@ -65,6 +67,7 @@ crate::commands! {
         args "key@RO.access",
         reply "{bytes}",
         tips "nondeterministic_output_order",
+        marks [SCOPED],
         run hgetall,
     }
     /// Returns the names of all fields of a hash.
@@ -73,6 +76,7 @@ crate::commands! {
         args "key@RO.access",
         reply "[bytes]",
         tips "nondeterministic_output_order",
+        marks [SCOPED],
         run hkeys,
     }
     /// Returns the values of all fields of a hash.
@@ -81,6 +85,7 @@ crate::commands! {
         args "key@RO.access",
         reply "[bytes]",
         tips "nondeterministic_output_order",
+        marks [SCOPED],
         run hvals,
     }
     /// Counts the fields of a hash.
@@ -88,6 +93,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run hlen,
     }
     /// Returns the length of a field's value.
@@ -95,6 +101,7 @@ crate::commands! {
         since "3.2.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO field",
         reply "int",
+        marks [SCOPED],
         run hstrlen,
     }
     /// Returns whether a hash has a field.
@@ -102,6 +109,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO field",
         reply "int",
+        marks [SCOPED],
         run hexists,
     }
     /// Deletes hash fields, and the key if no fields remain.
@@ -178,6 +186,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
+        marks [SCOPED],
         run httl,
     }
     /// Returns the TTL of hash fields in milliseconds: -1 if there is none, -2 if the field is missing.
@@ -185,6 +194,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
+        marks [SCOPED],
         run hpttl,
     }
     /// Returns when hash fields expire, as a Unix time in seconds: -1 if never, -2 if the field is missing.

@@ -33,6 +33,7 @@ crate::commands! {
         since "8.0.0", cost "O(M) where M is the size of the values", flags [READONLY],
         args "key@RO.access [INDENT indent] [NEWLINE newline] [SPACE space] [path...]",
         reply "bytes?",
+        marks [SCOPED],
         run read::get,
     }
     /// Sets JSON values in several keys atomically.
@@ -87,6 +88,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
+        marks [SCOPED],
         run read::kind,
     }
     /// Inverts the JSON booleans at a path.
@@ -130,6 +132,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
+        marks [SCOPED],
         run read::string_length,
     }
     /// Appends values to the JSON arrays at a path.
@@ -160,6 +163,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
+        marks [SCOPED],
         run read::array_length,
     }
     /// Removes and returns an element of the JSON arrays at a path, by default the last.
@@ -181,6 +185,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of members", flags [READONLY],
         args "key@RO.access [path]",
         reply "any",
+        marks [SCOPED],
         run read::object_keys,
     }
     /// Returns the numbers of members of the JSON objects at a path.
@@ -188,6 +193,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
+        marks [SCOPED],
         run read::object_length,
     }
     /// Returns the JSON values at a path as nested RESP arrays.

@@ -63,6 +63,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO",
         reply "int",
+        marks [SCOPED],
         run llen,
     }
     /// Returns the element at an index; negative indexes count from the tail.
@@ -70,6 +71,7 @@ crate::commands! {
         since "1.0.0", cost "O(N) in the list's nodes up to the index, O(1) at both ends", flags [READONLY],
         args "key@RO.access index:int",
         reply "bytes?",
+        marks [SCOPED],
         run lindex,
     }
     /// Replaces the element at an index.
@@ -84,6 +86,7 @@ crate::commands! {
         since "1.0.0", cost "O(S+N) with S nodes up to the range and N elements in it", flags [READONLY],
         args "key@RO.access start:int stop:int",
         reply "[bytes]",
+        marks [SCOPED],
         run lrange,
     }
     /// Keeps the elements between two indexes, inclusive, and removes all others.

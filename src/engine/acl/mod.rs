@@ -13,6 +13,7 @@ mod file;
 mod log;
 mod read_only;
 mod rules;
+pub(super) mod scope;
 
 use super::config::SettingChange;
 use super::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
@@ -279,6 +280,9 @@ impl Acl {
         now: i64,
     ) -> Result<(), Fault> {
         let Some(session) = sessions.get(id) else { return Ok(()) };
+        if let Some(scope) = session.scope() {
+            return scope::check(scope, command, args);
+        }
         let Err(denial) = self.check(session, command, args) else {
             return self.check_patterns(session, command, args);
         };

@@ -76,6 +76,8 @@ pub struct Session {
     pub(crate) unrestricted: bool,
     /// It can only read the keys that it names, whatever its user may do. Never cleared.
     pub(crate) is_read_only: bool,
+    /// The keys that an untrusted client may read, in the format of `acl/scope.rs`. Never cleared.
+    scope: Option<Box<[u8]>>,
     /// It belongs to the host itself, so INFO and CLIENT LIST leave it out.
     pub(crate) is_hidden: bool,
     /// CLIENT REPLY.
@@ -183,6 +185,7 @@ impl Session {
             user: DEFAULT,
             unrestricted: false,
             is_read_only: false,
+            scope: None,
             is_hidden: false,
             reply_mode: ReplyMode::On,
             created: now,
@@ -229,6 +232,12 @@ impl Session {
             written: 0,
             asks: false,
         }
+    }
+
+    /// The scope of an untrusted client.
+    #[inline(always)]
+    pub(crate) fn scope(&self) -> Option<&[u8]> {
+        self.scope.as_deref().filter(|_| cfg!(feature = "server"))
     }
 
     /// Sets the user. `is_unrestricted` says whether that user may do everything.

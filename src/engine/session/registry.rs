@@ -266,6 +266,14 @@ impl Sessions {
         }
     }
 
+    /// Limits a session to the reads that a scoped token allows, for the rest of its life.
+    pub fn set_scope(&mut self, id: SessionId, scope: Box<[u8]>) {
+        self.make_read_only(id);
+        if let Some(session) = self.get_mut(id) {
+            session.scope = Some(scope);
+        }
+    }
+
     /// Leaves a session of the host itself out of INFO and CLIENT LIST.
     pub fn hide(&mut self, id: SessionId) {
         if let Some(session) = self.get_mut(id) {
