@@ -15,6 +15,15 @@ export interface ClientTraits {
   isCached?(key: string): boolean;
   /** Returns the read cache for the current request, if the client has the `readCache` option. */
   readonly readCache?: (() => ReadCache) | undefined;
+  /** Set if the client follows single keys itself, so that live stores need no tracking connection. */
+  readonly keySource?: KeySource;
+}
+
+export interface KeySource {
+  /** Calls `listener` whenever the key should be read again. Returns a function that stops it. */
+  follow(key: string, listener: () => void): () => void;
+  /** Runs a store's reads of a followed key. Without a connection, they get the last replies, and the result is stale. */
+  read<T>(key: string, work: () => T): Promise<{ data: Awaited<T>; isStale: boolean }>;
 }
 
 /** Caches the replies to a list of reads as one entry, so that they are consistent with each other. */

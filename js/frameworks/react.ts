@@ -46,14 +46,39 @@ export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
   key: string,
   options: KeyOptions<D, T> = {},
 ): Awaited<T> | undefined {
-  checkOptions("useKey", options, { read: 1, initial: 1 });
-  const store = useMemo(() => (db ? new KeyStore(db, String(key), options) : undefined), [db, key]);
-  useEffect(() => void (store && (store.reader = options.read)));
+  const store = useKeyStore("useKey", db, key, options);
   const state = useStore(store);
   if (!state) return options.initial;
-  // An outage does not unmount a component that has a value to show.
-  if (state.error !== undefined && !(store!.hasValue && isTransient(state.error))) throw state.error;
+  if (state.error !== undefined && !store!.tolerates(state.error)) throw state.error;
   return state.data;
+}
+
+/**
+ * Like `useKey()`, but returns the whole state, and throws no errors.
+ *
+ * @example
+ * const { data, stale, error } = useKeyState(db, "cart");
+ */
+export function useKeyState<D extends Cachelet | AsyncClient, T = string | null>(
+  db: D | null | undefined,
+  key: string,
+  options: KeyOptions<D, T> = {},
+): LiveState<Awaited<T>> {
+  return (
+    useStore(useKeyStore("useKeyState", db, key, options)) ?? { data: options.initial, error: undefined, loading: true }
+  );
+}
+
+function useKeyStore<D extends Cachelet | AsyncClient, T>(
+  caller: string,
+  db: D | null | undefined,
+  key: string,
+  options: KeyOptions<D, T>,
+): KeyStore<D, T> | undefined {
+  checkOptions(caller, options, { read: 1, initial: 1 });
+  const store = useMemo(() => (db ? new KeyStore(db, String(key), options) : undefined), [db, key]);
+  useEffect(() => void (store && (store.reader = options.read)));
+  return store;
 }
 
 /**

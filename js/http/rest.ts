@@ -9,7 +9,7 @@ import type { Access } from "./backend.js";
 import { EngineBackend } from "./engine-backend.js";
 import { isOpen } from "./guard.js";
 import { type Answer, bodyOf, type Call } from "./request.js";
-import { Router } from "./router.js";
+import { type Revoke, Router } from "./router.js";
 
 export type { Answer, Call } from "./request.js";
 export {
@@ -22,6 +22,9 @@ export {
   /** @deprecated {@link restHandler} refuses what is too long by itself. */
   tooLong,
 } from "./request.js";
+export { revokeTokens } from "./scoped/revocation.js";
+export type { ScopeEntry } from "./scoped/scope.js";
+export { createToken, type TokenOptions } from "./scoped/token.js";
 export { upgradeWebSocket, type UpgradeOptions } from "./websocket.js";
 
 /** How a database is served over HTTP. */
@@ -71,7 +74,7 @@ export class Rest {
   readonly #backend: EngineBackend;
   readonly #router: Router;
 
-  constructor(source: Source, options: RestOptions) {
+  constructor(source: Source, options: RestOptions, revoke?: Revoke) {
     checkOptions("restHandler", options, { token: 1, readOnlyToken: 1, asDefaultUser: 1, maxBody: 1 });
     if (options.token === undefined) throw new TypeError("the token option is required. Pass token: null to disable authentication");
     if (options.token === "" || options.readOnlyToken === "") throw new TypeError("token and readOnlyToken must not be empty");
@@ -79,7 +82,7 @@ export class Rest {
     const checked = (db: Cachelet) => requireInProcess("restHandler", db);
     if (typeof source !== "function") checked(source);
     this.#backend = new EngineBackend(typeof source === "function" ? share(async () => checked(await source())) : () => source);
-    this.#router = new Router(this.#backend, options);
+    this.#router = new Router(this.#backend, options, revoke);
   }
 
   /** Answers one request; never rejects. */

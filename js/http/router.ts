@@ -5,6 +5,7 @@
 //   POST /pipeline         [["SET", …], ["GET", …]] → [{"result":…}, {"error":…}]
 //   POST /multi-exec       The same, as one transaction
 //   /subscribe/chat        Server-sent events: `data: message,chat,hello`. Also /psubscribe
+//   POST /revoke-tokens    {"user":"7"}             Revokes a user's scoped tokens
 //   GET /metrics           Prometheus metrics, if the backend has them
 //   GET /                  A description of the endpoint
 import { type Size, toBytes } from "../errors/options.js";
@@ -16,6 +17,7 @@ import { isForeign, isSecret } from "./guard.js";
 import { BodyReader, itemOf } from "./json.js";
 import { type Answer, type Call, queryOf, tokenOf } from "./request.js";
 import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, TEXT, textOf } from "./rest-protocol.js";
+import { parseRevocation, type Revocation, REVOKE_PATH } from "./scoped/revocation.js";
 import { NO_SYNC_TOKEN, SYNC_HEADER } from "./sync-header.js";
 
 const NO_BYTES = new Uint8Array();
@@ -31,6 +33,9 @@ interface RouterOptions {
   maxBody?: Size;
 }
 
+/** Stores a revocation, and closes the connections that it concerns. */
+export type Revoke = (revocation: Revocation) => void | Promise<void>;
+
 type Query = readonly [string, string][];
 
 /** JSON, JSON with strings in Base64, or RESP2. */
@@ -40,8 +45,10 @@ export class Router {
   readonly #backend: Backend;
   readonly #options: RouterOptions;
   readonly #maxBody: number;
+  readonly #revoke: Revoke | undefined;
 
-  constructor(backend: Backend, options: RouterOptions) {
+  constructor(backend: Backend, options: RouterOptions, revoke?: Revoke) {
+    this.#revoke = revoke;
     this.#backend = backend;
     this.#options = options;
     this.#maxBody = toBytes("maxBody", options.maxBody ?? DEFAULT_MAX_BODY);
@@ -80,8 +87,13 @@ export class Router {
     if (!access) return refusal(401, "WRONGPASS invalid or missing auth token");
     const format = formatOf(call);
     const body = hasBody ? await call.body(this.#maxBody) : NO_BYTES;
-    const request = await this.#backend.open(access, call.context);
     const endpoint = path.replace(/\/+$/, "").toLowerCase();
+    if (endpoint === REVOKE_PATH && this.#revoke) {
+      if (access.reads || this.#token() === null) return refusal(403, "NOPERM revoking requires the full token");
+      await this.#revoke(parseRevocation(textOf(body)));
+      return json(200, itemOf("OK", false));
+    }
+    const request = await this.#backend.open(access, call.context);
 
     if (endpoint === "/pipeline") {
       const emptyError = format === "resp2" ? "ERR empty command" : "ERR empty pipeline command";

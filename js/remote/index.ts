@@ -1,12 +1,17 @@
 // `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
 import type { AsyncClient } from "../client/portable.js";
 import { checkOptions } from "../errors/options.js";
+import { isScopedToken } from "../resp/scoped-protocol.js";
 import type { RemoteOptions } from "./options.js";
+import { connectScoped } from "./scoped/index.js";
+import { SignedOutError } from "./scoped/tokens.js";
 
 export type { ByteStream, Dial, DialOptions } from "../database/links.js";
 export * from "../client/errors.js";
 export type { Duration } from "../errors/duration.js";
 export type { RemoteOptions } from "./options.js";
+export { signOut } from "./scoped/index.js";
+export { SignedOutError };
 
 /**
  * Connects to `redis://user:password@host:port/database`, `rediss://` for TLS, or a `ws://` or `wss://` URL. Rejects if
@@ -14,6 +19,7 @@ export type { RemoteOptions } from "./options.js";
  *
  * @example
  * const client = await connect("redis://localhost:6379", { commandTimeout: "2s" });
+ * const page = await connect("wss://example.com/cache", { token: () => fetch("/token").then((r) => (r.status === 401 ? null : r.text())) });
  */
 export async function connect(url: string, options: RemoteOptions = {}): Promise<AsyncClient> {
   checkOptions("connect", options, {
@@ -23,12 +29,16 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
     keptBytes: 1,
     dial: 1,
     token: 1,
+    offline: 1,
     connectTimeout: 1,
     commandTimeout: 1,
     maxConnections: 1,
   });
+  if (options.offline) return connectScoped(url, options);
   const token = (typeof options.token === "function" ? await options.token() : options.token) ?? undefined;
   if (token !== undefined && typeof token !== "string")
     throw new TypeError("token must be a string, or a function that returns one");
+  if (isScopedToken(token)) return connectScoped(url, options, token);
+  if (token === undefined && options.token) throw new SignedOutError();
   return (await import("./trusted.js")).connectTrusted(url, options, token);
 }

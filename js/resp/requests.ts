@@ -18,6 +18,10 @@ export class RequestReader {
     this.#maxSize = maxSize;
   }
 
+  get hasPartialRequest(): boolean {
+    return this.#parts.length > 0;
+  }
+
   /** Yields the requests that these bytes complete. Throws for invalid input. */
   *take(bytes: Uint8Array): Generator<Uint8Array[]> {
     for (let start = 0, end; start < bytes.length; start = end) {

@@ -4,9 +4,11 @@ import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
+import { ScopedHub } from "../http/scoped/hub.js";
 import { hideHostClient } from "../http/session-control.js";
 import { requireToken, type Subprotocol, TOKEN_PROTOCOL } from "../http/subprotocol.js";
 import { reportingOnce, watchEngine } from "./lost.js";
+import { ServerRevocations } from "./revocations.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
 import { requireInProcess } from "../client/in-process.js";
@@ -49,6 +51,8 @@ export interface ServeOptions {
   httpToken?: string;
   /** A REST token that can only read the keys that it names. Without `httpToken` or a password, the whole HTTP port is read-only. */
   httpReadOnlyToken?: string;
+  /** The file that stores revocations of scoped tokens. Without it, a restart revokes every token that names a user. */
+  revocationsFile?: string;
   /** Serves the console page; true by default. */
   console?: boolean;
   /** Called once if the engine crashes, which closes all connections. Without it, a crash in a client's command is an uncaught error. */
@@ -70,6 +74,7 @@ const SERVE_OPTIONS: OptionNames<ServeOptions> = {
   requirepass: 1,
   httpToken: 1,
   httpReadOnlyToken: 1,
+  revocationsFile: 1,
   console: 1,
   onLost: 1,
   onWarning: 1,
@@ -110,6 +115,8 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     if (missing.length > 0) throw new UnsafeAddressError(`${far} can be reached from other machines, so it requires ${missing.join(" and ")}`);
   }
 
+  const revocations = new ServerRevocations(options.httpToken ? options.revocationsFile : undefined);
+  const scoped = new ScopedHub({ instance: db.instance, secret: () => options.httpToken, revocations });
   const resp: Listener[] = [];
   const http: Listener[] = [];
   const bus: Listener[] = [];
@@ -120,9 +127,10 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     await Promise.all([...resp, ...http, ...bus].map((listener) => listener.close()));
   };
   const site: HttpSite = {
-    rest: new Rest(db, { token: options.httpToken || null, asDefaultUser: !options.httpToken, ...(options.httpReadOnlyToken ? { readOnlyToken: options.httpReadOnlyToken } : {}) }),
+    rest: new Rest(db, { token: options.httpToken || null, asDefaultUser: !options.httpToken, ...(options.httpReadOnlyToken ? { readOnlyToken: options.httpReadOnlyToken } : {}) }, (revocation) => scoped.revoke(revocation)),
     pages: options.console === false ? undefined : new URL("../../", import.meta.url),
     upgrade: (offered = []) => {
+      if (offered.includes(scoped.name)) return { anyOrigin: true, subprotocol: scoped };
       const { httpToken } = options;
       if (httpToken && offered.includes(TOKEN_PROTOCOL)) {
         const connect: Subprotocol["connect"] = (transport, peer) => requireToken(httpToken, transport, () => db.instance.connect(transport, { ...peer, trusted: true }));

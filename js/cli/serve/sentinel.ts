@@ -7,7 +7,7 @@ import { encode } from "../../resp/text.js";
 import { textOf } from "../input.js";
 import { UsageError } from "../options.js";
 import { quote } from "../../resp/print.js";
-import { replaceFile } from "./server-files.js";
+import { replaceFile } from "../../server/replace-file.js";
 
 /** Limits on running scripts, on queued scripts, and on the retries of one script. */
 const MAX_RUNNING = 16;

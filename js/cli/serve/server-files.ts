@@ -1,21 +1,10 @@
 // Handles the engine's requests to its host: the ACL file (ACL LOAD and ACL SAVE), the configuration file (CONFIG
 // REWRITE), nodes.conf, the store, TLS changes, and the process fields of INFO.
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { machine, release, type } from "node:os";
-import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
 import { encode } from "../../resp/text.js";
+import { replaceFile } from "../../server/replace-file.js";
 import type { Store } from "../../storage/adapter.js";
 import { textOf } from "../input.js";
 import type { HostSettings } from "../options.js";
@@ -192,37 +181,6 @@ function fromStore(store: Store | undefined, what: string, name: string): Uint8A
   if (!store?.synchronous) return undefined;
   if (what === "store list") return encode((store.list("") as string[]).join("\n"));
   return store.get(name) as Uint8Array | undefined;
-}
-
-/** Replaces a file atomically. Symbolic links and permissions are preserved. */
-export function replaceFile(link: string, bytes: Uint8Array): void {
-  const path = existsSync(link) ? realpathSync(link) : link;
-  const part = `${path}.${process.pid}.part`;
-  const file = openSync(part, "w", existsSync(path) ? statSync(path).mode & 0o777 : 0o600);
-  try {
-    try {
-      for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
-    renameSync(part, path);
-  } catch (error) {
-    rmSync(part, { force: true });
-    throw error;
-  }
-  flushDirectory(dirname(path));
-}
-
-/** Makes the names in a directory durable. */
-export function flushDirectory(path: string): void {
-  try {
-    const directory = openSync(path, "r");
-    fsyncSync(directory);
-    closeSync(directory);
-  } catch {
-    // Some systems cannot fsync a directory.
-  }
 }
 
 function parametersOf(text: Uint8Array): Parameter[] {

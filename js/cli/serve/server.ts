@@ -153,6 +153,7 @@ async function run(
     ...(settings.unixSocketPerm ? { unixSocketMode: parseInt(settings.unixSocketPerm, 8) } : {}),
     ...(settings.httpToken ? { httpToken: settings.httpToken } : {}),
     ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
+    ...(store ? { revocationsFile: resolve(store.path, ".revocations") } : {}),
     onWarning: (message) => say(`WARNING: ${message}`),
     onLost,
   };

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs
 import { dirname, join, relative, resolve } from "node:path";
 import { encode } from "../../resp/text.js";
 import { files } from "../../storage/files.js";
-import { flushDirectory, replaceFile } from "./server-files.js";
+import { flushDirectory, replaceFile } from "../../server/replace-file.js";
 
 export type Rename = [from: string, to: string];
 

@@ -75,6 +75,14 @@ export class Connector {
     if (isCurrent() && !this.connection) this.#startDeadline();
   }
 
+  /** Makes a scheduled attempt now. */
+  skipBackoff(): void {
+    if (!this.#cancelRetry) return;
+    this.#cancelRetry();
+    this.#cancelRetry = undefined;
+    this.connect();
+  }
+
   /** Notes that the connection has answered a request, which ends the backoff. */
   succeeded(): void {
     this.#failures = 0;
@@ -133,7 +141,7 @@ export class Connector {
   #retry(): void {
     if (this.#attempt || this.#cancelRetry) return;
     if (!this.#owner.needsConnection()) return this.#stopDeadline();
-    const delay = backoff(++this.#failures);
+    const delay = backoff(++this.#failures, undefined, this.#endpoint.maxBackoff);
     if (delay === 0) return this.connect();
     this.#startDeadline();
     this.#cancelRetry = after(delay, () => {

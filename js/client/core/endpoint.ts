@@ -104,6 +104,10 @@ export interface Endpoint {
   readonly commandTimeout?: number;
   /** How often a request is resent, if not the default. */
   readonly maxRetries?: number;
+  /** The longest delay between attempts to connect, before jitter, if not the default. */
+  readonly maxBackoff?: number;
+  /** Whether the transport notices a dead connection itself, so that an idle session sends no PING. */
+  readonly hasHeartbeats?: boolean;
   readonly visits?: Visits;
   /** Limit on the connections that blocking commands and transactions use at once. Default: no limit. */
   readonly maxConnections?: number;

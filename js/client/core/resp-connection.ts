@@ -27,6 +27,8 @@ const AFFECTS_MULTI = /^(?:hello|auth|reset|multi)$/;
 export class RespConnection implements Connection {
   /** The latest reply since the last write, if it is an error. It may explain why the connection is lost next. */
   lastError: ReplyError | undefined;
+  /** Whether pushes are decoded as bytes, whatever the mode of the requests. */
+  hasBinaryPushes = false;
   readonly #events: ConnectionEvents;
   readonly #channel: Channel;
   readonly #queue = new ReplyQueue<Reply, Exchange>();
@@ -124,6 +126,7 @@ export class RespConnection implements Connection {
     const decoder = this.#decoder;
     // With no request outstanding, messages keep the mode of the command that subscribed to them.
     decoder.binary = this.#queue.first?.binary ?? decoder.binary;
+    decoder.binary ||= this.hasBinaryPushes && bytes[start] === PUSH;
     const reply = decoder.reset(bytes, start, end).read();
     this.lastError = bytes[start] === ERROR ? (reply as ReplyError) : undefined;
     if (bytes[start] !== PUSH || !Array.isArray(reply)) this.#queue.accept(reply);

@@ -149,6 +149,10 @@ export class Session {
     return this.#statefulRequests > 0 ? this.#willQueue : this.state.queued !== undefined;
   }
 
+  get #sendsHeartbeats(): boolean {
+    return this.#hooks.staysConnected === true && !this.#endpoint.hasHeartbeats;
+  }
+
   get #clears(): number {
     return this.#endpoint.traits?.clears?.count ?? 0;
   }
@@ -206,6 +210,11 @@ export class Session {
   connect(): void {
     this.#endpoint.collector?.flush();
     this.#connector.connect();
+  }
+
+  /** Connects now if an attempt is scheduled for later. */
+  skipBackoff(): void {
+    this.#connector.skipBackoff();
   }
 
   /** Abandons the connection as if it had been lost. */
@@ -277,7 +286,7 @@ export class Session {
 
   #connected(): void {
     this.#connectedClears = this.#clears;
-    if (this.#hooks.staysConnected) this.#watchdog.start();
+    if (this.#sendsHeartbeats) this.#watchdog.start();
     const { isServer, cancelsByClosing } = this.#endpoint;
     if (this.role === "blocking" && !isServer && !cancelsByClosing) this.#identify();
     this.#sendUnsent();
@@ -397,7 +406,7 @@ export class Session {
     if (this.#inFlight.size > 0) return;
     if (this.#redirected) this.reconnect(undefined);
     else if (this.#isClosed && this.isIdle) this.#disconnect(false);
-    else if (!this.#hooks.staysConnected) this.#watchdog.stop();
+    else if (!this.#sendsHeartbeats) this.#watchdog.stop();
   }
 
   #fail(request: Request, error: unknown): void {

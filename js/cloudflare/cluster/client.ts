@@ -3,7 +3,9 @@
 import { checkOptions } from "../../errors/options.js";
 import { AsyncClient } from "../../client/portable.js";
 import { bodyOf } from "../../http/request.js";
+import { offeredProtocols } from "../../http/subprotocol.js";
 import { SYNC_HEADER } from "../../http/sync-header.js";
+import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
 import { commandTimeoutOf } from "../endpoint.js";
 import { CachingExecutor } from "../read-cache/executor.js";
 import { type ReadCacheLimits, readCacheLimits, type ReadCacheOptions } from "../read-cache/options.js";
@@ -14,6 +16,7 @@ import { CLUSTER_VERSION, type ObjectNamespace, stubOf } from "./peers.js";
 import { checkPrefix } from "./ratelimit-keys.js";
 import { type Region, regionOf } from "./regions.js";
 import { answerRest } from "./rest.js";
+import { upgradeScoped } from "./scoped.js";
 import { upgrade } from "./socket.js";
 import { restoredWithoutMap } from "./restore-messages.js";
 import { checkShards, rangesOf, shardsOf } from "./table.js";
@@ -109,7 +112,11 @@ export class Cluster extends AsyncClient {
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
     const executors = (resp2: boolean) => executorOf(this.#view, resp2);
-    if (header("upgrade")?.toLowerCase() === "websocket") return upgrade(header, url, token, executors);
+    if (header("upgrade")?.toLowerCase() === "websocket") {
+      const offered = offeredProtocols(header);
+      if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);
+      return upgrade(header, url, token, executors);
+    }
     const sync = new SyncState(header(SYNC_HEADER));
     const call = {
       method: request.method,

@@ -14,8 +14,11 @@ import { concat, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
+import type { ScopedHub } from "../../http/scoped/hub.js";
+import type { Revocation } from "../../http/scoped/revocation.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { asRpcReplies } from "../object/replies.js";
+import { RevocationTable } from "../object/revocations.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
 import { isUnknownCall, mapCalls } from "./map-calls.js";
@@ -39,7 +42,7 @@ import type { Region } from "./regions.js";
 import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { EngineSlots } from "./slots.js";
-import { type Range, rangesOf, type SlotTable } from "./table.js";
+import { ownerOf, type Range, rangesOf, type SlotTable } from "./table.js";
 import { TableCheck } from "./table-check.js";
 import { forbidRestore, updatedRecord, type WitnessRecord, type WitnessUpdate } from "./witness.js";
 
@@ -70,6 +73,7 @@ export interface MemberHost {
   readonly exports?: unknown;
   readonly id: unknown;
   readonly instance: Instance;
+  readonly scoped: ScopedHub;
   /** Opens another engine, which stores and evicts nothing. */
   openInMemory(): Instance;
   /** Runs commands synchronously in a new session. If `stopsAt` accepts a reply, the remaining commands are not run. */
@@ -261,6 +265,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const shard = this.#shard!;
     if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
       await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
+    if (batch?.revocations) new RevocationTable(this.#host.storage).addAll(batch.revocations);
     return batch;
   }
 
@@ -286,6 +291,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   /** Returns a promise if this object is a shard that must ask the map before it serves a client. See table-check.ts. */
   checkTable(epoch?: number): Promise<void> | undefined {
     return this.#tableCheck?.beforeServing(epoch);
+  }
+
+  ownsSlot(slot: number): boolean {
+    return this.#shard !== undefined && slot >= 0 && ownerOf(this.#shard.table, slot) === this.#shard.index;
+  }
+
+  /** While slots are held for a move, resolves when that ends. */
+  get hold(): Promise<void> | undefined {
+    return this.#shard?.settled;
   }
 
   /** The shard, once it may serve a client whose table has this epoch. */
@@ -449,6 +463,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   /** Ends the sessions whose slots have moved away. */
   #endMovedSessions(table: SlotTable, index: number): void {
+    this.#host.scoped.retainSlots((slot) => ownerOf(table, slot) === index);
     if (this.#sessions.size === 0) return;
     const own = rangesOf(table, index);
     for (const session of this.#sessions) {
@@ -483,7 +498,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const batch = shard.give(table, pull);
     return batch?.attempt === undefined
       ? batch
-      : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
+      : {
+          ...batch,
+          functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array,
+          revocations: new RevocationTable(this.#host.storage).list(),
+        };
   }
 
   async table(wake?: Wake): Promise<SlotTable> {
@@ -499,6 +518,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     this.#tableCheck?.invalidate();
     // Subscribers and blocked clients send nothing that would start the check. They reconnect, as after a restart.
     for (const session of this.#sessions) session.end();
+    this.#host.scoped.retainSlots(() => false);
+  }
+
+  async revoke(_index: number, revocation: Revocation): Promise<void> {
+    this.#host.scoped.revoke(revocation);
   }
 
   async witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined> {

@@ -1,5 +1,6 @@
 // The RPC between the clients and objects of a cluster: its calls, its addressing and its compatibility checks.
 import { ReplyError } from "../../errors/index.js";
+import type { Revocation } from "../../http/scoped/revocation.js";
 import type { Arg } from "../../resp/codec.js";
 import { type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
 import type { ReshardFailure, Wake } from "./map.js";
@@ -93,6 +94,7 @@ export interface MemberCalls {
   table(wake?: Wake): Promise<SlotTable>;
   report(index: number, sealBelow?: number): Promise<Report | undefined>;
   recheck(index: number): Promise<void>;
+  revoke(index: number, revocation: Revocation): Promise<void>;
   witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
@@ -115,6 +117,7 @@ export interface MemberStub {
     write: (bytes: Uint8Array, table?: SlotTable) => void,
     ended: () => void,
   ): unknown;
+  fetch(request: Request): Promise<Response>;
   durable(): Promise<void>;
 }
 

@@ -14,6 +14,7 @@ import { Router } from "../../http/router.js";
 import { type Arg, concat, type Reply } from "../../resp/codec.js";
 import { encodeReply } from "../../resp/encode-reply.js";
 import { explained, runWithDynamicLimits } from "./ratelimit.js";
+import { revokeOnShards } from "./scoped.js";
 import type { View } from "./view.js";
 
 /** Shards send messages without backpressure, so a subscriber that falls this far behind is disconnected. */
@@ -23,7 +24,8 @@ const blocking = new Set(commandsOf(WAITING).map(({ words }) => words[0]!.toLowe
 
 /** Handles one request, and closes `executor` after using it. Its replies must have RESP2's shapes. A null `token` disables authentication. */
 export function answerRest(call: Call, token: string | null, executor: Backend, view: View): Promise<Answer> {
-  return new Router({ open: () => new ClusterRequest(executor, view) }, { token }).answer(call);
+  const backend = { open: () => new ClusterRequest(executor, view) };
+  return new Router(backend, { token }, (revocation) => revokeOnShards(revocation, view)).answer(call);
 }
 
 const isCommand = (step: Step): step is readonly Arg[] => !(step instanceof ReplyError);

@@ -1,5 +1,6 @@
 // The state machine of one shard. It routes by its own copy of the slot table, exports slots to other shards and
 // imports slots from them. map.ts lists the steps of a move.
+import type { Revocation } from "../../http/scoped/revocation.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
@@ -58,6 +59,8 @@ export interface Batch {
   readonly attempt?: number;
   /** The function libraries, as returned by FUNCTION DUMP. They accompany `attempt`. */
   readonly functions?: Uint8Array;
+  /** The revocations of scoped tokens. They also accompany `attempt`. */
+  readonly revocations?: readonly Revocation[];
 }
 
 /** A request for the next batch. The target has stored `batches` batches of the export `source`. */

@@ -17,6 +17,7 @@ import { offeredProtocols, plainProtocol, TOKEN_PROTOCOL } from "../../http/subp
 import { SYNC_HEADER } from "../../http/sync-header.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { openSync } from "../../platform/workerd.js";
+import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
 import { watchEngine } from "../../server/lost.js";
 import { durableObject } from "../../storage/durable-object.js";
 import { attach, type Attached, type Remote } from "../attached-session.js";
@@ -30,6 +31,8 @@ import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import type { ObjectContext } from "./context.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, type RpcReply } from "./replies.js";
+import { RevocationTable } from "./revocations.js";
+import { ScopedSockets } from "./scoped-sockets.js";
 import { Settings } from "./settings.js";
 import { SettingsTable } from "./settings-table.js";
 import { Sockets } from "./sockets.js";
@@ -100,6 +103,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   #settings: Settings | undefined;
   #batches!: BatchRunner;
   #sockets!: Sockets;
+  #scoped!: ScopedSockets;
   #rest: Rest | undefined;
   #following: Following | undefined;
   #member: Member | undefined;
@@ -184,7 +188,14 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     instance.onShutdown = () => ctx.abort("a client sent SHUTDOWN");
     watchEngine(instance, (error) => ctx.abort(error.message));
     instance.arrange();
+    this.#scoped = new ScopedSockets(ctx, {
+      instance,
+      revocations: new RevocationTable(ctx.storage),
+      secret: () => this.#fullToken,
+      ownsSlot: (slot) => this.#member?.ownsSlot(slot),
+    });
     if (membership) this.#join(membership);
+    this.#scoped.resume();
     this.#sockets = new Sockets(ctx, instance);
     this.#sockets.resume();
   }
@@ -259,6 +270,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         exports: (ctx as { exports?: unknown }).exports,
         id: ctx.id,
         instance: db.instance,
+        scoped: this.#scoped.hub,
         openInMemory: () => {
           const { instance } = openSync({ memoryLimit: this.memoryLimit, config: { maxmemory: 0 } });
           // A timer would keep the object awake.
@@ -375,14 +387,20 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     await this.db.durable();
   }
 
+  get #fullToken(): string | null | undefined {
+    return this.token === undefined
+      ? (this.env as { CACHELET_TOKEN?: string } | undefined)?.CACHELET_TOKEN
+      : this.token;
+  }
+
   /** Serves the Upstash REST API and RESP over WebSocket. */
   async fetch(request: Request): Promise<Response> {
     const { db } = this;
-    const token =
-      this.token === undefined ? (this.env as { CACHELET_TOKEN?: string } | undefined)?.CACHELET_TOKEN : this.token;
+    const token = this.#fullToken;
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
     const isUpgrade = header("upgrade")?.toLowerCase() === "websocket";
+    if (isUpgrade && offeredProtocols(header).includes(SCOPED_PROTOCOL)) return this.#scoped.accept();
     const hasReadOnlyToken = () =>
       isSecret(tokenOf({ header }, queryOf(url.search.slice(1))) ?? "", this.readOnlyToken ?? "");
     if (token === undefined && isOpen(db) && (isUpgrade || !hasReadOnlyToken())) {
@@ -398,11 +416,15 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     } catch (error) {
       return Response.json({ error: (error as Error).message }, { status: 503 });
     }
-    this.#rest ??= new Rest(db, {
-      token: token ?? null,
-      asDefaultUser: token === undefined,
-      ...(this.readOnlyToken ? { readOnlyToken: this.readOnlyToken } : {}),
-    });
+    this.#rest ??= new Rest(
+      db,
+      {
+        token: token ?? null,
+        asDefaultUser: token === undefined,
+        ...(this.readOnlyToken ? { readOnlyToken: this.readOnlyToken } : {}),
+      },
+      (revocation) => this.#scoped.hub.revoke(revocation),
+    );
     const { status, headers, body } = await this.#rest.answer({
       method: request.method,
       target: url.pathname + url.search,
@@ -427,16 +449,23 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       : new Response(null, { status });
   }
 
+  #ownerOf(socket: unknown): Sockets | ScopedSockets {
+    return this.#scoped.has(socket) ? this.#scoped : this.#sockets;
+  }
+
   /** Handles a WebSocket message. A subclass that has its own sockets calls this for all others. */
   async webSocketMessage(socket: unknown, message: string | ArrayBuffer): Promise<void> {
     try {
       const check = this.#member?.checkTable();
       if (check) await check;
+      // A read of slots that are changing hands would get TRYAGAIN.
+      const hold = this.#scoped.has(socket) && this.#member?.hold;
+      if (hold) await hold;
     } catch {
       // Later messages must not run without this one.
-      return this.#guard(() => this.#sockets.closed(socket, TRY_AGAIN_LATER));
+      return this.#guard(() => this.#ownerOf(socket).closed(socket, TRY_AGAIN_LATER));
     }
-    this.#guard(() => this.#sockets.receive(socket, message));
+    this.#guard(() => this.#ownerOf(socket).receive(socket, message));
   }
 
   /** Ends the session of a WebSocket that its client closed. */
@@ -444,7 +473,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     // Messages that are waiting for the map come first.
     const check = this.#member?.checkTable();
     if (check) await check.catch(() => {});
-    this.#guard(() => this.#sockets.closed(socket, code));
+    this.#guard(() => this.#ownerOf(socket).closed(socket, code));
   }
 
   /** Ends the session of a WebSocket that failed. */

@@ -10,7 +10,7 @@ import { encode } from "../../resp/text.js";
 import type { ObjectContext } from "./context.js";
 
 /** The object's end of a WebSocket. */
-interface ObjectSocket {
+export interface ObjectSocket {
   readonly readyState: number;
   send(bytes: Uint8Array): void;
   close(code?: number, reason?: string): void;
@@ -29,10 +29,24 @@ interface Client {
 /** Distinguishes these sockets from those of a subclass. */
 const TAG = "cachelet";
 
-const OPEN = 1;
+export const OPEN = 1;
 
 /** The value of {@link Client.saved} while the session's state cannot be saved. */
 const UNSAVED = "null";
+
+/** Closes a socket whose state did not survive hibernation. */
+export function closeLost(socket: ObjectSocket): void {
+  socket.close(1012, "the object restarted and lost this connection's state. Reconnect");
+}
+
+/** Closes this end of a socket that its peer may have closed with `code`. */
+export function completeClose(socket: ObjectSocket, code: number): void {
+  try {
+    socket.close(code === 1005 || code === 1006 ? 1000 : code);
+  } catch {
+    // The runtime has already completed the closing handshake.
+  }
+}
 
 export class Sockets {
   readonly #ctx: ObjectContext;
@@ -50,8 +64,7 @@ export class Sockets {
       // A socket that was closed here stays listed until its peer responds.
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
-      if (!isBytes(state) || !this.#restore(socket, state))
-        socket.close(1012, "the object restarted and lost this connection's state. Reconnect");
+      if (!isBytes(state) || !this.#restore(socket, state)) closeLost(socket);
     }
   }
 
@@ -79,11 +92,7 @@ export class Sockets {
     if (!client) return;
     this.#clients.delete(socket);
     client.connection.close();
-    try {
-      (socket as ObjectSocket).close(code === 1005 || code === 1006 ? 1000 : code);
-    } catch {
-      // The runtime has already completed the closing handshake.
-    }
+    completeClose(socket as ObjectSocket, code);
   }
 
   #connect(socket: ObjectSocket, token?: string): Connection {

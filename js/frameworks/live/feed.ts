@@ -57,9 +57,11 @@ export class Feed {
     const followers = this.#followers.get(key) ?? new Set();
     this.#followers.set(key, followers.add(follower));
     if (this.#state !== "failed" && !this.#isTracked(key)) this.#disconnect();
+    const unfollow = traitsOf(this.#client).keySource?.follow(key, () => this.#mark(key, follower, false));
     this.#mark(key, follower, false);
     return () => {
       if (!followers.delete(follower)) return;
+      unfollow?.();
       this.#due.delete(follower);
       if (followers.size === 0) this.#followers.delete(key);
       this.#schedule();
@@ -104,7 +106,8 @@ export class Feed {
   }
 
   #connect(): void {
-    const { isServer, reads } = traitsOf(this.#client);
+    const { isServer, reads, keySource } = traitsOf(this.#client);
+    if (keySource) return void (this.#state = "tracking");
     this.#prefixes = isServer && reads !== "in-process" ? prefixesOf(this.#followers.keys()) : [];
     this.#state = "connecting";
     const events: NotificationEvents = {

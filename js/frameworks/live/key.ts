@@ -2,6 +2,7 @@
 // whenever it may have changed.
 //
 // Only a synchronous client has a `portable()` method, so that is how this file recognizes one.
+import { type KeySource, traitsOf } from "../../client/backend.js";
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
 import { getBatched } from "./batch.js";
@@ -23,6 +24,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
   hasValue = false;
   readonly #db: D;
   readonly #key: string;
+  readonly #source: KeySource | undefined;
   /** A synchronous client provides the value before anyone subscribes. */
   #needsFirstRead: boolean;
 
@@ -31,7 +33,14 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
     this.reader = read;
     this.#db = db;
     this.#key = key;
+    this.#source = traitsOf(db).keySource;
     this.#needsFirstRead = "portable" in db;
+  }
+
+  /** Whether a component should stay mounted despite an error. For a page, being offline or signed out is normal. */
+  tolerates(error: unknown): boolean {
+    if (this.#source) return isTransient(error) || (error as Error).name === "SignedOutError";
+    return this.hasValue && isTransient(error);
   }
 
   protected override prepare(): void {
@@ -54,18 +63,22 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
     const { feed, clears } = this;
     // The result is outdated if the store has stopped watching the key, or the database was wiped, during the read.
     const isAbandoned = () => (feed !== undefined && this.feed === undefined) || clears !== this.clears;
-    const succeed = (data: unknown) => {
+    const succeed = (data: unknown, isStale = false) => {
       if (isAbandoned()) return;
       this.hasValue = true;
-      this.update({ data: data as Awaited<T>, error: undefined, loading: false });
+      this.update({ data: data as Awaited<T>, error: undefined, loading: false, stale: isStale || undefined });
     };
     const fail = (error: unknown) => {
       if (isAbandoned()) return;
       if (isTransient(error)) this.retryLater();
-      this.fail(error);
+      this.fail(error, (this.#source && this.hasValue) || undefined);
     };
     try {
       const key = this.#key;
+      if (this.#source) {
+        const work = () => (this.reader ? this.reader(this.#db, key) : db.get(key));
+        return this.#source.read(key, work).then(({ data, isStale }) => succeed(data, isStale), fail);
+      }
       const result = this.reader ? this.reader(this.#db, key) : "portable" in db ? db.get(key) : getBatched(db, key);
       const isPending = typeof (result as PromiseLike<T> | null | undefined)?.then === "function";
       if (isPending) return Promise.resolve(result).then(succeed, fail);

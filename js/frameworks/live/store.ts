@@ -11,6 +11,8 @@ export interface LiveState<T> {
   readonly error: unknown;
   /** Whether the first value, or the result of a load, is awaited. */
   readonly loading: boolean;
+  /** Present while a client with a scoped token is disconnected, so that `data` may be out of date. */
+  readonly stale?: true | undefined;
 }
 
 /** A value that stays current while it has subscribers. It is a Svelte store. Its methods need no `this`. */
@@ -113,7 +115,7 @@ export abstract class BaseStore<T> implements LiveStore<T> {
     this.#stopClearing = this.#feed.whenCleared(() => {
       this.clears++;
       this.cleared();
-      this.update(this.#initialState);
+      this.update({ ...this.#initialState, stale: undefined });
     });
   }
 
@@ -148,17 +150,18 @@ export abstract class BaseStore<T> implements LiveStore<T> {
     if (this.#feed) this.#cancelRetry = this.#feed.retry(() => void this.readAgain());
   }
 
-  protected fail(error: unknown): void {
+  protected fail(error: unknown, stale?: true): void {
     // A sign-out is not an error, and must not reach the error boundary of a component that is still mounted.
     if (this.#feed?.hasEnded) return;
-    this.update({ error: error ?? new Error("failed without an error"), loading: false });
+    this.update({ error: error ?? new Error("failed without an error"), loading: false, stale });
   }
 
   protected update(changes: Partial<LiveState<T>>): void {
     const previous = this.state;
     const state = { ...previous, ...changes };
     if (isEqual(state.data, previous.data)) state.data = previous.data;
-    if (Object.is(state.data, previous.data) && state.error === previous.error && state.loading === previous.loading)
+    if (!state.stale) delete state.stale;
+    if ((["data", "error", "loading", "stale"] as const).every((name) => Object.is(state[name], previous[name])))
       return;
     this.state = state;
     for (const subscriber of Array.from(this.#subscribers)) {

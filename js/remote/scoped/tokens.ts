@@ -1,0 +1,44 @@
+// Provides a client's scoped token. It calls the application's function only when the server has refused the last one.
+import { isScopedToken, type TokenProblem } from "../../resp/scoped-protocol.js";
+import type { RemoteOptions } from "../options.js";
+
+/** The client has no valid token and cannot get another. Call `connect()` again after the next sign-in. */
+export class SignedOutError extends Error {
+  override readonly name = "SignedOutError";
+
+  constructor(reason = "the token function returned no token") {
+    super(`the client is signed out: ${reason}`);
+  }
+}
+
+export class Tokens {
+  /** The latest token, unless the server has refused it. */
+  current: string | undefined;
+  readonly #source: RemoteOptions["token"];
+  #refused: string | undefined;
+  #problem: TokenProblem | undefined;
+
+  constructor(source: RemoteOptions["token"], first: string | undefined) {
+    this.#source = source;
+    this.current = first;
+  }
+
+  refuse(token: string, problem: TokenProblem): void {
+    this.#refused = token;
+    this.#problem = problem;
+    this.current = undefined;
+  }
+
+  /** Rejects with a {@link SignedOutError} if trying again is pointless. */
+  async get(): Promise<string> {
+    if (this.current) return this.current;
+    const source = this.#source;
+    const token = await (typeof source === "function" ? source() : source);
+    if (token === null || token === undefined) throw new SignedOutError();
+    // Other text is usually the body of an error response. It means a sign-out only after a revocation.
+    if (token === this.#refused || (!isScopedToken(token) && this.#problem === "revoked"))
+      throw new SignedOutError(`its token is ${this.#problem}`);
+    if (!isScopedToken(token)) throw new TypeError("the token is not a result of createToken()");
+    return (this.current = token);
+  }
+}
