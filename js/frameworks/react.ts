@@ -4,7 +4,6 @@ import { useEffect, useMemo, useSyncExternalStore } from "react";
 import type { Cache, Duration } from "../cache/index.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
-import { isTransient } from "./live/feed.js";
 import { type KeyOptions, KeyStore } from "./live/key.js";
 import type { LiveState } from "./live/store.js";
 import { type WrapOptions, wrapOptionsOf, WrapStore } from "./live/wrap.js";

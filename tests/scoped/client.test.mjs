@@ -1,5 +1,6 @@
 // A client with a scoped token, on each kind of database.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { createCache } from "cachelet/cache";
@@ -249,6 +250,13 @@ for (const [name, start] of Object.entries(HOSTS)) {
         await host.hibernate();
         await host.step("erase");
         await shows(store, null);
+      });
+
+      test("a table in scoped format 1 still applies", async () => {
+        const stored = (file) => readFileSync(join(root, "tests/released/scoped-1", file), "utf8");
+        await host.step("erase");
+        await host.step("sql", stored("revocations.sql"));
+        await assert.rejects(connect(host.url, { token: JSON.parse(stored("tokens.json")).revoked }), /revoked/);
       });
     }
 

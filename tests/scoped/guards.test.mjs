@@ -260,6 +260,15 @@ test("mutated requests affect only their own connection", async (t) => {
   assert.equal(warn.mock.callCount(), 0);
 });
 
+test("tokens and revocations in scoped format 1 still apply", async (t) => {
+  const directory = join(root, "tests/released/scoped-1");
+  const { time, valid, revoked } = JSON.parse(readFileSync(join(directory, "tokens.json"), "utf8"));
+  freezeTime(t).now = time;
+  const host = await start(t, { revocationsFile: join(directory, "revocations") });
+  await signedIn(t, host, valid);
+  await assert.rejects(connect(host.url, { token: revoked }), /revoked/);
+});
+
 test("a server's revocations need the full token, and are never forgotten silently", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "cachelet-revocations-"));
   t.after(() => rmSync(directory, { recursive: true }));

@@ -64,6 +64,9 @@ let wakes = 0;
 
 export class Cache extends CacheletObject {
   wake = ++wakes;
+  sql(query) {
+    return this.ctx.storage.sql.exec(query).toArray();
+  }
   erase() {
     return this.ctx.storage.deleteAll();
   }
@@ -77,6 +80,7 @@ export default {
       wakes: () => wakes,
       hibernate: () => unsafe.evictAllDurableObjects(),
       restart: () => unsafe.abortAllDurableObjects(),
+      sql: (query) => database.sql(query),
       erase: () => database.erase(),
       revoke: (user) => revokeTokens(token, user, database),
       reshard: (shards) => database.reshard(shards),
