@@ -2,7 +2,7 @@
 
 use super::config::parse_memory;
 use super::memory::{offloader, Eviction};
-use super::value_loading::load_value;
+use super::value_loading::{load_value, make_room_for_any_value};
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
@@ -126,8 +126,12 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"digest", 2) => {
-            let digest = digest::of_all(&engine.keyspace)?;
-            call.reply().simple(&digest.text());
+            let mut digest = digest::of_all(&engine.keyspace);
+            if STORES_VALUES && digest.is_err() {
+                make_room_for_any_value(engine);
+                digest = digest::of_all(&engine.keyspace);
+            }
+            call.reply().simple(&digest?.text());
         }
         (b"digest-value", _) => {
             let db = engine.sessions.caller(call.session).db;

@@ -109,6 +109,20 @@ pub(super) fn read_value(space: &Keyspace, db: usize, key: &[u8]) -> Result<Opti
     value.transpose().map_err(|error| Unloadable::new(space, key, error))
 }
 
+/// Frees memory for [`read_value`] to read the largest stored value, as far as that is possible without eviction. O(keys).
+pub(super) fn make_room_for_any_value(engine: &mut Engine) {
+    let mut provided = 0;
+    // Making room can move an even larger value out.
+    loop {
+        let entries = (0..engine.keyspace.databases()).flat_map(|db| engine.keyspace.database(db).iter());
+        let largest = entries.filter_map(Entry::reference).map(Reference::memory).max();
+        let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
+        engine.memory.retry_store();
+        engine.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::None);
+        provided = bytes;
+    }
+}
+
 /// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
 pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result<(), Unloadable> {
     let total = begin_use(space, db, spec, args)?;
@@ -136,8 +150,15 @@ pub(super) fn load_and_admit(
     let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
     let before = last_id(engine);
     // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
-    let has_changed = load_values(engine, db, command, args)? || last_id(engine) != before;
-    if !has_changed || !command.needs.any || !engine.keyspace.replays && engine.is_room_for(id, command, args) {
+    let loaded = load_values(engine, db, command, args)?;
+    if loaded == 0 && last_id(engine) == before || !command.needs.any {
+        return Ok(());
+    }
+    // The values occupy the room that writes leave for them, so this write need not leave it a second time.
+    engine.memory.just_loaded = loaded;
+    let is_admitted = !engine.keyspace.replays && engine.is_room_for(id, command, args);
+    engine.memory.just_loaded = 0;
+    if is_admitted {
         return Ok(());
     }
     // A command that was accepted before need not leave memory for other clients.
@@ -149,8 +170,8 @@ pub(super) fn load_and_admit(
     fits.then_some(()).ok_or(Fault::NO_MEMORY)
 }
 
-/// Loads the values that a command can access. Returns whether there were any to load.
-pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args: Args) -> Result<bool, Unloadable> {
+/// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
+pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args: Args) -> Result<usize, Unloadable> {
     let total = begin_use(&mut engine.keyspace, db, command.spec, args)?;
     // The estimate is up to an eighth too high.
     if engine.memory.usage().is_some_and(|usage| total / 9 * 8 > usage.limit) {
@@ -158,7 +179,7 @@ pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args
     }
     offloader(engine).make_room(total);
     if total == 0 {
-        return Ok(false);
+        return Ok(0);
     }
     // Nothing may be evicted for the first values if the last ones cannot fit.
     let limit = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit);
@@ -185,7 +206,7 @@ pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args
             state.pin(engine.keyspace.keys_in_use()[index].position(), &mut engine.keyspace);
         }
     }
-    Ok(true)
+    Ok(total)
 }
 
 /// Loads the value of a key, if it is unloaded.

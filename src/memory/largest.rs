@@ -39,7 +39,12 @@ pub fn note_stored(bytes: usize) {
     LARGEST_STORED.set(LARGEST_STORED.get().max(bytes));
 }
 
-/// The most that [`note_stored`] has recorded.
+/// Lowers [`largest_stored`] to a measured size.
+pub fn lower_largest_stored(bytes: usize) {
+    LARGEST_STORED.set(LARGEST_STORED.get().min(bytes));
+}
+
+/// An upper bound on the memory for reading any stored value.
 pub fn largest_stored() -> usize {
     LARGEST_STORED.get()
 }

@@ -16,8 +16,8 @@ pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
 pub use large_blocks::bytes_in_blocks_from;
 pub use largest::{
-    largest_element, largest_stored, longest_name, note_element, note_name, note_stored, reset_largest_element,
-    NAME_COPIES,
+    largest_element, largest_stored, longest_name, lower_largest_stored, note_element, note_name, note_stored,
+    reset_largest_element, NAME_COPIES,
 };
 pub use need::{
     exclude_from_miss, held_list, is_margin_waived, is_shortage_stated, missed, note_later_need, note_list,

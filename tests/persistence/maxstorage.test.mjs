@@ -182,6 +182,71 @@ test("a large value stays readable when keys fill memory, whether it is stored o
   }
 });
 
+/** Adds small keys until a write is refused, and returns the memory in use. */
+function fillMemory(place) {
+  for (let index = place.db.dbsize(); attempt(place.db, "SET", `small:${index}`, text(index, 900));) index++;
+  return place.info("used_memory");
+}
+
+const addFields = (db, count) => range(count).forEach((index) => db.call("HSET", "large", index, text(index, 1_000)));
+
+for (const [event, change] of Object.entries({
+  "was deleted": ({ db }) => db.del("large"),
+  "was deleted from a full database": (place) => (fillMemory(place), place.db.del("large")),
+  "was deleted before a restart": (place) => (place.db.del("large"), place.wake()),
+  "was flushed": ({ db }) => db.flushall(),
+  "has expired": (place) => (place.db.pexpire("large", 1), place.pass()),
+  "has shrunk": ({ db }) => db.call("HDEL", "large", ...range(1_990)),
+  "has grown too large to be stored": ({ db }) => addFields(db, 3_000),
+  "has received a field TTL": ({ db }) => db.call("HEXPIRE", "large", 1_000, "FIELDS", 1, 0),
+})) {
+  test(`writes leave no room for a stored value that ${event}`, () => {
+    const place = new Place();
+    const db = place.wake();
+    addFields(db, 2_000);
+    db.call("DEBUG", "UNLOAD-VALUES");
+    assert.ok(place.size > MB);
+    change(place);
+    const used = fillMemory(place);
+    assert.ok(used > 5.5 * MB, `${used} bytes in use`);
+  });
+}
+
+for (const policy of ["noeviction", "allkeys-lru"]) {
+  test(`a write to the largest stored value needs room for it only once (${policy})`, () => {
+    const place = new Place();
+    const db = place.wake();
+    addFields(db, 2_000);
+    // A running snapshot holds memory until it ends.
+    range(3).forEach(() => (fillMemory(place), place.pass()));
+    db.del(range(500).map((index) => `small:${index}`));
+    place.pass();
+    db.call("CONFIG", "SET", "maxmemory-policy", policy);
+    assert.deepEqual([db.call("HSET", "large", "new", 1), place.info("evicted_keys")], [1, 0]);
+  });
+}
+
+test("the second largest value stays readable after the largest is deleted", () => {
+  const place = new Place();
+  const db = place.wake();
+  addFields(db, 2_300);
+  db.set("second", text(0, 700_000));
+  fillMemory(place);
+  db.del("large");
+  fillMemory(place);
+  assert.ok(db.get("second") === text(0, 700_000));
+});
+
+test("DEBUG DIGEST makes room for stored values", () => {
+  const [place, model] = [new Place(), openSync({ config: DEBUG })];
+  for (const db of [place.wake(), model]) {
+    for (const key of ["a", "b"]) range(2_200).forEach((index) => db.rpush(key, text(index, 1_000)));
+    range(2_600).forEach((index) => db.set(`small:${index}`, text(index, 900)));
+    db.llen("a");
+  }
+  assert.equal(place.db.call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
+});
+
 test("a value that is too large for maxstorage stays in memory", () => {
   const place = new Place({ config: { maxstorage: "400kb", "maxmemory-policy": "allkeys-lru" } });
   const db = place.wake();

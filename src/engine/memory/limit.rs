@@ -22,7 +22,7 @@ use crate::commands::spec::{flags, marks};
 use crate::commands::Room as _;
 use crate::engine::table::Command;
 use crate::engine::{EffectStream, Engine, Metrics, Replication, SessionId, Sessions};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Handle, Keyspace};
 use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
@@ -116,6 +116,10 @@ pub struct Memory {
     pub(super) may_have_shrunk: bool,
     /// The size of the largest element at that measurement.
     pub(super) measured_element: usize,
+    /// The key whose value needed the most room for loading, at the last measurement.
+    pub(super) largest_value: Option<Handle>,
+    /// While a command is admitted again, the memory of the stored values that were loaded for it.
+    pub(in crate::engine) just_loaded: usize,
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
@@ -176,6 +180,8 @@ impl Default for Memory {
             most_used: 0,
             may_have_shrunk: true,
             measured_element: 0,
+            largest_value: None,
+            just_loaded: 0,
             last_missed: 0,
             proven_piece: 0,
             receiving: (0, 0),

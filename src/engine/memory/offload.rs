@@ -8,8 +8,8 @@ use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::LOG;
 use crate::engine::{Config, EffectStream, Engine, Table};
-use crate::keyspace::{Entry, Keyspace, Reference, Words};
-use crate::memory::{copy_sparing, largest_stored, push_sparing, UNCHECKED};
+use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words};
+use crate::memory::{copy_sparing, largest_stored, lower_largest_stored, push_sparing, UNCHECKED};
 use crate::persist::Persistence;
 use crate::rdb::{reference_payload, store_value, StoredError};
 use crate::resp::Args;
@@ -19,6 +19,9 @@ const CACHE_SHARE: usize = 4;
 
 /// Values above this fraction of the memory limit stay resident, because there might be no room to load them again.
 const LARGEST_SHARE: usize = 3;
+
+/// The room for loading values may be too large by this fraction of the memory limit. Measuring it visits every key.
+const TOLERATED_SHARE: usize = 32;
 
 /// The working set may take this fraction of the budget, beside its largest value.
 const WORKING_SHARE: usize = 8;
@@ -76,6 +79,44 @@ impl Memory {
     pub(super) fn room_for_values(&self) -> usize {
         let largest = if crate::keyspace::STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
         largest.min(self.max_room_for_values())
+    }
+
+    /// Lowers [`Memory::room_for_values`] if the largest value is gone, has shrunk or can no longer be stored. Returns
+    /// whether it did. All keys are visited only if the one that was found last time no longer needs the room.
+    pub(super) fn shrink_room_for_values(&mut self, space: &Keyspace) -> bool {
+        let room = self.room_for_values();
+        let min_bytes = self.usage().map_or(0, |usage| room.saturating_sub(usage.limit / TOLERATED_SHARE));
+        let needs_room = |key| space.entry_of(key, |entry| self.room_for_value(key, entry) >= min_bytes).is_some();
+        if min_bytes == 0 || self.largest_value.is_some_and(needs_room) {
+            return false;
+        }
+        // The references in an unloaded chunk raise the bound when that is loaded.
+        let mut largest = 0;
+        for db in 0..space.databases() {
+            for entry in space.database(db).iter().filter(|entry| entry.is_storable()) {
+                let key = space.handle(db, entry.key());
+                let bytes = self.room_for_value(key, entry);
+                if bytes > largest {
+                    (largest, self.largest_value) = (bytes, Some(key));
+                }
+            }
+        }
+        lower_largest_stored(largest);
+        largest < room
+    }
+
+    /// The room that a value needs. A resident one makes its own by being moved out, but a string needs more for its
+    /// reply, and the working set stays loaded by occupying this room.
+    fn room_for_value(&self, key: Handle, entry: &Entry) -> usize {
+        if let Some(reference) = entry.reference() {
+            return reference.memory_to_read();
+        }
+        let bytes = match entry.value() {
+            ValueRef::Str(string) if self.may_store(entry) => string.len().saturating_mul(2),
+            _ => self.working_set.bytes_of(key).unwrap_or(0),
+        };
+        // Its reference will round the size up by as much as an eighth.
+        bytes.saturating_add(bytes / 8)
     }
 
     /// The database and name of a key for [`Keyspace::cold_resident`].

@@ -102,8 +102,9 @@ impl Memory {
         // Loading a store takes buffers of the same size at any limit.
         let for_loading = if self.has_store { RESERVE.min(usage.limit.saturating_sub(MIN_LIMIT) / 4) } else { 0 };
         let base = base.max(for_loading);
-        // A large write makes room for stored values itself, by being moved out. So does the working set.
-        let for_values = self.room_for_values().saturating_sub(need.stored).saturating_sub(self.working_set.bytes());
+        // A large write makes room for stored values itself, by being moved out. So do values that were loaded.
+        let loaded = self.working_set.bytes().saturating_add(self.just_loaded);
+        let for_values = self.room_for_values().saturating_sub(need.stored).saturating_sub(loaded);
         // The room that a growing string needs for its copy is free again afterwards.
         let for_copy = if need.is_move { need.spare.saturating_add(need.pieces().next().unwrap_or(0)) } else { 0 };
         let for_values = for_values.saturating_sub(for_copy);
@@ -517,6 +518,8 @@ impl Engine {
         let (was_written, mut was_output) =
             (effect_length(&self.persist, &self.replication), self.sessions.buffer_bytes());
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
+        // The keys of a master's snapshot are not in the keyspace yet, so a measurement would miss their values.
+        let may_shrink_margin = need.stored > 0 && !need.halves_margin && !self.replication.is_loading_snapshot();
         while lacking > 0 {
             let pending = pending_effect_bytes(&self.sessions, &self.persist, &self.replication);
             let recorded = pending.saturating_sub(was_pending);
@@ -532,6 +535,7 @@ impl Engine {
                     self.keyspace.free_some(GARBAGE_BATCH);
                     true
                 }
+                false if may_shrink_margin && self.memory.shrink_room_for_values(&self.keyspace) => true,
                 false if offloader(self).shed() || self.memory.shrink_working_set(need) => true,
                 false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.

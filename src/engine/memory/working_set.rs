@@ -66,6 +66,11 @@ impl WorkingSet {
         self.position(key).is_some()
     }
 
+    /// The memory of a member's value.
+    pub(super) fn bytes_of(&self, key: Handle) -> Option<usize> {
+        self.members[self.position(key)?].map(|member| member.bytes)
+    }
+
     fn position(&self, key: Handle) -> Option<usize> {
         self.members.iter().position(|member| member.is_some_and(|member| member.key == key))
     }
@@ -88,14 +93,10 @@ impl WorkingSet {
                 self.members[..=at].rotate_right(1);
             }
         }
-        let (mut total, mut largest) = (0, 0);
         for slot in &mut self.members {
-            let fits = |member: &Member| total + member.bytes - largest.max(member.bytes) <= max_others;
-            *slot = slot.and_then(|member| member.measured(space, max_bytes)).filter(fits);
-            let bytes = slot.map_or(0, |member| member.bytes);
-            (total, largest) = (total + bytes, largest.max(bytes));
+            *slot = slot.and_then(|member| member.measured(space, max_bytes));
         }
-        self.bytes = total;
+        self.make_room(0, max_others);
     }
 
     /// Lets the least recently used value leave memory. Returns whether there was one.
@@ -104,10 +105,17 @@ impl WorkingSet {
         member.inspect(|member| self.bytes -= member.bytes).is_some()
     }
 
-    /// Releases the values that [`WorkingSet::update`] would release for one of `incoming` bytes, before that is loaded.
+    /// Keeps the most recently used values that fit beside one of `incoming` bytes. All but the largest may take
+    /// `max_others` together.
     pub(super) fn make_room(&mut self, incoming: usize, max_others: usize) {
-        let largest = |set: &Self| set.members.iter().flatten().fold(incoming, |max, member| max.max(member.bytes));
-        while self.bytes.saturating_add(incoming) - largest(self) > max_others && self.release_one() {}
+        let (mut others, mut largest) = (0, incoming);
+        self.bytes = 0;
+        for slot in &mut self.members {
+            *slot = slot.filter(|member| others + member.bytes.min(largest) <= max_others);
+            let bytes = slot.map_or(0, |member| member.bytes);
+            (others, largest) = (others + bytes.min(largest), largest.max(bytes));
+            self.bytes += bytes;
+        }
     }
 
     pub(super) fn release_all(&mut self) {

@@ -65,10 +65,15 @@ impl Reference {
         is_valid.then(|| reference.noted())
     }
 
-    /// Makes writes leave room for loading the value. A string also needs room for its reply.
+    /// Makes writes leave room for loading the value.
     fn noted(self) -> Self {
-        crate::memory::note_stored(self.memory().saturating_mul(if self.is(Type::String) { 2 } else { 1 }));
+        crate::memory::note_stored(self.memory_to_read());
         self
+    }
+
+    /// The memory for loading the value. A string also needs room for its reply.
+    pub fn memory_to_read(self) -> usize {
+        self.memory().saturating_mul(if self.is(Type::String) { 2 } else { 1 })
     }
 
     /// The bytes for a snapshot or the log.
