@@ -9,6 +9,7 @@ import { open as openSlim } from "cachelet/slim";
 import { files } from "../../dist/storage/files.js";
 import { memory } from "../../dist/storage/memory.js";
 import { EngineConnection } from "../simulator/wire.mjs";
+import { sampledTest } from "./support/selection.mjs";
 
 const MB = 1 << 20;
 const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
@@ -672,8 +673,10 @@ test("writes leave no room for a large element that was deleted", (t) => {
   assert.ok(after > 0.95 * before, `${after} keys fit, and ${before} did before`);
 });
 
+const sortTest = sampledTest(/STORE/);
+
 for (const options of ["BY w*", "GET w* GET #", "BY w* GET # GET #", "BY w* GET w* GET # STORE sorted"]) {
-  test(`SORT ${options} checks for the events of long names`, async () => {
+  sortTest(`SORT ${options} checks for the events of long names`, async () => {
     for (const [count, kilobytes, expires] of [
       [1, 300],
       [3, 300],

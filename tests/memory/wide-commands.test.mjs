@@ -143,7 +143,7 @@ test("the cases cover every data command that takes a list", () => {
   assert.deepEqual(missing, []);
 });
 
-const wideTest = sampledTest(/^(?:[MH]SETEX.* EX|JSON.MSET \[k#|ZUNION |SORT_RO|BITFIELD_RO)/);
+const wideTest = sampledTest(/^(?:[MH]SETEX.* EX|JSON.MSET \[k#|ZUNION )/);
 
 const VARIANTS = [
   { padding: 0, events: "" },

@@ -9,11 +9,27 @@ import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
-/** These run only in the full tier, which keeps CI's run to about two minutes. */
+/** These run only in the full tier. The remaining seeds still generate every data command. */
 const SLOW_SEEDS = [
-  1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 110, 227, 324, 371, 407, 516, 568,
+  1, 2, 3, 4, 5, 7, 8, 12, 14, 16, 17, 19, 22, 28, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 51, 54, 110, 227,
+  324, 371, 407, 516, 568,
 ];
-const isSelected = (seed) => process.env.CACHELET_ALL_CASES === "1" || !SLOW_SEEDS.includes(seed);
+
+/** These too run only in the full tier. Plans about reopening, replay and snapshots belong in CI, however slow. */
+const SLOW_PLANS = [
+  "DUMP-does-not-need-its-compressor-for-a-shorter-reply.json",
+  "a-large-request-arrives-in-a-full-cache.json",
+  "a-value-that-is-no-longer-stored-causes-no-eviction.json",
+  "dump-finds-room-for-its-compressor.json",
+  "json-set-counts-a-new-stream-buffer-before-it-evicts.json",
+  "restore-asks-for-more-after-a-futile-retry.json",
+  "script-headroom-evicts-nothing-in-a-half-full-cache.json",
+  "tiny-keys-are-evicted-after-a-replica-has-left.json",
+  "tiny-keys-are-evicted-with-a-replica.json",
+];
+
+const runsAllCases = process.env.CACHELET_ALL_CASES === "1";
+const isSelected = (seed) => runsAllCases || !SLOW_SEEDS.includes(seed);
 
 /** These cover packs, rows, a replica, a slot migration and every kind of fault. */
 const MAXSTORAGE_SEEDS = [110, 227, 290, 308, 371, 407];
@@ -61,7 +77,7 @@ test("a seed repeats exactly, although close() waits for an asynchronous store",
 });
 
 const plans = new URL("plans/", import.meta.url);
-for (const name of readdirSync(plans)) {
+for (const name of readdirSync(plans).filter((name) => runsAllCases || !SLOW_PLANS.includes(name))) {
   test(name.replace(".json", "").replaceAll("-", " "), async () => {
     const { failures } = await supervisor.run(JSON.parse(readFileSync(new URL(name, plans), "utf8")));
     assert.deepEqual(failures, []);

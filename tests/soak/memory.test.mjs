@@ -8,3 +8,4 @@ await import("../compatibility/format-1-stores.test.mjs");
 await import("../persistence/recover-evict.test.mjs");
 await import("../memory/wide-commands.test.mjs");
 await import("../memory/reply-memory.test.mjs");
+await import("../memory/large-keys.test.mjs");

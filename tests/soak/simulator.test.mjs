@@ -1,4 +1,4 @@
-// All fixed seeds of the simulator, including the slow ones.
+// All fixed seeds and saved plans of the simulator, including the slow ones.
 //
 // needs: redis-server, redis8-server, libfaketime
 process.env.CACHELET_ALL_CASES = "1";
