@@ -120,6 +120,8 @@ pub struct Memory {
     pub(super) largest_value: Option<Handle>,
     /// While a command is admitted again, the memory of the stored values that were loaded for it.
     pub(in crate::engine) just_loaded: usize,
+    /// When a search last found no cold value to move out.
+    pub(super) search_failed_at: i64,
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
@@ -182,6 +184,7 @@ impl Default for Memory {
             measured_element: 0,
             largest_value: None,
             just_loaded: 0,
+            search_failed_at: i64::MIN,
             last_missed: 0,
             proven_piece: 0,
             receiving: (0, 0),

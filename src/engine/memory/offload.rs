@@ -32,6 +32,9 @@ const COLD_SECONDS: u32 = 10;
 /// The most keys that a search for a cold value visits, unless memory is needed now.
 const SHORT_SEARCH: usize = 512;
 
+/// Milliseconds without such a search, after one has failed. Otherwise every command would repeat it until a value is cold.
+const SEARCH_PAUSE_MS: i64 = 100;
+
 /// A chunk whose keys take this many bytes on average probably has large resident values.
 const LARGE_MEAN: u64 = 512;
 
@@ -239,7 +242,11 @@ impl Offloader<'_> {
             // In a burst of writes, no value has had the time to go cold.
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
-            if !self.shed_one(SHORT_SEARCH, &accepts) && !self.load_residents(LARGE_MEAN) {
+            let (failed_at, now) = (self.memory.search_failed_at, self.keyspace.now());
+            let is_paused = !is_burst && (failed_at..failed_at.saturating_add(SEARCH_PAUSE_MS)).contains(&now);
+            let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
+            if !self.shed_one(max_visits, &accepts) && (is_paused || !self.load_residents(LARGE_MEAN)) {
+                self.memory.search_failed_at = if is_paused { failed_at } else { now };
                 self.memory.working_set.is_admitting |= incoming > 0;
                 return;
             }
