@@ -1,7 +1,7 @@
 // `cachelet cli`: a small redis-cli for those who have none.
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { type ClientOptions, connecting, named, numeric, open, perform, show, standard, usage } from "./connection.js";
+import { type ClientOptions, connecting, isWebUrl, named, numeric, open, perform, show, standard, usage, useWebSocket } from "./connection.js";
 import { toUtf8, utf8 } from "../input.js";
 import { meant } from "../nearest.js";
 import { pipe } from "./pipe.js";
@@ -12,6 +12,7 @@ const HELP = `cachelet cli [options] [command]...
 
   -h host, -p port      Server address (default: 127.0.0.1, 6380)
   -u redis://...        Server URL, with optional user, password and database. Use rediss:// for TLS
+  -u wss://...          URL of a Durable Object or a cluster of them, or https://. Set CACHELET_TOKEN to its token
   -s path               Connect to a Unix socket
   --tls                 Use TLS. --cacert, --cert and --key take file paths. --insecure skips verification
   -a password           Password. The REDISCLI_AUTH environment variable is safer
@@ -63,6 +64,10 @@ function read(args: readonly string[]): ClientOptions | "help" {
       case "--pipe": options.pipe = true; break;
       case "--help": return "help";
       default:
+        if (option === "-u" && isWebUrl(args[at + 1])) {
+          useWebSocket(value(), options);
+          break;
+        }
         if (connecting(option, value, options)) break;
         if (option.startsWith("-") && option.length > 1) usage(`unknown option ${option}${meant(option, HELP.match(/--?[a-z0-9-]+/g)!)}\nSee cachelet cli --help`);
         options.command = args.slice(at);

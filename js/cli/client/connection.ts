@@ -5,7 +5,8 @@ import { textOf } from "../input.js";
 import { UsageError } from "../options.js";
 import type { Node } from "../../resp/nodes.js";
 import { answersText, print, printRaw } from "../../resp/print.js";
-import { invalidUrl, parseRedisUrl } from "../../resp/url.js";
+import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../../resp/url.js";
+import { overWebSocket, TOKEN_HINT } from "./websocket.js";
 import { overSocket, type Place, Wire } from "./wire.js";
 
 /** The parsed options of `cachelet cli`. */
@@ -121,9 +122,32 @@ function address(text: string, options: ClientOptions): void {
   if (url.database !== undefined) options.db = url.database;
 }
 
+export const isWebUrl = (text = ""): boolean => /^(?:ws|http)s?:/i.test(text);
+
+/** Applies a `ws(s)://` or `http(s)://` URL. */
+export function useWebSocket(text: string, options: ClientOptions): void {
+  const url = parseWebSocketUrl(text.replace(/^http/i, "ws")) ?? usage("-u: invalid URL");
+  options.webSocket = new URL(url.href);
+  if (url.user) options.user = url.user;
+  if (url.password) options.password = url.password;
+}
+
+/** Connects. On a WebSocket, CACHELET_TOKEN is sent as the first command. */
+async function connect(place: Place): Promise<Wire> {
+  const { webSocket, tls } = place;
+  if (!webSocket) return Wire.connect(overSocket(place));
+  const token = process.env["CACHELET_TOKEN"];
+  const headers = { "sec-websocket-protocol": token ? "cachelet.token" : "resp" };
+  const wire = await Wire.connect(overWebSocket(webSocket, headers, tls));
+  const [reply] = token ? await wire.request([["AUTH", "default", token]]) : [];
+  if (!(reply instanceof ReplyError)) return wire;
+  wire.close();
+  throw new Error(`${webSocket.host} refused the token (${reply.message}). ${TOKEN_HINT}`);
+}
+
 /** Connects, and sends the AUTH, HELLO and SELECT commands that the options require. */
 export async function open(options: ClientOptions): Promise<Wire> {
-  const wire = await Wire.connect(overSocket(options));
+  const wire = await connect(options);
   const login: string[][] = [];
   if (options.password)
     login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);

@@ -11,17 +11,19 @@ import type { Reply } from "../../resp/codec.js";
 import type { FrameReader } from "../../resp/frames.js";
 import { type Node, nodeReader } from "../../resp/nodes.js";
 
-/** Where a server listens: on a port, with or without TLS, or on a Unix socket. */
+/** Where a server listens: on a port, with or without TLS, on a Unix socket, or at a WebSocket URL. */
 export interface Place {
   host: string;
   port: number;
   socket?: string;
+  /** Takes the place of the host and port. */
+  webSocket?: URL | undefined;
   tls?: ConnectionOptions;
 }
 
 /** Names a place in a message. */
-export const placeText = ({ host, port, socket }: Place): string =>
-  socket ?? `${host.includes(":") ? `[${host}]` : host}:${port}`;
+export const placeText = ({ host, port, socket, webSocket }: Place): string =>
+  webSocket?.host ?? socket ?? `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
 /** A channel that can make a fast sender wait. */
 interface Stream extends Channel {

@@ -1,5 +1,5 @@
 // The command line of `cachelet import` and `cachelet export`.
-import { connecting, numeric, standard, usage } from "../client/connection.js";
+import { connecting, isWebUrl, numeric, standard, usage, useWebSocket } from "../client/connection.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { LayoutChoice } from "./directory.js";
 
@@ -53,7 +53,7 @@ export function parseArguments(command: "import" | "export", args: readonly stri
     else if (option === "--storage") options.storage = value() || usage("--storage requires a directory");
     else if (option === "--layout") options.layout = layoutNamed(value());
     else if (option === "--wait") options.waitMs = 1000 * numeric(option, value(), MAX_WAIT_SECONDS);
-    else if (option === "-u" && /^(?:ws|http)s?:/i.test(args[at + 1] ?? "")) useWebSocket(value(), options);
+    else if (option === "-u" && isWebUrl(args[at + 1])) useWebSocket(value(), options);
     else if (option.startsWith("-") && option.length > 1) {
       if (!connecting(option, value, options)) usage(`unknown option ${option}. See --help`);
     } else if (options.path === "") options.path = option;
@@ -66,10 +66,3 @@ export function parseArguments(command: "import" | "export", args: readonly stri
 
 const layoutNamed = (name: string): LayoutChoice =>
   name === "single" || name === "workers" ? name : usage("--layout must be single or workers");
-
-function useWebSocket(text: string, options: Options): void {
-  const url = new URL(URL.canParse(text) ? text.replace(/^http/i, "ws") : usage("-u: invalid URL"));
-  options.webSocket = url;
-  if (url.username) options.user = decodeURIComponent(url.username);
-  if (url.password) options.password = decodeURIComponent(url.password);
-}

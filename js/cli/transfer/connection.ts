@@ -4,15 +4,9 @@ import { ask, type Runner, TransferError } from "../../redis-files/items.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { type ClientOptions, open } from "../client/connection.js";
 import { placeText, type Transport, Wire } from "../client/wire.js";
-import { connectWebSocket } from "../../client/core/websocket-node.js";
+import { MAX_MESSAGE_BYTES, overWebSocket } from "../client/websocket.js";
 
-export interface ConnectionOptions extends ClientOptions {
-  /** Takes the place of the host and port. */
-  webSocket?: URL | undefined;
-}
-
-/** Workers limit the size of a WebSocket message. */
-const MAX_MESSAGE_BYTES = 1 << 20;
+export type ConnectionOptions = ClientOptions;
 
 /** A WebSocket is one Worker invocation, which may make 1,000 subrequests. A message costs up to one for each shard. */
 const MESSAGES_PER_SOCKET = 8;
@@ -38,8 +32,8 @@ export class Connection implements Runner {
   static async open(options: ConnectionOptions): Promise<Connection> {
     const { webSocket, user, password } = options;
     const usage = { messages: 0 };
-    const wire = await (webSocket ? Wire.connect(overWebSocket(webSocket, usage)) : open({ ...options, db: 0 }));
-    const connection = new Connection(webSocket?.host ?? placeText(options), wire, usage);
+    const wire = await (webSocket ? Wire.connect(countingWebSocket(webSocket, usage)) : open({ ...options, db: 0 }));
+    const connection = new Connection(placeText(options), wire, usage);
     try {
       if (webSocket && password) await ask(connection, 0, "AUTH", user || "default", password);
       await ask(connection, 0, "PING");
@@ -74,23 +68,20 @@ export class Connection implements Runner {
   }
 }
 
-const overWebSocket =
+const countingWebSocket =
   (url: URL, usage: Usage): Transport =>
   async (onData, onEnd) => {
     usage.messages = 0;
     const token = process.env["CACHELET_TOKEN"];
-    const socket = await connectWebSocket(url, token ? { authorization: `Bearer ${token}` } : {}, {
-      message: onData,
-      drained() {},
-      closed: (why) => onEnd(new Error(why)),
-    }).catch(({ message }: Error) => {
-      throw new TransferError(message.endsWith("401") ? `${message}. Set CACHELET_TOKEN to its token` : message);
+    const connect = overWebSocket(url, token ? { authorization: `Bearer ${token}` } : {});
+    const stream = await connect(onData, onEnd).catch(({ message }: Error) => {
+      throw new TransferError(message);
     });
     return {
+      ...stream,
       send(bytes) {
-        for (let at = 0; at < bytes.length; at += MAX_MESSAGE_BYTES, usage.messages++)
-          socket.send(bytes.subarray(at, at + MAX_MESSAGE_BYTES));
+        usage.messages += Math.ceil(bytes.length / MAX_MESSAGE_BYTES);
+        stream.send(bytes);
       },
-      close: () => socket.close(),
     };
   };

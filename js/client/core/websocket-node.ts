@@ -3,6 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { type IncomingMessage, request as plain } from "node:http";
 import { request as secure } from "node:https";
 import type { Socket } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const CONTINUATION = 0,
@@ -136,7 +137,7 @@ export function connectWebSocket(
   url: URL,
   headers: Record<string, string>,
   listener: Listener,
-  signal?: AbortSignal,
+  options: ConnectionOptions & { signal?: AbortSignal } = {},
 ): Promise<WebSocketClient> {
   const key = randomBytes(16).toString("base64");
   const address = new URL(url);
@@ -144,6 +145,7 @@ export function connectWebSocket(
   address.username = address.password = "";
   return new Promise((done, fail) => {
     const request = (url.protocol === "wss:" ? secure : plain)(address, {
+      ...options,
       headers: {
         ...headers,
         connection: "Upgrade",
@@ -152,7 +154,6 @@ export function connectWebSocket(
         "sec-websocket-version": "13",
       },
       timeout: PING_INTERVAL_MS,
-      signal,
     });
     request.on("timeout", () => request.destroy(new Error(`connection to ${url.host} timed out`)));
     request.on("error", fail);
@@ -196,7 +197,7 @@ export function openFallback(
     closed: (why) => events.closed(new Error(why)),
   };
   let client: WebSocketClient | undefined;
-  connectWebSocket(new URL(url), headers, listener, connecting.signal).then((connected) => {
+  connectWebSocket(new URL(url), headers, listener, { signal: connecting.signal }).then((connected) => {
     client = connected;
     if (connecting.signal.aborted) client.close();
     else opened();

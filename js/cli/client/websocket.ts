@@ -1,0 +1,37 @@
+// The CLI's transport to a Durable Object, a cluster of them, or the HTTP port of a server.
+import type { ConnectionOptions } from "node:tls";
+import { connectWebSocket } from "../../client/core/websocket-node.js";
+import type { Transport } from "./wire.js";
+
+/** Workers limit the size of a WebSocket message. */
+export const MAX_MESSAGE_BYTES = 1 << 20;
+
+export const TOKEN_HINT = "Set CACHELET_TOKEN to its token";
+
+export const overWebSocket =
+  (url: URL, headers: Record<string, string>, tls?: ConnectionOptions): Transport =>
+  async (onData, onEnd) => {
+    let isFull = false;
+    let resume = () => {};
+    const drained = () => {
+      isFull = false;
+      resume();
+    };
+    const closed = (why: string) => {
+      onEnd(new Error(why));
+      drained();
+    };
+    const socket = await connectWebSocket(url, headers, { message: onData, drained, closed }, tls).catch(
+      (error: Error) => {
+        throw error.message.endsWith("HTTP 401") ? new Error(`${error.message}. ${TOKEN_HINT}`) : error;
+      },
+    );
+    return {
+      send(bytes) {
+        for (let at = 0; at < bytes.length; at += MAX_MESSAGE_BYTES)
+          isFull = !socket.send(bytes.subarray(at, at + MAX_MESSAGE_BYTES));
+      },
+      drained: () => (isFull ? new Promise<void>((resolve) => (resume = resolve)) : undefined),
+      close: () => socket.close(),
+    };
+  };
