@@ -7,6 +7,8 @@ export interface ClientTraits {
   readonly identity?: string | object | undefined;
   /** Whether writes go to a server that may not be Cachelet. */
   readonly isServer?: boolean;
+  /** Whether that server routes commands to all shards of a cluster, although its INFO describes only one. */
+  isClusterProxy?(): boolean;
   /** Where reads are answered, if that costs less than a round trip to the database that takes the writes. */
   readonly reads?: "in-process" | "nearby" | undefined;
   /** Whether reads learn of other clients' writes only after a while, unless they are sent with a write to their slot. */

@@ -27,8 +27,8 @@ export class ClientSession implements Target {
         `importRdb() puts each key in the database that the file names, not in the selected database ${database}. ` +
           "Use a client of database 0",
       );
-    const { isServer, reads } = traitsOf(db);
-    if (!isServer || reads) return new ClientSession(db.client().binary());
+    const { isServer, reads, isClusterProxy } = traitsOf(db);
+    if (!isServer || reads || isClusterProxy?.()) return new ClientSession(db.client().binary());
     // With `client()`, the server would track every key that is read, for a client-side cache that nobody uses.
     const borrowed = await sessions.source.borrow?.();
     const client = borrowed ? new AsyncClient<Uint8Array>(borrowed, true).trace(hookOf(db)) : db.client().binary();

@@ -1,7 +1,8 @@
 // Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
 import type { Backend, ClientTraits, ScanPage, Subscriber, SubscriptionHandle } from "../client/backend.js";
-import type { Args } from "../client/core/endpoint.js";
+import type { Args, Endpoint } from "../client/core/endpoint.js";
 import { onlyReply, SessionExecutor } from "../client/core/executor.js";
+import { listen } from "../client/core/listen.js";
 import type { Pool } from "../client/core/pool.js";
 import { cacheId, ReplyCache } from "../client/core/reply-cache.js";
 import { copyOf } from "../client/core/reply-store.js";
@@ -14,6 +15,18 @@ import { rethrow } from "../client/caller-stack.js";
 
 /** A connection can die without notice, so cached replies are served only this long after the server was last heard. */
 const MAX_SILENCE_MS = 10_000;
+
+/** The settings in which a WebSocket differs from TCP. */
+export interface RemoteEndpoint extends Endpoint {
+  /** Milliseconds of silence before a subscription sends PING, and then before it reconnects. Default: `commandTimeout`. */
+  readonly heartbeatInterval?: number | undefined;
+  /** Counts the disconnections that may have invalidated SCAN cursors. By default, all of them count. */
+  readonly cursorResets?: () => number;
+  /** Whether the URL leads to a cluster of Durable Objects. It is known after the first handshake. */
+  isCluster?(): boolean;
+}
+
+const isCluster = (endpoint: RemoteEndpoint): boolean => endpoint.isCluster?.() === true;
 
 /** Throws for a command that would interfere with the client's own tracking. */
 function checkSupported([name, subcommand]: Args): void {
@@ -41,12 +54,13 @@ class InvalidatingExecutor implements Backend {
   }
 
   resumable<T>(page: ScanPage<T>): ScanPage<T> {
-    const { session } = this.executor;
-    let seen = session.disconnections;
+    const { session, pool } = this.executor;
+    const { cursorResets = () => session.disconnections }: RemoteEndpoint = pool.endpoint;
+    let seen = cursorResets();
     return async (cursor) => {
       let result = await page(cursor);
-      while (seen !== session.disconnections) {
-        seen = session.disconnections;
+      while (seen !== cursorResets()) {
+        seen = cursorResets();
         result = await page(0);
       }
       return result;
@@ -76,7 +90,10 @@ class InvalidatingExecutor implements Backend {
   }
 
   listen(args: Args, binary: boolean, subscriber: Subscriber): SubscriptionHandle {
-    return this.executor.listen(args, binary, subscriber);
+    const endpoint: RemoteEndpoint = this.executor.pool.endpoint;
+    const commandTimeout = endpoint.heartbeatInterval;
+    if (commandTimeout === undefined) return this.executor.listen(args, binary, subscriber);
+    return listen({ ...endpoint, commandTimeout }, args, binary, subscriber, this.executor.auth);
   }
 
   durable(): Promise<void> {
@@ -128,7 +145,8 @@ function trackedSession(pool: Pool, database: number, cache: ReplyCache, trackin
         untrackable.add(pool);
         session.request([["CLIENT", "TRACKING", "OFF"]], false, false).catch(() => {});
       }
-      tracking.isOn = reply === "OK" && !untrackable.has(pool);
+      // A cluster of an earlier release replies OK, but sends no invalidations.
+      tracking.isOn = reply === "OK" && !untrackable.has(pool) && !isCluster(pool.endpoint);
       return true;
     },
     disconnected() {
@@ -146,6 +164,7 @@ function trackedSession(pool: Pool, database: number, cache: ReplyCache, trackin
 export class RemoteExecutor extends InvalidatingExecutor {
   override readonly traits: ClientTraits = {
     isServer: true,
+    isClusterProxy: () => isCluster(this.executor.pool.endpoint),
     isCached: (key) => this.#tracking.isOn && this.#wasHeard && this.cache.hasString(key),
   };
   readonly #tracking: Tracking;

@@ -2,25 +2,12 @@
 import type { Endpoint } from "../client/core/endpoint.js";
 import { Pool } from "../client/core/pool.js";
 import { cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
-import { serverEndpoint, serverSettings } from "../client/core/tcp.js";
+import { serverEndpoint } from "../client/core/tcp.js";
 import { AsyncClient } from "../client/portable.js";
-import { invalidUrl, parseRedisUrl, parseWebSocketUrl, type WebSocketUrl } from "../resp/url.js";
+import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../resp/url.js";
 import { RemoteExecutor } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
-import { webSocketConnection } from "./websocket.js";
-
-function webSocketEndpoint(url: WebSocketUrl, options: RemoteOptions, firstToken: string | undefined): Endpoint {
-  const { token, dial } = options;
-  if (dial) throw new TypeError("the dial option requires a redis:// or rediss:// URL");
-  let isFirst = true;
-  const nextToken = async () => {
-    if (typeof token !== "function") return token;
-    if (!isFirst) return token();
-    isFirst = false;
-    return firstToken;
-  };
-  return { ...serverSettings(url, options), open: (events) => webSocketConnection(url.href, nextToken(), events) };
-}
+import { webSocketEndpoint } from "./websocket.js";
 
 /** Returns the endpoint and the database number that a URL names. */
 async function locate(url: string, options: RemoteOptions, firstToken?: string): Promise<[Endpoint, number]> {

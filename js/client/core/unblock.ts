@@ -44,6 +44,9 @@ export async function blockUntilAborted(
     if (isSettled) return;
     if (!mayHaveWritten()) return cancel();
     const id = session.clientId;
+    // Another connection to an object cluster may reach another Worker, so it accepts the command on the blocked one.
+    if (id === 0 && session.isAwaitingReply)
+      return void (await session.request([["CLIENT", "UNBLOCK", 0]], false, false));
     // While the session reconnects, there is nothing to unblock yet.
     const reply = session.isAwaitingReply ? id && (await pool.unblock(id)) : 0;
     isUnblocked = reply === 1;

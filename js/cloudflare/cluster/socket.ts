@@ -24,7 +24,17 @@ const MAX_REQUEST_BYTES = 32 << 20;
 /** Creates the backend that runs a connection's commands, for RESP2 or RESP3. */
 export type Executors = (resp2: boolean) => Backend;
 
-/** The state of one WebSocket connection to the cluster. */
+const isClientCommand = (args: Args, subcommand: string, argument: string): boolean =>
+  args.length === 3 && word(args[0]) === "client" && word(args[1]) === subcommand && word(args[2]) === argument;
+
+/**
+ * The state of one WebSocket connection to the cluster. It has two extensions for `cachelet/remote`:
+ *
+ * - `CLIENT UNBLOCK 0` ends the blocking commands that precede it on the same connection.
+ * - After `CLIENT CAPA reconnect`, a failed shard or a gap in a subscription ends the connection with the push
+ *   `reconnect REASON`. An error reply would wrongly tell the client that its write has not run. An empty message is
+ *   then a heartbeat, which the push `alive` answers even while a command blocks.
+ */
 export class ClusterSession {
   readonly #write: (bytes: Uint8Array) => void;
   readonly #close: () => void;
@@ -35,6 +45,10 @@ export class ClusterSession {
   #queue: Args[] | undefined;
   #isAborted = false;
   readonly #subscriptions = new Map<string, SubscriptionHandle>();
+  #tracking: SubscriptionHandle | undefined;
+  /** Cancels the blocking commands that have been received so far. */
+  #unblock = new AbortController();
+  #canReconnect = false;
   /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
   #isOpen = true;
@@ -46,19 +60,44 @@ export class ClusterSession {
     this.#close = close;
   }
 
+  /** Parses at once, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
   receive(bytes: Uint8Array): void {
-    this.#done = this.#done
-      .then(() => this.#serve(bytes))
-      .catch((error: unknown) => {
-        this.#reply([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
-        this.end();
-        this.#close();
-      });
+    if (bytes.length === 0 && this.#canReconnect) return this.#push([encode("alive")]);
+    const requests: [Args, AbortSignal][] = [];
+    this.#enqueue(() => this.#serve(requests));
+    try {
+      for (const args of this.#requests.take(bytes)) {
+        requests.push([args, this.#unblock.signal]);
+        if (!isClientCommand(args, "unblock", "0")) continue;
+        this.#unblock.abort();
+        this.#unblock = new AbortController();
+      }
+    } catch (error) {
+      this.#enqueue(() => Promise.reject(error));
+    }
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    this.#done = this.#done.then(work).catch((error: unknown) => this.#fail(error as Error));
+  }
+
+  #fail(error: Error): void {
+    if (!this.#isOpen) return;
+    if (error instanceof ReplyError) this.#reply([error]);
+    else if (this.#canReconnect) this.#push([encode("reconnect"), encode(error.message)]);
+    else this.#reply([new ReplyError(`ERR ${error.message}`)]);
+    this.#disconnect();
+  }
+
+  #disconnect(): void {
+    this.end();
+    this.#close();
   }
 
   /** Releases the session's subscriptions and connections. */
   end(): void {
     this.#isOpen = false;
+    this.#tracking?.close();
     for (const subscription of this.#subscriptions.values()) subscription.close();
     this.#subscriptions.clear();
     void this.#executor.close();
@@ -68,14 +107,14 @@ export class ClusterSession {
     if (this.#isOpen) this.#write(concat(replies.flatMap((reply) => encodeReply(reply, this.#resp2))));
   }
 
-  async #serve(bytes: Uint8Array): Promise<void> {
+  async #serve(requests: readonly [Args, AbortSignal][]): Promise<void> {
     let together: Args[] = [];
     const send = async () => {
       const commands = together;
       together = [];
       if (commands.length > 0) this.#reply((await this.#executor.batch(commands, false, true))!);
     };
-    for (const args of this.#requests.take(bytes)) {
+    for (const [args, signal] of requests) {
       if (!this.#isOpen) return;
       const own = this.#localHandler(args);
       if (!own && !mayBlock(args)) {
@@ -84,11 +123,12 @@ export class ClusterSession {
       }
       await send();
       try {
-        const reply = own ? await own() : this.#toProtocol(await this.#executor.wait(args, true));
+        const reply = own ? await own() : this.#toProtocol(await this.#executor.wait(args, true, signal));
         if (reply !== undefined) this.#reply([reply]);
       } catch (error) {
-        if (!(error instanceof ReplyError)) throw error;
-        this.#reply([error]);
+        if (signal.aborted && error === signal.reason) this.#reply([null]);
+        else if (error instanceof ReplyError) this.#reply([error]);
+        else throw error;
       }
     }
     await send();
@@ -113,6 +153,13 @@ export class ClusterSession {
   /** Returns the handler for a command that the session handles itself, or undefined if the shards run it. */
   #localHandler(args: Args): (() => Promise<Reply | undefined> | Reply | undefined) | undefined {
     const name = word(args[0]);
+    // A client that has reconnected may already have reopened its transaction.
+    if (isClientCommand(args, "capa", "reconnect")) {
+      return () => {
+        this.#canReconnect = true;
+        return 1;
+      };
+    }
     if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
       return () => {
         if (takesOver(args)) {
@@ -123,6 +170,8 @@ export class ClusterSession {
         return "QUEUED";
       };
     }
+    if (isClientCommand(args, "unblock", "0")) return () => 0;
+    if (name === "client" && word(args[1]) === "tracking") return () => this.#track(args);
     switch (name) {
       case "hello":
         return () => this.#hello(args);
@@ -138,8 +187,7 @@ export class ClusterSession {
       case "quit":
         return () => {
           this.#reply(["OK"]);
-          this.end();
-          this.#close();
+          this.#disconnect();
           return undefined;
         };
       case "reset":
@@ -186,7 +234,32 @@ export class ClusterSession {
     }
   }
 
+  /** Supports only broadcast mode, because reads leave no session on the shards that could remember their keys. */
+  async #track(args: Args): Promise<Reply> {
+    const [mode, ...options] = args.slice(2).map(word);
+    if (mode !== "off" && (this.#resp2 || !options.includes("bcast")))
+      throw new ReplyError("ERR CLIENT TRACKING on a cluster requires RESP3 and BCAST");
+    if (mode !== "off" && this.#tracking) throw new ReplyError("ERR turn CLIENT TRACKING off before changing it");
+    this.#tracking?.close();
+    this.#tracking = undefined;
+    if (mode === "off") return "OK";
+    let confirmations = 0;
+    this.#tracking = this.#executor.listen(args, true, {
+      push: (items) => this.#push(items),
+      // Any key may have changed while a shard restarted or slots moved.
+      subscribed: () => void (confirmations++ > 0 && this.#push([encode("invalidate"), null])),
+      ended: () => this.#disconnect(),
+    });
+    await this.#tracking.confirmed.catch((error: unknown) => {
+      this.#tracking = undefined;
+      throw error;
+    });
+    return "OK";
+  }
+
   #reset(resp2: boolean): void {
+    this.#tracking?.close();
+    this.#tracking = undefined;
     for (const subscription of this.#subscriptions.values()) subscription.close();
     this.#subscriptions.clear();
     this.#queue = undefined;
@@ -236,11 +309,10 @@ export class ClusterSession {
         this.#subscriptions.get(key) ??
         this.#executor.listen([name, channel], true, {
           push: (items) => (early ? early.push(items) : this.#push(items)),
-          subscribed() {},
-          ended: () => {
-            this.end();
-            this.#close();
+          subscribed: () => {
+            if (!early && this.#canReconnect) this.#fail(new Error("the subscription may have missed messages"));
           },
+          ended: () => this.#disconnect(),
         });
       this.#subscriptions.set(key, subscription);
       const confirmation = [encode(name), channel as Uint8Array, this.#count(kind)];
