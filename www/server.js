@@ -1,4 +1,4 @@
-// The dashboard of the server that served this page: consoles, keys, charts, memory, the slow log and clients.
+// The dashboard of a server or deployment: consoles, keys, charts, memory, the slow log and clients.
 import { html, render } from "lit-html";
 import { answersText } from "../dist/resp/print.js";
 import { splitLine } from "../dist/resp/split.js";
@@ -8,8 +8,8 @@ import { failure, KeyBrowser } from "./server/browser.js";
 import { charts } from "./server/charts.js";
 import { clients, slow } from "./server/inspect.js";
 import { CommandError, Inspector } from "./server/inspector.js";
-import { Link } from "./server/link.js";
 import { Metrics } from "./server/metrics.js";
+import { chooseTarget, isRemote, openLink } from "./server/target.js";
 import { listenToTabs } from "./views/tabs.js";
 
 const $ = (id) => document.getElementById(id);
@@ -18,6 +18,10 @@ const decoder = new TextDecoder();
 const POLL_INTERVAL_MS = 2000;
 /** A pasted command waits this long for the previous reply, so that the log alternates between commands and replies. */
 const REPLY_WAIT_MS = 250;
+/** A deployment is billed for requests and subscriptions, so the page disconnects after this long without input. */
+const IDLE_TIMEOUT_MS = 300_000;
+
+const target = await chooseTarget();
 
 /** The part of the playground's `Play` that the console needs: its output and the state of each prompt. */
 const play = {
@@ -32,6 +36,7 @@ const play = {
 const links = new Map();
 /** For each console, a promise that resolves when its next command may be sent. */
 const turns = new Map();
+const openLinks = new Set();
 const metrics = new Metrics();
 const keys = new KeyBrowser(refresh);
 let credentials;
@@ -39,14 +44,20 @@ let credentials;
 let asking;
 let inspecting;
 let view = "keys";
+let lastInputAt = Date.now();
+let isPaused = false;
 
 /** Opens a connection and signs in. `onClose` is also called if that fails. */
 async function connect(onClose) {
-  const link = await Link.open().catch((error) => {
+  const link = await openLink(target).catch((error) => {
     onClose();
     throw error;
   });
-  link.onClose = onClose;
+  openLinks.add(link);
+  link.onClose = () => {
+    openLinks.delete(link);
+    onClose();
+  };
   await signIn(link);
   return link;
 }
@@ -67,7 +78,7 @@ function inspector() {
     inspecting = undefined;
     metrics.interrupt("Disconnected", Date.now());
     keys.reset();
-  }).then(Inspector.open);
+  }).then((link) => Inspector.open(link, target.isCluster));
   return inspecting;
 }
 
@@ -206,7 +217,7 @@ async function sample() {
     metrics.add(info, Date.now());
     samplingError = "";
     $("figures").textContent =
-      `${fields.get("redis_version") ?? ""}, ${fields.get("connected_clients")} clients, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
+      `${target.isCluster ? "First shard: " : ""}${fields.get("redis_version") ?? ""}, ${fields.get("connected_clients")} clients, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
   } catch (error) {
     samplingError = explain(error);
     if (error instanceof CommandError) metrics.interrupt("INFO failed", Date.now());
@@ -223,23 +234,46 @@ let focusAfterDrawing;
 async function refresh(focus) {
   focusAfterDrawing = focus ?? focusAfterDrawing;
   isOutdated = true;
-  if (isDrawing) return;
+  if (isDrawing || isPaused) return;
   isDrawing = true;
   while (isOutdated) {
     isOutdated = false;
     const shown = view;
     const drawn = await Promise.resolve(views[shown]()).catch((error) => failure(explain(error)));
-    if (shown === view) render(drawn, $("view"));
+    const note =
+      target.isCluster && shown !== "keys" ? html`<p class="empty">This view covers the first shard only.</p>` : "";
+    if (shown === view) render([note, drawn], $("view"));
   }
   isDrawing = false;
   if (focusAfterDrawing) ($("view").querySelector(focusAfterDrawing) ?? $("view")).focus();
   focusAfterDrawing = undefined;
 }
 
+function pauseIfIdle() {
+  if (isPaused || Date.now() - lastInputAt < IDLE_TIMEOUT_MS) return;
+  isPaused = true;
+  for (const link of openLinks) link.close();
+  $("figures").textContent = "Paused";
+  screen.idle = "Disconnected while idle, to avoid charges. Click or press a key to continue.";
+}
+
+function noteInput() {
+  lastInputAt = Date.now();
+  isPaused = false;
+}
+
+if (isRemote) {
+  for (const type of ["pointerdown", "click", "keydown", "wheel"])
+    addEventListener(type, noteInput, { capture: true, passive: true });
+  setInterval(pauseIfIdle, POLL_INTERVAL_MS);
+}
+
 async function poll() {
-  if (document.visibilityState === "visible") {
+  if (document.visibilityState === "visible" && !isPaused) {
+    // Listing keys reads a deployment's billed rows, so only the user or a new connection causes it.
+    const keepsView = isRemote && view === "keys" && inspecting;
     await sample();
-    if (!isDrawing) void refresh();
+    if (!isDrawing && !keepsView) void refresh();
   }
   setTimeout(poll, POLL_INTERVAL_MS);
 }

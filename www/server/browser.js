@@ -119,7 +119,7 @@ export class KeyBrowser {
         </span>
       </div>
       ${isLive(search) ? nothing : html`<p class="empty">${search.isComplete ? "Scanned" : `Partly scanned, with ${number(search.matches.length)} found,`} at ${new Date(search.startedAt).toLocaleTimeString()}. Find starts a new scan.</p>`}
-      ${inspector.isNoTouch ? nothing : html`<p class="empty">Previews are off because this user may not run CLIENT NO-TOUCH. Opening a key counts as a use for eviction.</p>`}
+      ${inspector.isNoTouch ? nothing : html`<p class="empty">Previews are off because ${inspector.isCluster ? "a cluster does not support" : "this user may not run"} CLIENT NO-TOUCH. Opening a key counts as a use for eviction.</p>`}
       ${rows}`;
   }
 

@@ -30,6 +30,8 @@ export class Inspector {
   database = 0;
   /** Whether reads leave the LRU and LFU data of keys unchanged. */
   isNoTouch = false;
+  /** Whether this is a cluster of Durable Objects, where CLIENT NO-TOUCH would reach only one shard. */
+  isCluster = false;
   #link;
   /** @type {Counters} */
   #own = { commands: 0, hits: 0, misses: 0 };
@@ -40,8 +42,10 @@ export class Inspector {
   }
 
   /** @param {{ call(words: Words): Promise<Reply> }} link */
-  static async open(link) {
+  static async open(link, isCluster = false) {
     const inspector = new Inspector(link);
+    inspector.isCluster = isCluster;
+    if (isCluster) return inspector;
     inspector.isNoTouch = !((await inspector.call("CLIENT", "NO-TOUCH", "ON").catch(asValue)) instanceof CommandError);
     return inspector;
   }

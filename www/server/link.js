@@ -1,12 +1,13 @@
-// A connection to the server that served this page. It uses RESP over WebSocket, and returns a promise for each reply.
+// A connection to a server or deployment. It uses RESP over WebSocket, and returns a promise for each reply.
 import { nodeReader } from "../../dist/resp/nodes.js";
 import { ReplyQueue } from "../../dist/resp/reply-queue.js";
-import { encodeCommand } from "../../dist/resp/codec.js";
+import { encodeCommands } from "../../dist/resp/codec.js";
 
 const encoder = new TextEncoder();
 
 export class Link {
   #queue = new ReplyQueue();
+  #unsent = [];
   #reader = nodeReader((node) => {
     if (node.type === "push" || !this.#queue.accept(node)) this.onMessage(node);
   });
@@ -26,8 +27,8 @@ export class Link {
     });
   }
 
-  static open() {
-    const socket = new WebSocket(location.origin.replace(/^http/, "ws"), "resp");
+  static open(url, protocol) {
+    const socket = new WebSocket(url, protocol);
     return new Promise((resolve, reject) => {
       socket.addEventListener("open", () => resolve(new Link(socket)));
       socket.addEventListener("error", () =>
@@ -41,7 +42,9 @@ export class Link {
     return new Promise((resolve, reject) => {
       if (this.socket.readyState !== WebSocket.OPEN) return reject(new Error("the connection was closed"));
       this.#queue.expect(1, { resolve: ([node]) => resolve(node), reject });
-      this.socket.send(encodeCommand(words));
+      // A Durable Object is billed by the message, so the commands of one tick share one.
+      if (this.#unsent.push(words) === 1)
+        queueMicrotask(() => this.socket.send(encodeCommands(this.#unsent.splice(0))));
     });
   }
 
