@@ -41,6 +41,7 @@ const TIERS = {
     "cargo/wasm-chromium.test.mjs",
     "cargo/wasm-node.test.mjs",
     "cloudflare/object-rdb.test.mjs",
+    "contract/websocket.test.mjs",
     "deno/denokv.test.mjs",
     "deno/shared-costs-large.test.mjs",
     "js/run-console.mjs",
@@ -51,11 +52,14 @@ const TIERS = {
     "packaging/examples.test.mjs",
     "packaging/manifest.test.mjs",
     "packaging/peer-dependencies.test.mjs",
+    "playground/deployment.test.mjs",
     "playground/keyboard.test.mjs",
     "playground/lessons-redis.test.mjs",
     "playground/page.test.mjs",
     "playground/views.test.mjs",
     "projects/",
+    "remote/websocket-idle.test.mjs",
+    "remote/websocket-runtimes.test.mjs",
     "soak/",
   ],
 };
@@ -76,6 +80,7 @@ const LANES = {
   // Their short timeouts suffer from load, so only one other file runs beside each.
   "contract/browser.test.mjs": 1.5,
   "contract/node.test.mjs": 1.5,
+  "contract/websocket.test.mjs": 1.5,
   "contract/workerd.test.mjs": 1.5,
 };
 

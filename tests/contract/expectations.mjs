@@ -47,6 +47,17 @@ const DENO_KV = {
   failover: "there is no leader",
 };
 
+const WEBSOCKET = {
+  api: '`connect("wss://…")`',
+  runtime: "node",
+  lacks: {},
+  none: WORKS,
+  disconnect: LOST_REPLY,
+  silence: TIMEOUT,
+  restart: LOST_REPLY,
+  failover: "Cloudflare moves an object by restarting it",
+};
+
 /**
  * For each event, a client has either the errors that each feature may report, or the reason why the event does not
  * apply. A feature without errors works. `lacks` gives the reason why a feature does not apply.
@@ -99,6 +110,20 @@ export const CLIENTS = {
     restart: LOST_REPLY,
     failover: NEW_MASTER,
     reshard: "the client connects to one server",
+  },
+  "websocket-server": {
+    ...WEBSOCKET,
+    title: "Server over WebSocket",
+    restart: "see Remote server",
+    failover: "see Remote server",
+    reshard: "the client connects to one server",
+  },
+  "websocket-object": { ...WEBSOCKET, title: "Durable Object over WebSocket", reshard: NO_SHARDS },
+  "websocket-cluster": {
+    ...WEBSOCKET,
+    title: "Durable Object cluster over WebSocket",
+    lacks: { caching: "a cluster does not track the keys that a connection has read" },
+    reshard: WORKS,
   },
   replica: {
     title: "In-process replica",

@@ -17,8 +17,9 @@ export const isSelected = (description) => words.every((word) => description.inc
  * @param {object} [options]
  * @param {boolean} [options.isDeterministic] Whether a cell with documented errors must report one. This proves that
  *   the injections interrupt something.
+ * @param {string[]} [options.events] The events to run. Default: all.
  */
-export async function testMatrix(batches, runBatch, { isDeterministic = true } = {}) {
+export async function testMatrix(batches, runBatch, { isDeterministic = true, events = EVENTS } = {}) {
   const { client } = batches[0];
   const results = [];
   // One batch at a time: a busy workerd delays its timers, which would stretch the timeouts of a silence batch.
@@ -27,12 +28,12 @@ export async function testMatrix(batches, runBatch, { isDeterministic = true } =
     const scenarios = batch.scenarios.filter(({ feature, name }) =>
       isSelected(`${client} ${feature} ${event} ${injection} ${name}`),
     );
-    if (scenarios.length === 0) continue;
+    if (scenarios.length === 0 || !events.includes(event)) continue;
     const outcomes = await runBatch({ ...batch, scenarios });
     results.push(...scenarios.map((scenario, index) => ({ event, injection, ...scenario, ...outcomes[index] })));
   }
 
-  for (const event of EVENTS) {
+  for (const event of events) {
     for (const feature of Object.keys(FEATURES)) {
       const { errors } = expectation(client, feature, event);
       const runs = results.filter((run) => run.event === event && run.feature === feature);

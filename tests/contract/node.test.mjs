@@ -8,6 +8,7 @@ import inProcess from "./clients/in-process.mjs";
 import remote from "./clients/remote.mjs";
 import replica from "./clients/replica.mjs";
 import threads from "./clients/threads.mjs";
+import { server } from "./clients/websocket.mjs";
 import { isSelected, testMatrix } from "./matrix.mjs";
 import { startRedis, stopServers, timeoutsFor } from "./redis.mjs";
 import { plan, runBatch } from "./scenario.mjs";
@@ -16,6 +17,8 @@ const run = (fixture) => testMatrix(plan(fixture), (batch) => runBatch(fixture, 
 
 await run(inProcess);
 await run(threads).finally(threads.stop);
+// websocket.test.mjs has the other events and servers.
+await testMatrix(plan(server), (batch) => runBatch(server, batch), { events: ["none"] });
 // These spend most of their time waiting for timeouts and reconnections.
 await Promise.all([run(remote), run(replica)]);
 

@@ -2,6 +2,27 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 
+/** Returns a function that extracts the payloads from the bytes that a WebSocket client sends. */
+function unmasker() {
+  let held;
+  return (bytes) => {
+    // The first bytes are the upgrade request.
+    held = held ? Buffer.concat([held, bytes]) : Buffer.alloc(0);
+    const payloads = [];
+    while (held.length >= 6) {
+      const short = held[1] & 0x7f;
+      const start = short === 127 ? 14 : short === 126 ? 8 : 6;
+      if (held.length < start) break;
+      const end = start + (short === 127 ? held.readUInt32BE(6) : short === 126 ? held.readUInt16BE(2) : short);
+      if (held.length < end) break;
+      const mask = held.subarray(start - 4, start);
+      payloads.push(held.subarray(start, end).map((byte, at) => byte ^ mask[at & 3]));
+      held = held.subarray(end);
+    }
+    return Buffer.concat(payloads);
+  };
+}
+
 export class Proxy {
   port;
   /** The port that new connections lead to. */
@@ -45,7 +66,8 @@ export class Proxy {
 
   #forwardRequest(link, bytes) {
     const trap = this.#trap;
-    const text = bytes.toString("latin1").toUpperCase();
+    link.decode ??= bytes.toString("latin1", 0, 5) === "GET /" ? unmasker() : (plain) => plain;
+    const text = link.decode(bytes).toString("latin1").toUpperCase();
     this.#requests += text;
     if (link.hasReplied) this.roundTrips++;
     link.hasReplied = false;

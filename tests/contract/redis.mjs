@@ -141,7 +141,7 @@ export async function startRedis(event, defer) {
 }
 
 /** Causes the event, and then sends the request. */
-const between = (cause, flags) => ({
+export const between = (cause, flags) => ({
   ...flags,
   async run(deployment, request) {
     await cause(deployment);
@@ -152,7 +152,7 @@ const between = (cause, flags) => ({
 });
 
 /** Causes the event once the proxy has lost part of the exchange. A request that needs no server simply finishes. */
-const inFlight = (lose, cause) => ({
+export const inFlight = (lose, cause) => ({
   inFlight: true,
   async run(deployment, request, command) {
     const intercepted = deployment.proxy.intercept(command, lose);
