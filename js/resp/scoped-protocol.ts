@@ -3,7 +3,7 @@
 //   Request                     Reply
 //   TOKEN token                 none. A `ready` or `token` push follows
 //   ACK nonce                   none
-//   FOLLOW key                  OK. Each change of the key causes a `changed` push
+//   FOLLOW key                  the ttl: milliseconds until the key or a field expires, or -1. Other changes are pushed
 //   FOLLOW key command args…    the reply to `command key args…`, as RESP inside a bulk string. Pushes may repeat this read
 //   UNFOLLOW key                OK
 //   SUBSCRIBE channel           OK. Also UNSUBSCRIBE
@@ -11,7 +11,7 @@
 //   Push                        Meaning
 //   ready owner heartbeats      the token was accepted. `heartbeats` is 1 if they cost the server nothing
 //   token reason                the token is `expired`, `revoked` or `invalid`. Replies and pushes wait for another
-//   changed key (id reply)…     all earlier replies for the key are outdated. An `id` is `[command, args…]` in JSON
+//   changed key ttl (id reply)… all earlier replies for the key are outdated. An `id` is `[command, args…]` in JSON
 //   message channel payload
 //   ack nonce                   answer with ACK, which proves that everything before it was read
 //   error message               the reason why the connection closes

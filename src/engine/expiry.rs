@@ -88,7 +88,8 @@ impl ActiveExpiry {
     ) -> Option<&Deferral> {
         let changes = &keyspace.changes;
         let notifies = changes.record_events & (Class::EXPIRED | Class::HASH | Class::GENERIC) != 0;
-        let has_local_listeners = changes.record_touched || notifies || effects.has_host();
+        let has_local_listeners =
+            changes.record_touched && !changes.allows_late_expiry || notifies || effects.has_host();
         let replicates = replication.writes() || replication.is_replica();
         self.deferral.as_ref().filter(|_| self.may_defer() && !has_local_listeners && !replicates)
     }

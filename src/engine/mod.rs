@@ -282,6 +282,8 @@ impl Engine {
     fn refresh_listeners(&mut self) {
         self.keyspace.changes.record_whole = !self.watches.is_empty() || !self.waits.is_empty();
         self.keyspace.changes.record_touched = self.keyspace.changes.record_whole || self.tracking.is_active();
+        self.keyspace.changes.allows_late_expiry =
+            !self.keyspace.changes.record_whole && self.tracking.is_only_for_host();
         self.keyspace.changes.record_effects = self.effects.has_readers(&self.persist, &self.replication);
         self.keyspace.changes.record_events = match self.shared.is_passive() {
             // The log carries the notifications, for the subscribers of every engine.

@@ -106,6 +106,8 @@ struct Prefix {
 pub(crate) struct TrackingTable {
     /// The number of sessions that have tracking enabled.
     sessions: usize,
+    /// How many of them have [`Tracks::is_for_host`].
+    host_sessions: usize,
     /// `tracking-table-max-keys`; 0 for no limit.
     limit: usize,
     keys: Dict<TrackedKey>,
@@ -129,6 +131,7 @@ impl TrackingTable {
     pub(crate) fn new(seed: u64) -> Self {
         TrackingTable {
             sessions: 0,
+            host_sessions: 0,
             limit: 1_000_000,
             keys: Dict::new(seed),
             holders: 0,
@@ -163,6 +166,11 @@ impl TrackingTable {
     /// The number of sessions that have tracking enabled.
     pub(super) fn sessions(&self) -> usize {
         self.sessions
+    }
+
+    /// Whether keys are tracked only for clients with scoped tokens, which read a key again when it is due to expire.
+    pub(super) fn is_only_for_host(&self) -> bool {
+        self.sessions == self.host_sessions
     }
 
     /// Sets `tracking-table-max-keys`.
@@ -203,6 +211,7 @@ impl TrackingTable {
             }
         }
         self.sessions -= 1;
+        self.host_sessions -= usize::from(tracks.is_for_host);
         if self.sessions == 0 {
             self.clear_keys();
             self.has_overflowed = false;
@@ -520,6 +529,10 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
     if let Some(held) = engine.sessions.caller(call.session).tracks.as_deref_mut() {
         given.prefixes = std::mem::take(&mut held.prefixes);
         given.caching = held.caching;
+        given.is_for_host = held.is_for_host;
+    } else {
+        given.is_for_host = engine.sessions.caller(call.session).is_hidden;
+        engine.tracking.host_sessions += usize::from(given.is_for_host);
     }
     if given.bcast {
         let all: [&[u8]; 1] = [b""];

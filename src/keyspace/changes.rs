@@ -165,6 +165,8 @@ pub struct Changes {
     pub touches_all: bool,
     /// Whether touched keys are recorded, because a client watches, blocks on or tracks keys.
     pub record_touched: bool,
+    /// Whether those clients all time expirations themselves, so that none needs an expired key to be removed promptly.
+    pub allows_late_expiry: bool,
     /// Whether a change to a whole database must list all its keys, because a client watches or blocks on keys.
     pub record_whole: bool,
     /// About the memory that the pending records of evictions take. It does not count towards `maxmemory`: the records

@@ -481,6 +481,13 @@ impl Keyspace {
         may_remove && self.find(db, key).is_some_and(|entry| entry.value().soonest() <= self.now)
     }
 
+    /// Milliseconds until a loaded key, or the first of its fields, expires.
+    pub fn time_to_expiry(&self, db: usize, key: &[u8]) -> Option<i64> {
+        let entry = self.find(db, key)?;
+        let deadlines = [entry.deadline(), entry.value().soonest()];
+        deadlines.into_iter().filter(|at| (self.now..entry::NEVER).contains(at)).min().map(|at| at - self.now)
+    }
+
     /// Whether expired keys and fields are hidden instead of deleted.
     pub fn retains_expired(&self) -> bool {
         self.hides_expired || self.defers_expiry

@@ -61,6 +61,11 @@ impl Door {
         crate::engine::scope_includes(scope, name, is_channel)
     }
 
+    /// Milliseconds until a loaded key of database 0, or the first of its fields, expires. -1 if none does.
+    pub fn time_to_expiry(&self, key: &[u8]) -> i32 {
+        self.inner.engine.keyspace.time_to_expiry(0, key).map_or(-1, |millis| millis.try_into().unwrap_or(i32::MAX))
+    }
+
     /// Makes a replica synchronize periodically at this interval, instead of staying connected.
     pub fn follow_in_turns(&mut self, millis: f64) {
         self.inner.engine.replication.follow_in_turns(millis as i64);

@@ -65,10 +65,21 @@ for (const [name, start] of Object.entries(HOSTS)) {
       await host.call("PUBLISH", key("news"), "é");
       assert.deepEqual((await messages.next()).value.message, Uint8Array.of(0xc3, 0xa9));
       await shows(stores[1], 1);
-      await host.call("PEXPIRE", key("h"), 2_000);
-      await host.hibernate?.();
-      await shows(stores[0], {});
       assert.deepEqual([proxy.connections, proxy.roundTrips], [1, roundTrips]);
+    });
+
+    test("keys and fields expire on time", async (t) => {
+      const { key, follow } = await openPage(t, host);
+      await host.call("HSET", key("h"), "a", "1", "b", "2", "c", "3");
+      await host.call("SET", key("s"), "1", "PX", 1_500);
+      await host.hibernate?.();
+      const [hash, string] = [follow("h", (db, at) => db.hkeys(at)), follow("s")];
+      await shows(hash, ["a", "b", "c"]);
+      await host.call("HPEXPIRE", key("h"), 500, "FIELDS", 1, "a");
+      await host.call("HPEXPIRE", key("h"), 1_500, "FIELDS", 1, "b");
+      await host.hibernate?.();
+      await shows(hash, ["c"]);
+      await shows(string, null);
     });
 
     test("a large value is read again, and an oversized one is an error", async (t) => {
@@ -219,10 +230,17 @@ for (const [name, start] of Object.entries(HOSTS)) {
     });
 
     if (name === "an object") {
-      test("a heartbeat does not wake the object", async (t) => {
+      test("neither a heartbeat nor another key's expiry wakes the object", async (t) => {
+        // Earlier tests may have left work for the alarm.
+        const host = await start();
+        t.after(host.close);
         const raw = await signedIn(t, host, tokenFor("idle"));
+        raw.send(["FOLLOW", "{idle}:a"]);
+        await raw.sees(":-1");
+        await host.call("SET", "other", "1", "PX", 2_000);
         await host.hibernate();
         const wakes = await host.step("wakes");
+        await sleep(2_500);
         raw.write("cachelet.heartbeat\r\n");
         await raw.sees("+heartbeat");
         assert.equal(await host.step("wakes"), wakes);

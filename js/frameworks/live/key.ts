@@ -39,8 +39,9 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
 
   /** Whether a component should stay mounted despite an error. For a page, being offline or signed out is normal. */
   tolerates(error: unknown): boolean {
-    if (this.#source) return isTransient(error) || (error as Error).name === "SignedOutError";
-    return this.hasValue && isTransient(error);
+    if (!this.#source) return this.hasValue && isTransient(error);
+    const { name, code } = error as { name?: string; code?: string };
+    return isTransient(error) || name === "SignedOutError" || code === "WRONGPASS";
   }
 
   protected override prepare(): void {

@@ -18,6 +18,9 @@ export interface Listener {
   interrupted(): void;
 }
 
+/** The time after which a client asks again, if the engine is too busy to report an expiry. */
+const UNKNOWN_EXPIRY_MS = 1_000;
+
 type Index = Map<string, Set<Listener>>;
 
 /** Returns whether the name is new. */
@@ -75,16 +78,27 @@ export class ScopedEngine {
     return this.run(scope, [command!, key, ...args]);
   }
 
+  /**
+   * Milliseconds until the key or one of its fields expires, or -1. Clients read it again then, so that a Durable Object
+   * need not wake and write a row for every key that expires.
+   */
+  timeToExpiry(scope: Uint8Array, key: string): number {
+    // This loads the key.
+    if (isError(this.read(scope, key, ["EXISTS"]))) return UNKNOWN_EXPIRY_MS;
+    return this.#instance.door.rarely((engine) => engine.time_to_expiry(encode(key)));
+  }
+
   /** Repeats the reads of a key. Those that fail or have become too large are left out. */
   update(scope: Uint8Array, key: string, reads: readonly string[]): Update {
     const name = `${reads}\n${key}`;
     const known = this.#updates.get(name);
     if (known) return known;
     const changes = this.#changes;
+    const ttl = this.timeToExpiry(scope, key);
     const replies = reads
       .map((id) => [id, this.read(scope, key, JSON.parse(id))] as const)
       .filter(([, reply]) => isPushable(reply));
-    const items = ["changed", encode(key), ...replies.flatMap(([id, reply]) => [encode(id), reply])];
+    const items = ["changed", encode(key), ttl, ...replies.flatMap(([id, reply]) => [encode(id), reply])];
     const update = { push: concat(encodePush(items)), reads: replies.map(([id]) => id) };
     if (this.#updates.size === 0) soon(() => this.#updates.clear());
     // A read can expire or evict the key.

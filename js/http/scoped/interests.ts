@@ -85,7 +85,7 @@ export class Interests {
       if (refusal) return refusal;
       this.#addKey(key, []);
     }
-    if (read.length === 0) return OK;
+    if (read.length === 0) return encode(`:${this.#engine.timeToExpiry(this.#scope, key)}\r\n`);
     // Clients with other scopes share the result, so it must depend on this key alone.
     if (!readsOneKey(read)) return error("ERR FOLLOW needs a command that reads one key");
     const reply = this.#engine.read(this.#scope, key, read);

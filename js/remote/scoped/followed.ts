@@ -5,6 +5,7 @@
 import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/reply-store.js";
+import { after } from "../../client/core/watchdog.js";
 import { textOf } from "../../client/subscription.js";
 import { soon, timer } from "../../engine/timers.js";
 import { ReplyError } from "../../errors/index.js";
@@ -13,6 +14,9 @@ import type { OfflineStore, Replies } from "./offline.js";
 
 const MAX_REPLIES_PER_KEY = 8;
 const RETRY_MS = 1_000;
+
+/** This lets a server that removes keys promptly push the change first. */
+const EXPIRY_DELAY_MS = 100;
 
 interface Entry {
   readonly listeners: Set<() => void>;
@@ -25,6 +29,9 @@ interface Entry {
   /** The stores that are reading the key. */
   readers: number;
   staleReads: number;
+  /** Counts pushes, which may be newer than a reply that is being delivered. */
+  pushes: number;
+  cancelExpiry?: (() => void) | undefined;
 }
 
 export interface FollowedHost {
@@ -63,6 +70,7 @@ export class FollowedKeys implements KeySource {
       last: new Map(),
       readers: 0,
       staleReads: 0,
+      pushes: 0,
     };
     entry.listeners.add(listener);
     this.#entries.set(key, entry);
@@ -75,6 +83,7 @@ export class FollowedKeys implements KeySource {
       soon(() => {
         if (entry.listeners.size > 0 || this.#entries.get(key) !== entry) return;
         this.#entries.delete(key);
+        entry.cancelExpiry?.();
         this.#host.post(["UNFOLLOW", key]);
       });
     };
@@ -142,16 +151,30 @@ export class FollowedKeys implements KeySource {
   #register(key: string, entry: Entry): void {
     const isWanted = this.#host.isConnected && this.#entries.get(key) === entry;
     const registration = (entry.registration = isWanted ? this.#host.send(["FOLLOW", key]) : undefined);
-    registration?.catch((error: unknown) => {
-      if (entry.registration === registration) entry.registration = undefined;
-      retryIfBusy(error, () => entry.registration ?? this.#refresh(key, entry));
-    });
+    const { pushes } = entry;
+    entry.cancelExpiry?.();
+    registration?.then(
+      (ttl) => entry.pushes === pushes && this.#refreshAfter(ttl as number, key, entry),
+      (error: unknown) => {
+        if (entry.registration === registration) entry.registration = undefined;
+        retryIfBusy(error, () => entry.registration ?? this.#refresh(key, entry));
+      },
+    );
+  }
+
+  /** The server may remove an expired key late, and report it only then. */
+  #refreshAfter(ttl: number, key: string, entry: Entry): void {
+    entry.cancelExpiry?.();
+    if (ttl >= 0 && this.#host.isConnected && this.#entries.get(key) === entry)
+      entry.cancelExpiry = after(ttl + EXPIRY_DELAY_MS, () => this.#refresh(key, entry));
   }
 
   /** Handles a `changed` push. */
-  changed(key: string, replies: readonly Reply[]): void {
+  changed(key: string, [ttl, ...replies]: readonly Reply[]): void {
     const entry = this.#entries.get(key);
     if (!entry) return;
+    entry.pushes++;
+    this.#refreshAfter(ttl as number, key, entry);
     entry.current.clear();
     for (let at = 0; at < replies.length; at += 2) {
       const [id, bytes] = [textOf(replies[at]), replies[at + 1] as Uint8Array];
@@ -171,6 +194,7 @@ export class FollowedKeys implements KeySource {
 
   #refresh(key: string, entry: Entry): void {
     this.#register(key, entry);
-    this.changed(key, []);
+    entry.current.clear();
+    for (const listener of entry.listeners) listener();
   }
 }

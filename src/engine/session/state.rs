@@ -130,6 +130,8 @@ pub(crate) struct Tracks {
     pub(crate) optin: bool,
     pub(crate) optout: bool,
     pub(crate) noloop: bool,
+    /// The session is hidden, and tracks keys for the host's clients with scoped tokens.
+    pub(crate) is_for_host: bool,
     /// CLIENT CACHING was sent for the next command.
     pub(crate) caching: bool,
     pub(crate) prefixes: OrderedSet<Box<[u8]>>,
