@@ -31,11 +31,16 @@ export class OfflineStore {
   /** The owner of the values that this client has seen. */
   #owner: string | undefined;
   readonly #unsaved = new Map<string, Replies>();
+  readonly #pendingReads = new Set<(reply: undefined) => void>();
+  #hasFailedToOpen = false;
 
   /** `onDeleted` is called when another tab signs out. */
   constructor(url: string, onDeleted: () => void) {
     this.#name = `cachelet-offline ${url}`;
-    this.#database = this.#open(onDeleted).catch(warn);
+    this.#database = this.#open(onDeleted).catch((error: unknown) => {
+      this.#hasFailedToOpen = true;
+      return warn(error);
+    });
   }
 
   async #open(onDeleted: () => void): Promise<IDBDatabase> {
@@ -69,9 +74,19 @@ export class OfflineStore {
   }
 
   get(key: string, id: string): Promise<Uint8Array | undefined> {
-    return this.#transact("readonly", async (store, isOwn) =>
+    const reading = this.#transact("readonly", async (store, isOwn) =>
       isOwn ? (await resultOf<{ replies: Replies } | undefined>(store.get(key)))?.replies.get(id) : undefined,
     );
+    return new Promise((resolve) => {
+      this.#pendingReads.add(resolve);
+      void reading.then(resolve).then(() => this.#pendingReads.delete(resolve));
+    });
+  }
+
+  /** IndexedDB can stall indefinitely, which must delay neither the server's values nor a sign-out. */
+  #abandonReads(): void {
+    for (const resolve of this.#pendingReads) resolve(undefined);
+    this.#pendingReads.clear();
   }
 
   /** Changes that arrive while a transaction is starting are saved with it. */
@@ -89,6 +104,7 @@ export class OfflineStore {
 
   /** Erases the values of any other user. Returns whether this client may have shown them. */
   claim(owner: string): boolean {
+    this.#abandonReads();
     const hasChanged = (this.#owner ?? owner) !== owner;
     if (hasChanged) this.#unsaved.clear();
     this.#owner = owner;
@@ -102,12 +118,14 @@ export class OfflineStore {
 
   /** Erases this user's values. Nothing is saved again before the next {@link claim}. */
   erase(): void {
+    this.#abandonReads();
     this.#unsaved.clear();
     void this.#transact("readwrite", (store, isOwn) => void (isOwn && store.clear()));
   }
 
   /** Transactions that have been requested still run. */
   close(): void {
+    this.#abandonReads();
     void this.#database?.then((database) => database?.close());
     this.#database = undefined;
   }
@@ -115,6 +133,11 @@ export class OfflineStore {
   /** Deletes the database, which signs out the clients of other tabs. */
   async destroy(): Promise<void> {
     this.close();
-    if (typeof indexedDB !== "undefined") await resultOf(indexedDB.deleteDatabase(this.#name));
+    try {
+      await resultOf(indexedDB.deleteDatabase(this.#name));
+    } catch (error) {
+      // Where IndexedDB is missing or denied, nothing has been saved.
+      if (!this.#hasFailedToOpen) throw error;
+    }
   }
 }
