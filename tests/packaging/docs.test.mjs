@@ -36,6 +36,7 @@ const repositoryPages = [
   "CONTRIBUTING.md",
   "examples/README.md",
   "examples/deno/README.md",
+  "examples/live/README.md",
   "tests/README.md",
   "www/lessons/README.md",
 ];

@@ -21,6 +21,7 @@ import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { root } from "../../scripts/shell.mjs";
+import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
 import { served, shell, useRecentNode } from "../projects/projects.test.mjs";
 import { until } from "../support/wait.mjs";
@@ -132,6 +133,23 @@ for (const mode of ["dev", "preview"]) {
           const { headers } = await send();
           assert.deepEqual([headers.get("location"), headers.get("x-clicks")], ["https://example.com/", clicks]);
         }
+      });
+    }));
+}
+
+// tests/scoped/browser.test.mjs tests this example's behavior in detail.
+for (const mode of ["dev", "preview"]) {
+  test(`a page follows its keys in a Durable Object, in vite ${mode}`, (t) =>
+    example("live", async (folder) => {
+      await shell(folder, mode === "preview" ? "npm run build" : "npm run types");
+      const browser = await launch();
+      t.after(() => browser.close());
+      await served(folder, `vite ${mode} --host 127.0.0.1 --port $CACHELET_PORT --strictPort`, async (port) => {
+        const page = await browser.newPage();
+        await page.goto(`http://127.0.0.1:${port}/`);
+        await page.getByLabel("Name").fill("Ada");
+        for (const name of ["Sign in", "Add Assam", "Order"]) await page.getByRole("button", { name }).click();
+        await page.getByText("Ada 1").waitFor();
       });
     }));
 }
