@@ -33,6 +33,7 @@ const sections = {
   replication: () => import("./replication.mjs"),
   sentinel: () => import("./sentinel.mjs"),
   cloudflare: () => import("./cloudflare.mjs"),
+  live: () => import("./live.mjs"),
   maxstorage: () => import("./maxstorage.mjs"),
   deno: () => import("./deno.mjs"),
   browser: () => import("./browser.mjs"),

@@ -28,16 +28,20 @@ function cpuMs(pid) {
   return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e6;
 }
 
-/** Starts workerd with empty storage, passes it to `work`, and stops it. */
-export async function withWorkerd(work) {
+/**
+ * Starts workerd with empty storage, passes it to `work`, and stops it. `directory` contains the worker.mjs to run, and
+ * the other options are Miniflare's.
+ */
+export async function withWorkerd(work, { directory = import.meta.dirname, ...options } = {}) {
   const bundle = await bundleWorker(`export * from "./worker.mjs"; export { default } from "./worker.mjs";`, {
-    directory: import.meta.dirname,
+    directory,
     wasm: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
   });
   const miniflare = startWorker(bundle, {
     durableObjects: { CACHE: "Cache", PLAIN: "Plain" },
     // Bypasses Miniflare's own entry Worker, which would add to every measurement.
     unsafeDirectSockets: [{ host: "127.0.0.1" }],
+    ...options,
   });
   try {
     const url = await miniflare.unsafeGetDirectURL();
@@ -57,7 +61,7 @@ export async function withWorkerd(work) {
       await call(action, argument);
       return cpuMs(pid) - start;
     };
-    return await work({ call, time });
+    return await work({ call, time, url, cpuMs: () => cpuMs(pid) });
   } finally {
     await miniflare.dispose();
   }
