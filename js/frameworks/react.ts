@@ -11,6 +11,12 @@ import type { Sessions, SessionState } from "./session/types.js";
 
 export type { KeyOptions, WrapOptions };
 
+/** Options of `useKey()` and `useKeyState()`. */
+export interface UseKeyOptions<D, T> extends KeyOptions<D, T> {
+  /** The props and state that `read` uses. The key is read again when one changes. */
+  deps?: readonly unknown[];
+}
+
 /** The result of `useWrap()`. */
 export interface WrapResult<T> extends LiveState<T> {
   /** Deletes the entry and loads it again. It never rejects: a failure becomes `error`. */
@@ -43,7 +49,7 @@ function useStore<S>(store: { subscribe(listener: () => void): () => void; get()
 export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
   db: D | null | undefined,
   key: string,
-  options: KeyOptions<D, T> = {},
+  options: UseKeyOptions<D, T> = {},
 ): Awaited<T> | undefined {
   const store = useKeyStore("useKey", db, key, options);
   const state = useStore(store);
@@ -61,7 +67,7 @@ export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
 export function useKeyState<D extends Cachelet | AsyncClient, T = string | null>(
   db: D | null | undefined,
   key: string,
-  options: KeyOptions<D, T> = {},
+  options: UseKeyOptions<D, T> = {},
 ): LiveState<Awaited<T>> {
   return (
     useStore(useKeyStore("useKeyState", db, key, options)) ?? { data: options.initial, error: undefined, loading: true }
@@ -72,10 +78,13 @@ function useKeyStore<D extends Cachelet | AsyncClient, T>(
   caller: string,
   db: D | null | undefined,
   key: string,
-  options: KeyOptions<D, T>,
+  options: UseKeyOptions<D, T>,
 ): KeyStore<D, T> | undefined {
-  checkOptions(caller, options, { read: 1, initial: 1 });
-  const store = useMemo(() => (db ? new KeyStore(db, String(key), options) : undefined), [db, key]);
+  checkOptions(caller, options, { read: 1, initial: 1, deps: 1 });
+  const store = useMemo(
+    () => (db ? new KeyStore(db, String(key), options) : undefined),
+    [db, key, ...(options.deps ?? [])],
+  );
   useEffect(() => void (store && (store.reader = options.read)));
   return store;
 }

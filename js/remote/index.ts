@@ -19,7 +19,7 @@ export { SignedOutError };
  *
  * @example
  * const client = await connect("redis://localhost:6379", { commandTimeout: "2s" });
- * const page = await connect("wss://example.com/cache", { token: () => fetch("/token").then((r) => (r.status === 401 ? null : r.text())) });
+ * const page = await connect("wss://example.com/cache", { token: fetchScopedToken });
  */
 export async function connect(url: string, options: RemoteOptions = {}): Promise<AsyncClient> {
   checkOptions("connect", options, {

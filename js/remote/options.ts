@@ -11,8 +11,11 @@ export interface RemoteOptions extends ConnectionOptions, CacheLimitOptions {
   keptBytes?: number;
   /** Opens the connections for a `redis://` or `rediss://` URL. Default: the platform's TCP sockets. */
   dial?: Dial;
-  /** With a scoped token: persists the values of live stores in IndexedDB, and lets `connect()` resolve without the server. */
-  offline?: boolean;
+  /**
+   * With a scoped token: persists the values of live stores in IndexedDB, and lets `connect()` resolve without the server. A
+   * string names the storage, for a page with several clients of one URL.
+   */
+  offline?: boolean | string;
   /**
    * The token for a `ws://` or `wss://` URL: the full one, or a scoped one from `createToken()`. A function is called again
    * when another is needed, and returns null if the user is signed out.

@@ -9,7 +9,7 @@
 //   SUBSCRIBE channel           OK. Also UNSUBSCRIBE
 //
 //   Push                        Meaning
-//   ready owner heartbeats      the token was accepted. `heartbeats` is 1 if they cost the server nothing
+//   ready heartbeats            the token was accepted. `heartbeats` is 1 if they cost the server nothing
 //   token reason                the token is `expired`, `revoked` or `invalid`. Replies and pushes wait for another
 //   changed key ttl (id reply)… all earlier replies for the key are outdated. An `id` is `[command, args…]` in JSON
 //   message channel payload

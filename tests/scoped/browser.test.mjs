@@ -9,6 +9,7 @@ import { launch } from "../js/chromium.mjs";
 import { enginesIn } from "../support/downloads.mjs";
 import { until } from "../support/wait.mjs";
 import { startExample } from "./example.mjs";
+import { tokenFor } from "./hosts.mjs";
 
 /** Markup, a glob character, and the other user's name as a prefix. */
 const BOB = "Ada:<img src=x>*";
@@ -230,6 +231,49 @@ test("another user in the same browser replaces the saved values, even if the fi
   await isSignedOut(ada);
   assert.match(await ada.evaluate(readSaved), /user:Cleo:cart/);
   await shows(cleo);
+});
+
+/** Runs in a page. Follows a key with a client of its own, as `window[key]`. */
+async function followAlone({ key, token, offline }) {
+  const { connect, liveKey } = await import("/src/stdin.js");
+  window.db = await connect(`ws://${location.host}/cache`, { token, offline });
+  liveKey(window.db, key).subscribe((state) => (window[key] = state));
+}
+
+test("named storage is separate, and another user's token drops values without the server", async (t) => {
+  const tab = await openTab(await browser.newContext());
+  t.after(() => Promise.all([tab.context().close(), step("setReachable", true)]));
+  const token = (user) => tokenFor(user, { read: ["own", "flags"], expiresIn: "2h" });
+  const own = { key: "own", token: await token("Dan"), offline: true };
+  const flags = { key: "flags", token: await token("public"), offline: "shared" };
+  await step("call", ["MSET", "own", "private", "flags", "dark"]);
+  for (const client of [own, flags]) await tab.evaluate(followAlone, client);
+  for (const text of ["private", "dark"]) await hasSaved(tab, text);
+  await step("setReachable", false);
+  await tab.reload();
+  for (const client of [own, flags]) await tab.evaluate(followAlone, client);
+  await becomes(() => tab.evaluate(() => [window.own.data, window.flags.data]), ["private", "dark"]);
+  await tab.reload();
+  await tab.evaluate(followAlone, { ...own, token: await token("Eve") });
+  await until(async () => !(await tab.evaluate(readSaved)).includes("private"));
+  assert.equal(await tab.evaluate(() => window.own.data), undefined);
+});
+
+test("useKey() reads again when its deps change", async (t) => {
+  const tab = await openTab(await browser.newContext());
+  t.after(() => tab.context().close());
+  await step("call", ["RPUSH", "pages", "first", "second"]);
+  await tab.evaluate(followAlone, { key: "own", token: await tokenFor("Dan", { read: ["pages"], expiresIn: "2h" }) });
+  await tab.evaluate(async () => {
+    const { createElement, createRoot, useKey } = await import("/src/stdin.js");
+    const Page = ({ at }) => useKey(window.db, "pages", { read: (db, key) => db.lindex(key, at), deps: [at] });
+    const root = createRoot(document.body.appendChild(document.createElement("output")));
+    window.showPage = (at) => root.render(createElement(Page, { at }));
+  });
+  for (const [at, text] of ["first", "second"].entries()) {
+    await tab.evaluate((index) => window.showPage(index), at);
+    await becomes(() => tab.locator("output").textContent(), text);
+  }
 });
 
 /** Each runs in a page, before its scripts. */

@@ -92,8 +92,11 @@ for (const [name, start] of Object.entries(HOSTS)) {
       assert.equal((await Promise.all([1, 2, 3, 4, 5].map(() => db.get(key("a"))))).join("").length, 4_500_000);
       await host.call("SETRANGE", key("a"), 20_000_000, "x");
       await until(() => store.get().error?.code === "LIMIT");
+      await host.call("SET", key("b"), "1");
+      const small = follow("b");
+      await shows(small, "1");
       await host.call("FLUSHALL");
-      await shows(store, null);
+      await shows(small, null);
     });
 
     test("an idle page renews only when there is something for it, and misses nothing", async (t) => {

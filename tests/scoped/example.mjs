@@ -45,12 +45,22 @@ export default {
 };
 `;
 
+/** Served as /src/stdin.js, for cases that the example does not have. */
+const LIBRARY = `
+export * from "cachelet/remote";
+export * from "cachelet/live";
+export * from "cachelet/react";
+export { createElement } from "react";
+export { createRoot } from "react-dom/client";
+`;
+
 const CONTENT_TYPES = { "": "text/html", ".css": "text/css", ".js": "text/javascript" };
 
 /** Returns the page's files by URL path. React's development build makes StrictMode mount everything twice. */
 async function bundlePage(directory) {
   const { outputFiles } = await build({
     entryPoints: ["src/main.tsx", "src/style.css"],
+    stdin: { contents: LIBRARY, resolveDir: directory },
     absWorkingDir: directory,
     outdir: "src",
     bundle: true,

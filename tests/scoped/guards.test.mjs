@@ -164,11 +164,41 @@ test("the rate is per user, outlasts a connection, and a flood closes it", async
   const raw = await signedIn(t, host, tokenFor("a"));
   raw.send(...Array(11_000).fill(["PING"]));
   await raw.closes();
-  assert.equal(raw.text.match(/PONG/g).length, 990);
-  await assert.rejects(connect(host.url, { token: await tokenFor("a") }), /rate limit/);
-  await signedIn(t, host, tokenFor("b"));
+  assert.equal(raw.text.match(/PONG/g).length, 4_000);
+  const db = await connect(host.url, { token: await tokenFor("a") });
+  t.after(() => db.close());
+  await assert.rejects(db.ping(), { code: "TRYAGAIN" });
+  assert.equal(await (await openPage(t, host)).db.ping(), "PONG");
   clock.now += 1_000;
-  await signedIn(t, host, tokenFor("a"));
+  assert.equal(await db.ping(), "PONG");
+});
+
+test("an oversized key that keeps changing leaves the user's other reads working", async (t) => {
+  const host = await start(t);
+  freezeTime(t);
+  const { db, key, follow } = await openPage(t, host);
+  const store = follow("a");
+  for (let round = 0; round < 30; round++) {
+    await host.call("SETRANGE", key("a"), 2 << 20, round);
+    assert.equal(await db.get(key("b")), null);
+  }
+  assert.equal(store.get().error.code, "LIMIT");
+  host.db.del(key("a"));
+  await shows(store, null);
+});
+
+test("a store drops its value when a renewal takes the key away", async (t) => {
+  const host = await start(t);
+  const clock = freezeTime(t);
+  const page = await openPage(t, host);
+  host.db.set(page.key("a"), "1");
+  const store = page.follow("a");
+  await shows(store, "1");
+  page.issue = () => tokenFor(page.user, { read: ["other"] });
+  clock.now += 15 * 60_000;
+  host.db.set(page.key("a"), "2");
+  await until(() => store.get().error?.code === "NOPERM");
+  assert.equal(store.get().data, undefined);
 });
 
 test("keys and channels are limited, and released", async (t) => {
@@ -178,10 +208,9 @@ test("keys and channels are limited, and released", async (t) => {
   await until(() => stores[128].get().error?.code === "LIMIT");
   await shows(stores[127], null);
   stores[0].stop();
-  await shows(follow("other"), null);
-  await stores[1].stop();
-  await stores[128].refresh();
   await shows(stores[128], null);
+  stores[1].stop();
+  await shows(follow("other"), null);
   const subscription = await db.subscribe(Array.from({ length: 32 }, (_, at) => key(at)));
   await assert.rejects(db.subscribe(key("more")), { code: "LIMIT" });
   subscription.unsubscribe();

@@ -72,6 +72,8 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
     const fail = (error: unknown) => {
       if (isAbandoned()) return;
       if (isTransient(error)) this.retryLater();
+      if (this.#source && this.hasValue && (error as { code?: string } | undefined)?.code === "NOPERM")
+        this.dropValue();
       this.fail(error, (this.#source && this.hasValue) || undefined);
     };
     try {

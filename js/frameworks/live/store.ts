@@ -112,11 +112,14 @@ export abstract class BaseStore<T> implements LiveStore<T> {
       if (isReset) this.reset();
       void this.readAgain();
     });
-    this.#stopClearing = this.#feed.whenCleared(() => {
-      this.clears++;
-      this.cleared();
-      this.update({ ...this.#initialState, stale: undefined });
-    });
+    this.#stopClearing = this.#feed.whenCleared(() => this.dropValue());
+  }
+
+  /** Returns to the initial state, because the value may no longer be shown. */
+  protected dropValue(): void {
+    this.clears++;
+    this.cleared();
+    this.update({ ...this.#initialState, stale: undefined });
   }
 
   /** Stops watching the key. The value is dropped too, because a later deletion, such as a sign-out, would go unnoticed. */

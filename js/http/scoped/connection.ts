@@ -149,11 +149,10 @@ export class ScopedConnection implements Connection, Listener {
     const refusal = previous ? undefined : this.#owner.refuse(claims);
     if (refusal) return this.end(refusal);
     this.#access = { ...(previous ?? this.#owner.join(this, claims)), claims };
-    this.#access.rate.spend(limits.TOKEN_COST);
     this.#cancelTimeout?.();
     this.#token = "accepted";
     this.#refusedTokens = 0;
-    this.#output.push("ready", claims.user ?? accessOf(claims), this.#owner.allowsHeartbeats ? "1" : "0");
+    this.#output.push("ready", this.#owner.allowsHeartbeats ? "1" : "0");
   }
 
   changed(key: string): void {
@@ -212,10 +211,11 @@ export class ScopedConnection implements Connection, Listener {
   #run(args: readonly Uint8Array[]): Uint8Array {
     const { interests, rate } = this.#access!;
     // A client that could not release a key or channel would run into their limits.
-    if (rate.isExhausted && !/^un(?:follow|subscribe)$/.test(word(args[0]))) return RATE_EXCEEDED;
+    if (/^un(?:follow|subscribe)$/.test(word(args[0]))) return interests.run(args);
+    if (rate.isExhausted) return RATE_EXCEEDED;
     const reply = interests.run(args);
     const wasOversized = isError(reply) && textOf(reply).startsWith("-LIMIT the reply");
-    rate.spend(wasOversized ? limits.OVERSIZED_REPLY_COST : 1 + reply.length / limits.BYTES_PER_UNIT);
+    rate.spend(wasOversized ? limits.OVERSIZED_REPLY_COST : 1 + Math.floor(reply.length / limits.BYTES_PER_UNIT));
     return reply;
   }
 

@@ -102,10 +102,8 @@ export class ScopedHub implements ConnectionOwner {
     if (this.#connections.size >= MAX_CONNECTIONS)
       return `LIMIT the database has ${MAX_CONNECTIONS} scoped connections`;
     const user = this.#users.get(nameOf(claims));
-    if (user?.rate.isExhausted) return "TRYAGAIN this user's rate limit is exceeded";
     if (!user || user.connections.size < MAX_CONNECTIONS_PER_USER) return undefined;
     // Connections that died without notice must not lock their user out.
-    user.rate.spend(user.connections.size);
     for (const connection of user.connections) connection.probe();
     if (user.connections.size < MAX_CONNECTIONS_PER_USER) return undefined;
     return `LIMIT a user can have at most ${MAX_CONNECTIONS_PER_USER} connections`;

@@ -19,9 +19,8 @@ export const MAX_QUEUED_INPUT_BYTES = 256 << 10;
 export const MAX_QUEUED_MESSAGE_BYTES = 2 << 20;
 
 /** A command costs one unit of a user's rate, and one more for every so many bytes of its reply. */
-export const BYTES_PER_UNIT = 16 << 10;
-export const TOKEN_COST = 10;
-export const OVERSIZED_REPLY_COST = 500;
+export const BYTES_PER_UNIT = 4 << 10;
+export const OVERSIZED_REPLY_COST = 400;
 
 /** A token bucket. It can go into debt, because the cost of a reply is known only afterwards. */
 export class Rate {
@@ -49,7 +48,7 @@ export class Rate {
 }
 
 /** The commands of all connections of a user. Further ones get an error. */
-export const userRate = (): Rate => new Rate(100, 1_000);
+export const userRate = (): Rate => new Rate(400, 4_000);
 
 /** The messages and commands of one connection, including refused ones. Beyond this, it is closed. */
 export const floodRate = (): Rate => new Rate(1_000, 10_000);

@@ -15,7 +15,7 @@ import { Channels } from "./channels.js";
 import { ScopedConnection, type ScopedEndpoint } from "./connection.js";
 import { type FollowedHost, FollowedKeys } from "./followed.js";
 import type { OfflineStore } from "./offline.js";
-import { SignedOutError, Tokens } from "./tokens.js";
+import { ownerOf, SignedOutError, Tokens } from "./tokens.js";
 
 /** Each attempt of each page is a billed request. */
 const MAX_BACKOFF_MS = 15_000;
@@ -63,7 +63,6 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
         commandTimeout: this.timeout,
         maxBackoff: MAX_BACKOFF_MS,
         hasHeartbeats: true,
-        isDown: true,
         open: (events) => (this.#connection = new ScopedConnection(this, events)),
       },
       "shared",
@@ -100,9 +99,15 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
     if (!this.#session.isClosed) this.#session.connect();
   }
 
-  connected(owner: string): void {
+  presenting(token: string): void {
+    const owner = ownerOf(token);
+    if (owner === undefined) return;
     if (this.offline?.claim(owner) || (this.#owner ?? owner) !== owner) this.#forgetValues();
     this.#owner = owner;
+  }
+
+  connected(): void {
+    this.offline?.abandonReads();
     this.isConnected = true;
     this.#keys.refresh();
     this.#channels.renew();

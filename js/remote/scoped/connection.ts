@@ -16,8 +16,9 @@ export interface ScopedEndpoint {
   readonly tokens: Tokens;
   /** The time for the reply to a heartbeat, and for a renewal. */
   readonly timeout: number;
-  /** `owner` identifies the token's user. */
-  connected(owner: string): void;
+  /** Called before a token is sent. */
+  presenting(token: string): void;
+  connected(): void;
   revoked(): void;
 }
 
@@ -84,6 +85,7 @@ export class ScopedConnection implements Connection {
     try {
       this.#token = await tokens.get();
       if (this.#isClosed) return;
+      this.#endpoint.presenting(this.#token);
       this.#socket ??= openWebSocket(url, [SCOPED_PROTOCOL, SLOT_PROTOCOL + parseInt(this.#token.split(".")[1]!)], {
         message: (bytes) => (this.#receive(bytes), this.#scheduleHeartbeat()),
         closed: (cause) => this.#lose(cause),
@@ -98,11 +100,11 @@ export class ScopedConnection implements Connection {
     const [kind, subject] = items.slice(0, 2).map(textOf) as [string, string];
     if (kind === "ready") {
       this.#isRenewing = false;
-      this.#hasHeartbeats = textOf(items[2]) === "1";
+      this.#hasHeartbeats = subject === "1";
       if (!this.#becomeReady) return;
       this.#becomeReady();
       this.#becomeReady = undefined;
-      this.#endpoint.connected(subject);
+      this.#endpoint.connected();
     } else if (kind === "token") this.#refused(subject as TokenProblem);
     else if (kind === "ack") this.#socket!.send(encodeCommand(["ACK", subject]));
     else if (kind === "error") this.#lose(new ReplyError(subject), !subject.startsWith("TRYAGAIN"));

@@ -14,6 +14,7 @@ import type { OfflineStore, Replies } from "./offline.js";
 
 const MAX_REPLIES_PER_KEY = 8;
 const RETRY_MS = 1_000;
+const OVERSIZED_PAUSE_MS = 5_000;
 
 /** This lets a server that removes keys promptly push the change first. */
 const EXPIRY_DELAY_MS = 100;
@@ -31,6 +32,10 @@ interface Entry {
   staleReads: number;
   /** Counts pushes, which may be newer than a reply that is being delivered. */
   pushes: number;
+  /** Whether the key waits for another to be released. */
+  isOverLimit?: boolean;
+  /** The error of a read whose reply was too large, while that read is paused. */
+  oversized?: { id: string; error: ReplyError; isWanted?: boolean } | undefined;
   cancelExpiry?: (() => void) | undefined;
 }
 
@@ -85,6 +90,8 @@ export class FollowedKeys implements KeySource {
         this.#entries.delete(key);
         entry.cancelExpiry?.();
         this.#host.post(["UNFOLLOW", key]);
+        const waiting = entry.isOverLimit ? undefined : [...this.#entries].find(([, other]) => other.isOverLimit);
+        if (waiting) this.#refresh(...waiting);
       });
     };
   }
@@ -126,6 +133,10 @@ export class FollowedKeys implements KeySource {
 
   #fetch(key: string, entry: Entry, id: string, read: string[]): Promise<Uint8Array> {
     if (this.#entries.get(key) !== entry) return Promise.reject(new Error("the key is no longer followed"));
+    if (entry.oversized?.id === id) {
+      entry.oversized.isWanted = true;
+      return Promise.reject(entry.oversized.error);
+    }
     const reply = this.#host.send(["FOLLOW", key, ...read]) as Promise<Uint8Array>;
     const isCurrent = () => entry.current.get(id) === reply;
     if (entry.current.size >= MAX_REPLIES_PER_KEY) entry.current.clear();
@@ -134,12 +145,23 @@ export class FollowedKeys implements KeySource {
       (bytes) => isCurrent() && this.#remember(key, entry, id, bytes),
       (error: ReplyError) => {
         if (isCurrent()) entry.current.delete(id);
+        if (error.code === "LIMIT" && !entry.isOverLimit) this.#pause(key, entry, { id, error });
         if (error.code !== "NOPERM") return;
         entry.last.clear();
         this.#host.offline?.put(key, entry.last);
       },
     );
     return reply;
+  }
+
+  /** Repeating an oversized read after every change would use up the user's rate. */
+  #pause(key: string, entry: Entry, read: NonNullable<Entry["oversized"]>): void {
+    entry.oversized = read;
+    const resume = (): void => {
+      if (entry.oversized === read) entry.oversized = undefined;
+      if (read.isWanted) this.#refresh(key, entry);
+    };
+    timer(resume, OVERSIZED_PAUSE_MS, true);
   }
 
   #remember(key: string, { last }: Entry, id: string, bytes: Uint8Array): void {
@@ -152,11 +174,13 @@ export class FollowedKeys implements KeySource {
     const isWanted = this.#host.isConnected && this.#entries.get(key) === entry;
     const registration = (entry.registration = isWanted ? this.#host.send(["FOLLOW", key]) : undefined);
     const { pushes } = entry;
+    entry.isOverLimit = false;
     entry.cancelExpiry?.();
     registration?.then(
       (ttl) => entry.pushes === pushes && this.#refreshAfter(ttl as number, key, entry),
       (error: unknown) => {
         if (entry.registration === registration) entry.registration = undefined;
+        entry.isOverLimit = (error as ReplyError).code === "LIMIT";
         retryIfBusy(error, () => entry.registration ?? this.#refresh(key, entry));
       },
     );

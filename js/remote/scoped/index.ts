@@ -15,10 +15,13 @@ export async function connectScoped(url: string, options: RemoteOptions, token?:
   try {
     if (options.offline) {
       const { OfflineStore } = await import("./offline.js");
-      backend.offline = new OfflineStore(url, () => backend.end(new SignedOutError("another tab has signed out")));
+      const name = options.offline === true ? url : `${url} ${options.offline}`;
+      backend.offline = new OfflineStore(name, () => backend.end(new SignedOutError("another tab has signed out")));
       backend.connect();
     } else await backend.run(["PING"], false);
   } catch (error) {
+    // The token was accepted, and only the PING was refused, as by the rate limit.
+    if (backend.isConnected) return new AsyncClient(backend);
     await backend.close();
     throw error;
   }

@@ -4,6 +4,7 @@
 //   key     { savedAt, replies }
 //
 // Each transaction checks the owner, so a tab of an earlier user can neither read nor write another's values.
+import { timer } from "../../engine/timers.js";
 import { warnOnce } from "../../errors/options.js";
 
 /** Encoded replies by read ID. */
@@ -15,6 +16,9 @@ const OWNER = 0;
 
 /** The keys that were saved longest ago are deleted beyond this. */
 const MAX_KEYS = 1_000;
+
+/** A frozen tab can delay the deletion indefinitely. It does not delay `erase()`, which comes first. */
+const DELETE_WAIT_MS = 5_000;
 
 const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
   new Promise((resolve, reject) => {
@@ -35,8 +39,8 @@ export class OfflineStore {
   #hasFailedToOpen = false;
 
   /** `onDeleted` is called when another tab signs out. */
-  constructor(url: string, onDeleted: () => void) {
-    this.#name = `cachelet-offline ${url}`;
+  constructor(name: string, onDeleted: () => void) {
+    this.#name = `cachelet-offline ${name}`;
     this.#database = this.#open(onDeleted).catch((error: unknown) => {
       this.#hasFailedToOpen = true;
       return warn(error);
@@ -84,7 +88,7 @@ export class OfflineStore {
   }
 
   /** IndexedDB can stall indefinitely, which must delay neither the server's values nor a sign-out. */
-  #abandonReads(): void {
+  abandonReads(): void {
     for (const resolve of this.#pendingReads) resolve(undefined);
     this.#pendingReads.clear();
   }
@@ -95,6 +99,8 @@ export class OfflineStore {
     this.#unsaved.set(key, replies);
     if (isScheduled) return;
     const saving = this.#transact("readwrite", (store, isOwn) => {
+      if (!isOwn && this.#unsaved.size > 0)
+        warn('a client of another user has replaced them. Give each client a name, as in offline: "shared"');
       if (isOwn) for (const [name, one] of this.#unsaved) store.put({ savedAt: Date.now(), replies: one }, name);
       this.#unsaved.clear();
       return true;
@@ -104,7 +110,6 @@ export class OfflineStore {
 
   /** Erases the values of any other user. Returns whether this client may have shown them. */
   claim(owner: string): boolean {
-    this.#abandonReads();
     const hasChanged = (this.#owner ?? owner) !== owner;
     if (hasChanged) this.#unsaved.clear();
     this.#owner = owner;
@@ -118,14 +123,14 @@ export class OfflineStore {
 
   /** Erases this user's values. Nothing is saved again before the next {@link claim}. */
   erase(): void {
-    this.#abandonReads();
+    this.abandonReads();
     this.#unsaved.clear();
     void this.#transact("readwrite", (store, isOwn) => void (isOwn && store.clear()));
   }
 
   /** Transactions that have been requested still run. */
   close(): void {
-    this.#abandonReads();
+    this.abandonReads();
     void this.#database?.then((database) => database?.close());
     this.#database = undefined;
   }
@@ -134,7 +139,8 @@ export class OfflineStore {
   async destroy(): Promise<void> {
     this.close();
     try {
-      await resultOf(indexedDB.deleteDatabase(this.#name));
+      const timeout = new Promise<void>((resolve) => timer(resolve, DELETE_WAIT_MS, true));
+      await Promise.race([resultOf(indexedDB.deleteDatabase(this.#name)), timeout]);
     } catch (error) {
       // Where IndexedDB is missing or denied, nothing has been saved.
       if (!this.#hasFailedToOpen) throw error;

@@ -11,6 +11,16 @@ export class SignedOutError extends Error {
   }
 }
 
+/** Identifies the user of a token, or its scope if it names none. Undefined if the token is malformed. */
+export function ownerOf(token: string): string | undefined {
+  try {
+    const { user, read } = JSON.parse(atob(token.split(".")[2]!.replaceAll("-", "+").replaceAll("_", "/")));
+    return user ?? JSON.stringify(read);
+  } catch {
+    return undefined;
+  }
+}
+
 export class Tokens {
   /** The latest token, unless the server has refused it. */
   current: string | undefined;
