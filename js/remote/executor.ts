@@ -5,7 +5,7 @@ import { onlyReply, SessionExecutor } from "../client/core/executor.js";
 import { listen } from "../client/core/listen.js";
 import type { Pool } from "../client/core/pool.js";
 import { cacheId, ReplyCache } from "../client/core/reply-cache.js";
-import { copyOf } from "../client/core/reply-store.js";
+import { copyOf } from "../client/core/cacheable.js";
 import { Session } from "../client/core/session.js";
 import { SessionState } from "../client/core/state.js";
 import { word } from "../client/marks.js";

@@ -4,7 +4,7 @@ import type { Args } from "../client/core/endpoint.js";
 import { SessionExecutor } from "../client/core/executor.js";
 import type { Pool } from "../client/core/pool.js";
 import { cacheId, type ReplyCache } from "../client/core/reply-cache.js";
-import { copyOf } from "../client/core/reply-store.js";
+import { copyOf } from "../client/core/cacheable.js";
 import { Session } from "../client/core/session.js";
 import { word } from "../client/marks.js";
 import type { Reply } from "../resp/codec.js";

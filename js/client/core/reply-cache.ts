@@ -6,7 +6,8 @@ import { membersOf } from "../names.js";
 import { textOf } from "../subscription.js";
 import type { Args } from "./endpoint.js";
 import { onlyReply } from "./executor.js";
-import { isText, type Limits, readsOneKey, ReplyStore, sizeOf, type StoredEntry } from "./reply-store.js";
+import { isText, readsOneKey, sizeOf } from "./cacheable.js";
+import { type Limits, ReplyStore, type StoredEntry } from "./reply-store.js";
 
 /** The limits of a client-side cache. */
 export interface CacheLimitOptions {

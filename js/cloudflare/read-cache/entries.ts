@@ -1,7 +1,8 @@
 // The replies that an isolate has cached, for all of its databases. Entries are plain data, because requests can share
 // neither promises nor timers.
 import type { Args } from "../../client/core/endpoint.js";
-import { isText, readsOneKey, ReplyStore, type StoredEntry } from "../../client/core/reply-store.js";
+import { isText, readsOneKey } from "../../client/core/cacheable.js";
+import { ReplyStore, type StoredEntry } from "../../client/core/reply-store.js";
 import { isRepeatable } from "../../client/core/traits.js";
 import { membersOf, word } from "../../client/names.js";
 import { SCRIPTS, SWEEPS } from "../../generated/reads.js";

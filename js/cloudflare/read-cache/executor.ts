@@ -4,7 +4,7 @@
 import type { ClientTraits, ReadCache, SessionBackend, Subscriber, SubscriptionHandle } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { onlyReply } from "../../client/core/executor.js";
-import { copyOf, sizeOf } from "../../client/core/reply-store.js";
+import { copyOf, sizeOf } from "../../client/core/cacheable.js";
 import { isRepeatable, isStateful } from "../../client/core/traits.js";
 import { after } from "../../client/core/watchdog.js";
 import { word } from "../../client/names.js";

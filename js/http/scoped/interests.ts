@@ -1,5 +1,5 @@
 // The keys and channels that one scoped client follows, and the commands that it runs.
-import { readsOneKey } from "../../client/core/reply-store.js";
+import { readsOneKey } from "../../client/core/cacheable.js";
 import { word } from "../../client/names.js";
 import { keySlot } from "../../client/scatter.js";
 import { textOf } from "../../client/subscription.js";

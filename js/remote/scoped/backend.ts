@@ -3,7 +3,7 @@ import type { Backend, Subscriber, SubscriptionHandle } from "../../client/backe
 import { asReplies } from "../../client/blocking.js";
 import { rethrow } from "../../client/caller-stack.js";
 import { type Args, type EndpointTraits, timeoutOption } from "../../client/core/endpoint.js";
-import { copyOf } from "../../client/core/reply-store.js";
+import { copyOf } from "../../client/core/cacheable.js";
 import { Session } from "../../client/core/session.js";
 import { textOf } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";

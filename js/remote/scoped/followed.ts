@@ -4,7 +4,7 @@
 // RESP, which gives each reader its own copy. Reads outside a store always go to the server.
 import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
-import { isText, readsOneKey } from "../../client/core/reply-store.js";
+import { isText, readsOneKey } from "../../client/core/cacheable.js";
 import { after } from "../../client/core/watchdog.js";
 import { textOf } from "../../client/subscription.js";
 import { soon, timer } from "../../engine/timers.js";
