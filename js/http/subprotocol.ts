@@ -7,13 +7,8 @@ import { timer } from "../engine/timers.js";
 import { FrameScanner } from "../resp/frames.js";
 import { RequestReader } from "../resp/requests.js";
 import { encode } from "../resp/text.js";
+import { RESP_PROTOCOL, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
 import { isSecret } from "./guard.js";
-
-/** Plain RESP. */
-export const RESP_PROTOCOL = "resp";
-
-/** RESP whose first command is `AUTH default TOKEN`. */
-export const TOKEN_PROTOCOL = "cachelet.token";
 
 /** A connection that has not authenticated by then is closed. */
 export const AUTH_TIMEOUT_MS = 10_000;

@@ -10,6 +10,7 @@ import { textOf } from "../client/subscription.js";
 import { ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 import type { WebSocketUrl } from "../resp/url.js";
+import { RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
 import type { RemoteEndpoint } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
 
@@ -21,9 +22,6 @@ const KEEP_AWAKE_MS = 5_000;
 
 /** A cluster's socket is one Worker invocation, which may make 1,000 subrequests. A batch takes one for each of its shards. */
 const BATCHES_PER_CLUSTER_SOCKET = 200;
-
-/** How a waking object closes a socket whose state it could not save. It does so before it reads any message. */
-const WOKE_UP = /^closed with 1012: the object restarted and lost/;
 
 /** The state that the connections to one URL share. */
 interface Peer {
@@ -124,7 +122,7 @@ class WebSocketConnection implements Connection {
       // Browsers do not reveal the HTTP status of a refused upgrade.
       const closed = (cause: Error) =>
         this.#lost(wasHeard || token ? cause : new Error(`${cause.message} (no token was given)`, { cause }));
-      return (this.#socket = openWebSocket(url, [token ? "cachelet.token" : "resp"], { message, closed }));
+      return (this.#socket = openWebSocket(url, [token ? TOKEN_PROTOCOL : RESP_PROTOCOL], { message, closed }));
     });
     if (!token) return;
     this.#sendOwn(["AUTH", "default", token], ([reply]) => {
@@ -172,7 +170,7 @@ class WebSocketConnection implements Connection {
   }
 
   #lost(cause: Error): void {
-    if (WOKE_UP.test(cause.message)) this.#handOver(cause);
+    if (cause.message.startsWith(`closed with 1012: ${STATE_LOST}`)) this.#handOver(cause);
     else this.#events.lost({ cause });
   }
 

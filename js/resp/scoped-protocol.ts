@@ -34,3 +34,7 @@ export type TokenProblem = "expired" | "revoked" | "invalid";
 
 export const isScopedToken = (token: unknown): token is string =>
   typeof token === "string" && token.startsWith(TOKEN_PREFIX);
+
+/** The JSON of a token's claims, with one character for each byte. Nothing is verified, and a malformed token throws. */
+export const rawClaimsOf = (token: string): string =>
+  atob(token.split(".")[2]!.replaceAll("-", "+").replaceAll("_", "/"));

@@ -6,12 +6,13 @@ import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
 import { ScopedHub } from "../http/scoped/hub.js";
 import { hideHostClient } from "../http/session-control.js";
-import { requireToken, type Subprotocol, TOKEN_PROTOCOL } from "../http/subprotocol.js";
+import { requireToken, type Subprotocol } from "../http/subprotocol.js";
 import { reportingOnce, watchEngine } from "./lost.js";
 import { ServerRevocations } from "./revocations.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
 import { requireInProcess } from "../client/in-process.js";
+import { TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
 
 export { UnsafeAddressError } from "../http/guard.js";
 export type { HttpSite } from "./site.js";

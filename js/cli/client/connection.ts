@@ -6,6 +6,7 @@ import { UsageError } from "../options.js";
 import type { Node } from "../../resp/nodes.js";
 import { answersText, print, printRaw } from "../../resp/print.js";
 import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../../resp/url.js";
+import { RESP_PROTOCOL, TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 import { overWebSocket, TOKEN_HINT } from "./websocket.js";
 import { overSocket, type Place, Wire } from "./wire.js";
 
@@ -137,7 +138,7 @@ async function connect(place: Place): Promise<Wire> {
   const { webSocket, tls } = place;
   if (!webSocket) return Wire.connect(overSocket(place));
   const token = process.env["CACHELET_TOKEN"];
-  const headers = { "sec-websocket-protocol": token ? "cachelet.token" : "resp" };
+  const headers = { "sec-websocket-protocol": token ? TOKEN_PROTOCOL : RESP_PROTOCOL };
   const wire = await Wire.connect(overWebSocket(webSocket, headers, tls));
   const [reply] = token ? await wire.request([["AUTH", "default", token]]) : [];
   if (!(reply instanceof ReplyError)) return wire;

@@ -521,7 +521,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     this.#host.scoped.retainSlots(() => false);
   }
 
-  async revoke(_index: number, revocation: Revocation): Promise<void> {
+  async revoke(revocation: Revocation): Promise<void> {
     this.#host.scoped.revoke(revocation);
   }
 

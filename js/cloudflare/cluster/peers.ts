@@ -94,7 +94,7 @@ export interface MemberCalls {
   table(wake?: Wake): Promise<SlotTable>;
   report(index: number, sealBelow?: number): Promise<Report | undefined>;
   recheck(index: number): Promise<void>;
-  revoke(index: number, revocation: Revocation): Promise<void>;
+  revoke(revocation: Revocation): Promise<void>;
   witness(update?: WitnessUpdate): Promise<WitnessRecord | undefined>;
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;

@@ -38,7 +38,7 @@ export async function revokeOnShards(revocation: Revocation, view: View): Promis
     if (shards.length === 0) return;
     cost.requests += shards.length;
     await Promise.all(
-      shards.map((shard) => stubOf(namespace, cluster, shard).cacheletCluster(cluster, "revoke", shard, revocation)),
+      shards.map((shard) => stubOf(namespace, cluster, shard).cacheletCluster(cluster, "revoke", revocation)),
     );
   }
 }

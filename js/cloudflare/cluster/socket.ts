@@ -13,8 +13,9 @@ import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
 import type { Connection, Transport } from "../../database/connection.js";
-import { offeredProtocols, plainProtocol, requireToken, TOKEN_PROTOCOL, upgraded } from "../../http/subprotocol.js";
+import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
 import { refusedUpgrade } from "../../http/websocket.js";
+import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 
 type Args = readonly Arg[];
 

@@ -7,6 +7,7 @@ import { makeReadOnly } from "../../http/session-control.js";
 import { requireToken, upgraded } from "../../http/subprotocol.js";
 import { isBytes } from "../../resp/bytes.js";
 import { encode } from "../../resp/text.js";
+import { STATE_LOST } from "../../resp/websocket-protocol.js";
 import type { ObjectContext } from "./context.js";
 
 /** The object's end of a WebSocket. */
@@ -36,7 +37,7 @@ const UNSAVED = "null";
 
 /** Closes a socket whose state did not survive hibernation. */
 export function closeLost(socket: ObjectSocket): void {
-  socket.close(1012, "the object restarted and lost this connection's state. Reconnect");
+  socket.close(1012, STATE_LOST);
 }
 
 /** Closes this end of a socket that its peer may have closed with `code`. */

@@ -11,7 +11,7 @@ export interface LiveState<T> {
   readonly error: unknown;
   /** Whether the first value, or the result of a load, is awaited. */
   readonly loading: boolean;
-  /** Present while a client with a scoped token is disconnected, so that `data` may be out of date. */
+  /** Present while a client with a scoped token cannot confirm that `data` is current. */
   readonly stale?: true | undefined;
 }
 

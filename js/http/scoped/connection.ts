@@ -246,7 +246,7 @@ export class ScopedConnection implements Connection, Listener {
   }
 
   /** Closes the connection, and tells the client why. */
-  end(error = RECONNECT): void {
+  end(error: string): void {
     if (this.#isClosed) return;
     this.close();
     this.#output.push("error", error);

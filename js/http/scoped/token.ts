@@ -2,7 +2,8 @@
 // HMAC-SHA-256 over everything before it. Both are in Base64URL.
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { checkOptions } from "../../errors/options.js";
-import { isScopedToken, TOKEN_PREFIX } from "../../resp/scoped-protocol.js";
+import { toBase64 } from "../../resp/bytes.js";
+import { isScopedToken, rawClaimsOf, TOKEN_PREFIX } from "../../resp/scoped-protocol.js";
 import { encode, readText } from "../../resp/text.js";
 import { isSecret } from "../guard.js";
 import { MAX_CLAIMS_BYTES } from "./limits.js";
@@ -41,10 +42,7 @@ export const MAX_LIFETIME_MS = 24 * 3_600_000;
 export const MAX_CLOCK_SKEW_MS = 60_000;
 
 const toBase64Url = (bytes: Uint8Array): string =>
-  btoa(String.fromCharCode(...bytes)).replace(/[+/=]/g, (char) => ({ "+": "-", "/": "_" })[char] ?? "");
-
-const fromBase64Url = (text: string): Uint8Array =>
-  Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (char) => char.charCodeAt(0));
+  toBase64(bytes).replace(/[+/=]/g, (char) => ({ "+": "-", "/": "_" })[char] ?? "");
 
 async function sign(secret: string, text: string): Promise<string> {
   const algorithm = { name: "HMAC", hash: "SHA-256" };
@@ -96,7 +94,7 @@ export async function verifyToken(secret: string, token: string): Promise<Claims
   const end = token.lastIndexOf(".");
   if (!isScopedToken(token) || !isSecret(token.slice(end + 1), await sign(secret, token.slice(0, end))))
     return undefined;
-  const json = fromBase64Url(token.split(".")[2]!);
+  const json = Uint8Array.from(rawClaimsOf(token), (char) => char.charCodeAt(0));
   const claims = JSON.parse(readText(json, 0, json.length)) as Claims;
   // A token from the future would escape revocation.
   return claims.issuedAt <= Date.now() + MAX_CLOCK_SKEW_MS ? claims : undefined;

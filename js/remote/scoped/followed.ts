@@ -1,7 +1,7 @@
 // The keys that a scoped client's live stores follow, and the replies to their reads.
 //
 // The server pushes new replies with each change, so a store that reads again needs no round trip. Replies are held as
-// RESP, which gives each reader its own copy. Reads outside a store always go to the server.
+// RESP, which gives each reader its own copy. Other reads go to the server, unless a store is reading their key.
 import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/cacheable.js";

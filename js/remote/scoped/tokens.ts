@@ -1,5 +1,5 @@
 // Provides a client's scoped token. It calls the application's function only when the server has refused the last one.
-import { isScopedToken, type TokenProblem } from "../../resp/scoped-protocol.js";
+import { isScopedToken, rawClaimsOf, type TokenProblem } from "../../resp/scoped-protocol.js";
 import type { RemoteOptions } from "../options.js";
 
 /** The client has no valid token and cannot get another. Call `connect()` again after the next sign-in. */
@@ -14,7 +14,7 @@ export class SignedOutError extends Error {
 /** Identifies the user of a token, or its scope if it names none. Undefined if the token is malformed. */
 export function ownerOf(token: string): string | undefined {
   try {
-    const { user, read } = JSON.parse(atob(token.split(".")[2]!.replaceAll("-", "+").replaceAll("_", "/")));
+    const { user, read } = JSON.parse(rawClaimsOf(token));
     return user ?? JSON.stringify(read);
   } catch {
     return undefined;
