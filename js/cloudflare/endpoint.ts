@@ -66,7 +66,7 @@ interface StubError extends Error {
   durableObjectReset?: boolean;
 }
 
-const isTransient = (error: StubError) =>
+export const isTransient = (error: StubError): boolean | undefined =>
   !error.overloaded && !isStartFailure(error) && (error.retryable || error.durableObjectReset);
 
 /** Whether a call is known to have failed by itself: it was refused, could not be serialized, or threw in the object. */

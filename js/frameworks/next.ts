@@ -1,9 +1,10 @@
 // `cachelet/next`: cache handlers for Next.js, with which all instances of a site share rendered pages, data and tags.
 import { isDeepStrictEqual } from "node:util";
+import { deserialize, serialize } from "node:v8";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient } from "../index.js";
-import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, tagsIn, type Value } from "./next/build.js";
-import { type Durations, Entries, type Start } from "./next/entries.js";
+import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, type Value } from "./next/build.js";
+import { type Durations, Entries, type Start, tagsIn } from "./next/entries.js";
 import { type Database, NEXT_OPTIONS, type NextCacheOptions, Store } from "./next/store.js";
 
 export type { Duration } from "../errors/duration.js";
@@ -93,7 +94,7 @@ async function revalidate(entries: Entries, tags: readonly string[], durations?:
 export function cacheHandler(database: Database, options: NextCacheOptions = {}): new (site?: Site) => ResponseHandler {
   checkOptions("cacheHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
-  const entries = new Entries(store);
+  const entries = new Entries(store, { serialize, deserialize });
   let build: Build | undefined;
 
   const nameOf = (key: string, kind: string | undefined) =>
@@ -194,7 +195,7 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
 export function directiveHandler(database: Database, options: NextCacheOptions = {}) {
   checkOptions("directiveHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
-  const entries = new Entries(store);
+  const entries = new Entries(store, { serialize, deserialize });
   const writes = new Map<string, Promise<void>>();
   /** All requests share this handler, so a key can have several lookups. `time` is on the clock of `Entry.timestamp`. */
   const lookups = new Map<string, (Lookup & { time: number })[]>();

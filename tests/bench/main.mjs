@@ -35,6 +35,7 @@ const sections = {
   cloudflare: () => import("./cloudflare.mjs"),
   live: () => import("./live.mjs"),
   maxstorage: () => import("./maxstorage.mjs"),
+  "open-next": () => import("./open-next.mjs"),
   deno: () => import("./deno.mjs"),
   browser: () => import("./browser.mjs"),
 };

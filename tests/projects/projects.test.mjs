@@ -130,7 +130,7 @@ export async function install(folder, packages = {}) {
 }
 
 /** Returns a command's output, or throws an error that contains it if the command fails. */
-export function shell(cwd, command, port = "") {
+export function shell(cwd, command, port = "", timeoutMs = 240_000) {
   const child = spawn(command, {
     cwd,
     shell: true,
@@ -155,7 +155,7 @@ export function shell(cwd, command, port = "") {
       // The process has already exited.
     }
   };
-  const timer = setTimeout(end, 240_000);
+  const timer = setTimeout(end, timeoutMs);
   process.once("exit", end);
   const done = new Promise((resolve, reject) =>
     child.on("error", reject).on("close", (code) => {

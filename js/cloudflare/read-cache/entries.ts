@@ -22,6 +22,25 @@ export interface Entry extends StoredEntry {
 
 export const entries = new ReplyStore<Entry>();
 
+/** A call that is outstanding for this long may have been cancelled with its request, so one reader repeats it. */
+const TAKEOVER_MS = 250;
+
+/** The longest that a reader waits for the calls of others. */
+export const MAX_WAIT_MS = 1_000;
+
+export const MAX_POLL_INTERVAL_MS = 8;
+
+export const isOverdue = (entry: Entry): boolean => !entry.replies && Date.now() - entry.sent.time >= TAKEOVER_MS;
+
+/** Returns an entry that may be served, or whose call is worth waiting for. */
+export function findFresh(id: string, maxStale: number): Entry | undefined {
+  const entry = entries.get(id);
+  const now = Date.now();
+  // The difference is negative if the clock was set back.
+  const isFresh = entry && Math.abs(now - entry.sent.time) < maxStale && now < entry.expiresAt;
+  return isFresh && !isOverdue(entry) ? entry : undefined;
+}
+
 /** Longer keys are not cached, so that a write need not look up its long arguments. */
 const MAX_KEY_LENGTH = 1024;
 

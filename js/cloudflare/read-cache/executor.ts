@@ -11,17 +11,20 @@ import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import { currentMoment, type SyncState } from "../sync-token.js";
-import { entries, type Entry, indexKeys, invalidate, keysReadBy, keysWrittenBy } from "./entries.js";
+import {
+  entries,
+  type Entry,
+  findFresh,
+  indexKeys,
+  invalidate,
+  isOverdue,
+  keysReadBy,
+  keysWrittenBy,
+  MAX_POLL_INTERVAL_MS,
+  MAX_WAIT_MS,
+} from "./entries.js";
 import type { ReadCacheLimits } from "./options.js";
 import { rethrow } from "../../client/caller-stack.js";
-
-/** A call that is outstanding for this long may have been cancelled with its request, so one reader repeats it. */
-const TAKEOVER_MS = 250;
-
-/** The longest that a reader waits for the calls of others. */
-const MAX_WAIT_MS = 1_000;
-
-const MAX_POLL_INTERVAL_MS = 8;
 
 interface Read {
   readonly id: string;
@@ -36,8 +39,6 @@ type Written = ReturnType<typeof keysWrittenBy>;
 
 const overlaps = (written: Written, keys: readonly string[]) =>
   written === "all" || keys.some((key) => written.has(key));
-
-const isOverdue = (entry: Entry) => !entry.replies && Date.now() - entry.sent.time >= TAKEOVER_MS;
 
 /**
  * The ID of the entry for readers whose sync token rejects the usual one. Replacing that entry instead would let any
@@ -187,11 +188,7 @@ export class CachingExecutor implements SessionBackend {
   }
 
   #findFresh(id: string): Entry | undefined {
-    const entry = entries.get(id);
-    const now = Date.now();
-    // The difference is negative if the clock was set back.
-    const isFresh = entry && Math.abs(now - entry.sent.time) < this.#limits!.maxStale && now < entry.expiresAt;
-    return isFresh && !isOverdue(entry) ? entry : undefined;
+    return findFresh(id, this.#limits!.maxStale);
   }
 
   async #read(commands: readonly Args[], binary: boolean): Promise<Reply[]> {

@@ -11,7 +11,7 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import type { AsyncClient } from "../../index.js";
 import type { Reply } from "../../resp/codec.js";
-import { byClock, type Entries, recordOf, type TagRecord } from "./entries.js";
+import { byClock, type Entries, recordOf, type TagRecord, tagsIn } from "./entries.js";
 import { type Freshness, worst } from "./journal.js";
 import { read, send, text } from "./store.js";
 
@@ -91,11 +91,6 @@ const RETRY_MS = 60_000;
 const COMPLETE = "";
 
 export const isBuilding = (): boolean => process.env.NEXT_PHASE === "phase-production-build";
-
-export function tagsIn(headers: Value["headers"]): string[] {
-  const tags = headers?.["x-next-cache-tags"];
-  return typeof tags === "string" ? tags.split(",").filter(Boolean) : [];
-}
 
 /** The pathname of a cache key. Recent versions of Next prefix it with the route that owns it. */
 function pathnameOf(key: string): string {

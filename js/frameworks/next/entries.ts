@@ -1,4 +1,4 @@
-// Entries and tags of a Next.js site, for both cache handlers.
+// Entries and tags of a Next.js site, for both cache handlers and for OpenNext.
 //
 // Keys, below one prefix:
 //   BUILD:KEY    a rendered page or route. It belongs to one build, because it names that build's scripts
@@ -11,7 +11,6 @@
 // An entry stores the version of each of its tag records. It is valid while they are unchanged, so a record that was
 // evicted, or evicted and created again, invalidates it. No clock takes part in this comparison.
 import { randomId } from "../../engine/chance.js";
-import { deserialize, serialize } from "node:v8";
 import { literally } from "../../cache/below.js";
 import { ReplyError } from "../../errors/index.js";
 import type { AsyncClient } from "../../index.js";
@@ -43,6 +42,12 @@ export interface TagRecord {
   until: number;
 }
 
+/** Converts entries to bytes and back. `node:v8` has this interface, but Workers lack it. */
+export interface Codec {
+  serialize(entry: Stamp): Uint8Array;
+  deserialize(bytes: Uint8Array): Stamp;
+}
+
 const FIELDS = ["id", "dead", "stale", "until"];
 
 /** Records outlive the entries that were written with them by this much. */
@@ -52,6 +57,12 @@ const RECORD_MARGIN_MS = 60_000;
 const SCAN_ROUNDS = 20;
 const SCAN_COUNT = 1000;
 const SAMPLE_SIZE = 20;
+
+/** The tags in the headers of a cached response. */
+export function tagsIn(headers: Record<string, unknown> | undefined): string[] {
+  const tags = headers?.["x-next-cache-tags"];
+  return typeof tags === "string" ? tags.split(",").filter(Boolean) : [];
+}
 
 export function recordOf(reply: Reply): TagRecord {
   const [id = "", dead, stale, until] = (reply as Reply[]).map(text);
@@ -68,9 +79,11 @@ export function byClock({ dead, stale, until }: TagRecord, time: number): Freshn
 export class Entries {
   readonly store: Store;
   readonly journal: Journal;
+  readonly #codec: Codec;
 
-  constructor(store: Store) {
+  constructor(store: Store, codec: Codec) {
     this.store = store;
+    this.#codec = codec;
     this.journal = new Journal(`${store.prefix}journal`, (db) => this.#wasUsed(db));
   }
 
@@ -86,13 +99,13 @@ export class Entries {
 
   /**
    * Reads an entry and validates it, in two round trips. `describe` returns its tags and its creation time.
-   * `position` is the start of the render that may follow.
+   * `position` is the start of the render that may follow, and `renderedAt` that of the entry.
    */
   async get<T>(
     db: AsyncClient,
     key: string,
     describe: (entry: T) => { tags: readonly string[]; time: number },
-  ): Promise<{ entry?: T; isStale?: boolean; position: string | undefined }> {
+  ): Promise<{ entry?: T; isStale?: boolean; renderedAt?: string | undefined; position: string | undefined }> {
     const { journal } = this;
     const [bytes, tail] = await read(db, [["GET", this.store.prefix + key], journal.tail()]);
     const stored = this.#decode(bytes!);
@@ -100,7 +113,7 @@ export class Entries {
       await journal.update(db, tail!);
       return { position: journal.position };
     }
-    const { position: _, versions: __, ...entry } = stored;
+    const { position: renderedAt, versions: _, ...entry } = stored;
     const { tags: listed, time } = describe(entry as T);
     const tags = [...new Set(listed)];
     // An entry that does not depend on the journal, such as an image, does not create it.
@@ -114,7 +127,8 @@ export class Entries {
     ]);
     const freshness = worst(tags.map((tag, at) => this.#judge(stored, time, tag, recordOf(records[at]!))));
     const position = usesJournal ? journal.position : undefined;
-    return freshness === "expired" ? { position } : { entry: entry as T, isStale: freshness === "stale", position };
+    if (freshness === "expired") return { position };
+    return { entry: entry as T, isStale: freshness === "stale", renderedAt, position };
   }
 
   #judge({ position, versions }: Stamp, time: number, tag: string, record: TagRecord): Freshness {
@@ -158,7 +172,7 @@ export class Entries {
   /** Stores an entry for `seconds`, or for `ttl` if that is shorter. */
   async set(db: AsyncClient, key: string, entry: Stamp, seconds = Infinity): Promise<void> {
     const px = Math.ceil(Math.max(Math.min(seconds * 1000, this.store.ttl), 1));
-    await db.set(this.store.prefix + key, serialize(entry), { px });
+    await db.set(this.store.prefix + key, this.#codec.serialize(entry), { px });
   }
 
   async delete(db: AsyncClient, key: string): Promise<void> {
@@ -170,7 +184,7 @@ export class Entries {
    * order, so it either shows in the journal now or changes the returned version later.
    */
   async createRecords(db: AsyncClient, listed: readonly string[]): Promise<Map<string, TagRecord>> {
-    await this.#ensureJournal(db);
+    await this.ensureJournal(db);
     const tags = [...new Set(listed)];
     const replies = await send(
       db,
@@ -193,7 +207,7 @@ export class Entries {
     const seconds = durations ? (durations.expire ?? Infinity) : 0;
     const until = Math.min(Math.ceil(now + seconds * 1000), Number.MAX_SAFE_INTEGER);
     const times = seconds > 0 ? ["stale", now, "until", until] : ["dead", now];
-    await this.#ensureJournal(db);
+    await this.ensureJournal(db);
     await this.journal.append(db, { tags, ...(seconds > 0 && { staleUntil: until }) });
     await send(
       db,
@@ -209,14 +223,14 @@ export class Entries {
   }
 
   /** Every write needs this first. In a new database, its keys would otherwise look like the traces of a lost journal. */
-  async #ensureJournal(db: AsyncClient): Promise<void> {
+  async ensureJournal(db: AsyncClient): Promise<void> {
     await this.journal.update(db, (await read(db, [this.journal.tail()]))[0]!);
   }
 
   /** A value that cannot be decoded is a miss. */
   #decode(bytes: Reply): Stamp | undefined {
     try {
-      return bytes ? (deserialize(bytes as Uint8Array) as Stamp) : undefined;
+      return bytes ? this.#codec.deserialize(bytes as Uint8Array) : undefined;
     } catch (error) {
       this.store.report(error);
       return undefined;
@@ -245,15 +259,15 @@ export class Entries {
       if (key.startsWith(`${prefix}tag:`)) return Boolean(await db.hexists(key, "id"));
       // Another site's prefix may begin with this one, so the key can hold anything.
       const bytes = (await db.binary().mget([key]))[0];
-      return bytes ? isStamped(bytes) : false;
+      return bytes ? isStamped(bytes, this.#codec) : false;
     });
     return (await Promise.all(traces)).includes(true);
   }
 }
 
-function isStamped(bytes: Uint8Array): boolean {
+function isStamped(bytes: Uint8Array, codec: Codec): boolean {
   try {
-    return (deserialize(bytes) as Stamp).position !== undefined;
+    return codec.deserialize(bytes).position !== undefined;
   } catch {
     return false;
   }

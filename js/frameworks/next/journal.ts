@@ -106,6 +106,16 @@ export class Journal {
     return effectOf(events.slice(from));
   }
 
+  /** The tags of the events after `position`. Undefined if there are more than `limit`, or some are unknown. */
+  tagsAfter(position: string, limit: number): string[] | undefined {
+    const start = this.#byId.get(position)?.index;
+    if (start === undefined || start < this.#first) return undefined;
+    const tags = new Set<string>();
+    for (let at = start + 1; at < this.#events.length && tags.size <= limit; at++)
+      for (const tag of this.#events[at]!.tags ?? []) tags.add(tag);
+    return tags.size <= limit ? [...tags] : undefined;
+  }
+
   /** The effect on `tag` of the known events since `time`. It is only conclusive if `reaches(time)`. */
   since(time: number, tag: string): Freshness {
     return effectOf(this.#byTag.get(tag)?.filter((event) => event.time >= time) ?? []);

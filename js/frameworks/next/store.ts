@@ -47,16 +47,31 @@ export function read(db: AsyncClient, commands: readonly Command[]): Promise<Rep
   return Promise.all(commands.map((command) => binary.call(...command)));
 }
 
+export type Report = (error: unknown) => void;
+
+/** Returns a function that passes errors to `onError`, or warns once. It never throws, because that would fail the page. */
+export function reporter(onError: NextCacheOptions["onError"]): Report {
+  let hasWarned = false;
+  return (error) => {
+    try {
+      if (onError) return void onError(error);
+    } catch (thrown) {
+      return warnOnce(`the onError callback of the Next.js cache threw ${thrown}`);
+    }
+    if (!hasWarned) warnOnce(`the Next.js cache failed with ${error}. Pass onError to receive every error`);
+    hasWarned = true;
+  };
+}
+
 /** A database that a site can do without. */
 export class Store {
   readonly prefix: string;
   /** Maximum lifetime of an entry, in milliseconds. */
   readonly ttl: number;
+  readonly report: Report;
   readonly #database: Database;
-  readonly #onError: NextCacheOptions["onError"];
   readonly #breaker: Breaker;
   #opened: Promise<AsyncClient> | undefined;
-  #hasWarned = false;
 
   constructor(database: Database, options: NextCacheOptions) {
     this.prefix = options.prefix ?? "next:";
@@ -64,7 +79,7 @@ export class Store {
     if (this.ttl === Infinity || this.ttl === 0)
       throw new RangeError(`ttl must be finite and greater than 0 so that unused entries expire, got ${this.ttl}`);
     this.#database = database;
-    this.#onError = options.onError;
+    this.report = reporter(options.onError);
     // The store stands for the database, because opening the client is part of a request.
     this.#breaker = new Breaker(this, timeoutOf(options.timeout));
   }
@@ -92,16 +107,5 @@ export class Store {
   /** Runs a request even while the circuit is open, and rejects if it fails. */
   force<T>(request: (db: AsyncClient) => Promise<T>): Promise<T> {
     return this.#breaker.force(() => this.#open().then(request));
-  }
-
-  /** Passes an error to `onError`, or warns once. It never throws, because that would fail the page. */
-  report(error: unknown): void {
-    try {
-      if (this.#onError) return void this.#onError(error);
-    } catch (thrown) {
-      return warnOnce(`the onError callback of the Next.js cache threw ${thrown}`);
-    }
-    if (!this.#hasWarned) warnOnce(`the Next.js cache failed with ${error}. Pass onError to receive every error`);
-    this.#hasWarned = true;
   }
 }

@@ -8,7 +8,7 @@ import { root } from "../../../scripts/shell.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 
 /** The process ID of the workerd that this process started. */
-function findWorkerd() {
+export function findWorkerd() {
   if (!existsSync("/proc/self/schedstat")) throw new Error("this benchmark reads CPU times from /proc and needs Linux");
   const children = readdirSync("/proc").filter((pid) => {
     try {
@@ -23,7 +23,7 @@ function findWorkerd() {
 }
 
 /** Sums the scheduler's nanosecond counters of all threads. /proc/PID/stat only counts in steps of 10 ms. */
-function cpuMs(pid) {
+export function cpuMs(pid) {
   const nanoseconds = (thread) => Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"));
   return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e6;
 }

@@ -1,0 +1,166 @@
+// The cache as one request sees it. OpenNext reads an entry, checks its tags and stores a new value in separate calls,
+// which this class relates to each other.
+import { type Durations, tagsIn } from "../../frameworks/next/entries.js";
+import { type Freshness, worst } from "../../frameworks/next/journal.js";
+import { text } from "../../frameworks/next/store.js";
+import { encode } from "../../resp/text.js";
+import type { Answers, Dated } from "./answers.js";
+import type { Connection } from "./connection.js";
+import type { Answer, Lookup } from "./protocol.js";
+import { buildId, buildTime, readOutput } from "./runtime.js";
+import type { CacheResult, CacheType, TagWrite } from "./types.js";
+
+/** The fields of OpenNext's values that Cachelet uses. */
+interface Value {
+  type?: string;
+  meta?: { headers?: Record<string, unknown> };
+  tags?: string[];
+  timestamp?: number;
+  revalidate?: number | false;
+  expire?: number;
+}
+
+/** The object needs several times an entry's size in memory. */
+const MAX_ENTRY_BYTES = 8 << 20;
+
+/** Fetched data outlives a deploy. The time tells builds apart if a site has a constant ID. */
+const nameOf = (key: string, type: CacheType) =>
+  type === "fetch" ? `data:${key}` : `${buildId()}@${buildTime().toString(36)}:${key}`;
+
+const parse = (body: Uint8Array): Value => JSON.parse(text(body));
+const tagsOf = (value: Value | undefined) => value?.tags ?? tagsIn(value?.meta?.headers);
+
+function toRevalidation(write: TagWrite): [string, Durations] {
+  if (typeof write === "string") return [write, { expire: 0 }];
+  const { tag, stale, expire = Infinity } = write;
+  return [tag, { expire: stale === undefined ? 0 : (expire - stale) / 1000 }];
+}
+
+export class RequestCache {
+  readonly #connection: Connection;
+  readonly #answers: Answers;
+  /** This request's reads. Cache interception and the server both look a page up, and tags are checked twice. */
+  readonly #reads = new Map<string, Promise<Answer | undefined>>();
+  /** The entries whose tags OpenNext will check, by the `lastModified` that it passes back. */
+  readonly #unchecked = new Map<number | undefined, NonNullable<Lookup["entry"]>>();
+  readonly #lookedUpAt = new Map<string, number>();
+  /** The oldest answer so far. Any value that the request renders may contain data of that age. */
+  #oldest: Dated<Answer> | undefined;
+  /** After a failed read, a revalidation during the render cannot be detected, so nothing is stored. */
+  #hasFailed = false;
+
+  constructor(connection: Connection, answers: Answers) {
+    this.#connection = connection;
+    this.#answers = answers;
+  }
+
+  async get(key: string, type: CacheType): Promise<CacheResult | null> {
+    const name = nameOf(key, type);
+    if (!this.#lookedUpAt.has(name)) this.#lookedUpAt.set(name, Date.now());
+    const { entry, body } = (await this.#read(name, type !== "cache", () => this.#lookup(key, type))) ?? {};
+    if (!entry || !body) return type === "cache" ? fallbackPage(key) : null;
+    // OpenNext names the tags of fetched data only when it checks them, and only that check can report staleness.
+    const shouldBypassTagCache = type !== "fetch" && !entry.isStale;
+    let { lastModified } = entry;
+    if (!shouldBypassTagCache) {
+      while ((this.#unchecked.get(lastModified) ?? entry) !== entry) lastModified--;
+      this.#unchecked.set(lastModified, entry);
+    }
+    return { value: parse(body), lastModified, shouldBypassTagCache };
+  }
+
+  /** Stores a value, or deletes the entry if there is none. */
+  async set(key: string, value: Value | undefined, type: CacheType): Promise<void> {
+    const name = nameOf(key, type);
+    const body = value && !this.#hasFailed ? this.#serialize(key, value) : undefined;
+    // A page may come from `res.revalidate()`, so its previous value is deleted even if it cannot be stored.
+    if (this.#hasFailed && type !== "cache") return;
+    const write = {
+      key: name,
+      body,
+      tags: tagsOf(value),
+      position: this.#oldest?.position,
+      startedAt: this.#lookedUpAt.get(name) ?? Date.now(),
+      revalidate: value?.revalidate === false ? undefined : value?.revalidate,
+      expire: value?.expire,
+    };
+    await this.#answers.during([name], async () => {
+      const replacesOutput = type === "cache" && (await readOutput(key, "HEAD").then(Boolean, () => true));
+      await this.#connection.call("write", { ...write, replacesOutput });
+    });
+    this.#reads.delete(name);
+  }
+
+  /** The effect of `tags` on the entry that `get` returned with `lastModified`. */
+  async freshness(tags: string[], lastModified: number | undefined): Promise<Freshness> {
+    const entry = this.#unchecked.get(lastModified);
+    if (!entry) return (await this.lastRevalidated(tags)) >= (lastModified ?? Date.now()) ? "expired" : "fresh";
+    if (entry.isStale) return "stale";
+    const request = { renderedAt: entry.renderedAt, tags };
+    const check = () => this.#connection.call("check", request);
+    const changes = entry.changes ?? (await this.#read(JSON.stringify(request), true, check))?.changes;
+    return changes ? worst(changes.filter(([tag]) => tags.includes(tag)).map(([, effect]) => effect)) : "expired";
+  }
+
+  async lastRevalidated(tags: string[]): Promise<number> {
+    const answer = await this.#read(JSON.stringify(tags), true, () =>
+      this.#connection.call("lastRevalidated", { tags }),
+    );
+    return answer?.time ?? Date.now();
+  }
+
+  async revalidate(writes: TagWrite[]): Promise<void> {
+    const sending = this.#answers.during("all", () => this.#connection.revalidate(writes.map(toRevalidation)));
+    await sending.finally(() => this.#reads.clear());
+  }
+
+  /** Reports a failure, and then returns undefined. */
+  #read<T extends Answer>(key: string, feedsRenders: boolean, load: () => Promise<T>): Promise<T | undefined> {
+    const read = async () => {
+      // One timeout is enough for a request.
+      if (this.#hasFailed) return undefined;
+      try {
+        const answer = await this.#answers.get(key, feedsRenders, load);
+        if (!this.#oldest || answer.sent.order < this.#oldest.sent.order) this.#oldest = answer;
+        return answer;
+      } catch (error) {
+        this.#hasFailed = true;
+        return void this.#connection.report(error);
+      }
+    };
+    if (!this.#reads.has(key)) this.#reads.set(key, read());
+    return this.#reads.get(key) as Promise<T | undefined>;
+  }
+
+  async #lookup(key: string, type: CacheType): Promise<Lookup> {
+    const name = nameOf(key, type);
+    const found = await this.#connection.call("lookup", { key: name, withChanges: type === "fetch" });
+    // The build's fetched data is not used. It may come from the cache of an earlier build, so its age is unknown.
+    if (found.body || type !== "cache") return found;
+    const output = await readOutput(key);
+    if (!output) return found;
+    const judged = found.entry
+      ? found
+      : await this.#connection.call("adopt", { key: name, tags: tagsOf(parse(output)), builtAt: buildTime() });
+    return { ...judged, body: judged.entry && (judged.body ?? output) };
+  }
+
+  #serialize(key: string, value: Value): Uint8Array | undefined {
+    // Next compares the timestamp of a "use cache" result with the last revalidation of the page that reads it.
+    const validAt = this.#oldest ? this.#answers.validAt(this.#oldest) : Infinity;
+    const timestamp = value.timestamp && Math.min(value.timestamp, validAt);
+    const body = encode(JSON.stringify({ ...value, timestamp }));
+    if (body.length <= MAX_ENTRY_BYTES) return body;
+    this.#connection.report(
+      new RangeError(`${key} is not cached: it has ${body.length} bytes, and the limit is ${MAX_ENTRY_BYTES}`),
+    );
+    return undefined;
+  }
+}
+
+/** A fallback page of the Pages Router has no data, and Next cannot render it at run time, so it is always valid. */
+async function fallbackPage(key: string): Promise<CacheResult | null> {
+  const output = /\/\[[^/]+\](\/|$)/.test(key) ? await readOutput(key) : undefined;
+  const value = output && parse(output);
+  return value?.type === "page" ? { value, lastModified: buildTime(), shouldBypassTagCache: true } : null;
+}

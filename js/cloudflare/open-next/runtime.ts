@@ -1,0 +1,44 @@
+// The globals and files that OpenNext provides to a Worker: the current request, the build, and its prerendered pages.
+import type { RequestContext } from "../../database/requests.js";
+
+export interface CloudflareContext {
+  env: Record<string, unknown>;
+  ctx: RequestContext;
+}
+
+interface Assets {
+  fetch(url: string, init: RequestInit): Promise<Response>;
+}
+
+/** If the incremental cache has this name, OpenNext deploys the prerendered pages as static assets. */
+export const ASSETS_CACHE_NAME = "cf-static-assets-incremental-cache";
+
+const ASSETS_DIRECTORY = "http://assets.local/cdn-cgi/_next_cache";
+
+/** Returns the same object throughout a request. */
+export function currentContext(): CloudflareContext {
+  const context: CloudflareContext | undefined = Reflect.get(globalThis, Symbol.for("__cloudflare-context__"));
+  if (!context)
+    throw new TypeError("openNextCache() works only in a request to a Worker built by @opennextjs/cloudflare");
+  return context;
+}
+
+export const buildId = (): string => process.env.OPEN_NEXT_BUILD_ID ?? "";
+
+/** When prerendering ended. */
+export const buildTime = (): number => Reflect.get(globalThis, "__BUILD_TIMESTAMP_MS__") ?? 0;
+
+/** Reads a prerendered response, or with HEAD only checks that it exists. Returns undefined if the build has none. */
+export async function readOutput(key: string, method: "GET" | "HEAD" = "GET"): Promise<Uint8Array | undefined> {
+  const assets = currentContext().env.ASSETS as Assets | undefined;
+  if (!assets) throw new TypeError('Prerendered pages need the binding "ASSETS". Add it to the Wrangler configuration');
+  const segments = `${buildId()}/${key.replace(/^\//, "")}.cache`.split("/");
+  // A URL with such a segment would name another page's file.
+  if (segments.some((segment) => /^\.{0,2}$/.test(segment))) return undefined;
+  const url = [ASSETS_DIRECTORY, ...segments.map(encodeURIComponent)].join("/");
+  const response = await assets.fetch(url, { method, redirect: "manual" });
+  const body = new Uint8Array(await response.arrayBuffer());
+  if (response.status >= 500)
+    throw new Error(`Reading the prerendered page ${key} failed with status ${response.status}`);
+  return response.ok ? body : undefined;
+}

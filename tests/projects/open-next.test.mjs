@@ -1,0 +1,245 @@
+// A Next.js site, built by OpenNext, runs in two isolates of workerd that share one NextCacheObject. It is deployed twice:
+// first with cache interception, and then with Cache Components and the read cache.
+// needs: recent-node
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { sleep, until } from "../support/wait.mjs";
+import { startWorker } from "../support/workerd.mjs";
+import { buildSite, createSite } from "./open-next-site.mjs";
+
+/** The data source. It has a version for each name, and counts the requests for it. */
+const versions = {};
+const reads = {};
+const source = createServer(({ url }, response) => {
+  const name = decodeURIComponent(url.slice(1));
+  reads[name] = (reads[name] ?? 0) + 1;
+  response.end(`[v${versions[name] ?? 0}]`);
+}).listen(0, "127.0.0.1");
+await once(source, "listening");
+after(() => source.close().closeAllConnections());
+
+const change = (name) => (versions[name] = (versions[name] ?? 0) + 1);
+
+const LOAD = `const load = async (name, init) => (await fetch("http://127.0.0.1:${source.address().port}/" + name, init)).text();
+const tagged = (name) => load(name, { cache: "force-cache", next: { tags: [name, ..."abcdefghi"] } });`;
+
+const dynamicPage = (read) => `import { cacheTag, unstable_cache } from "next/cache";
+import { connection } from "next/server";
+import { Suspense } from "react";
+${LOAD}
+${read}
+async function Data() { await connection(); return <p>{await read()}</p>; }
+export default () => <Suspense><Data /></Suspense>;`;
+
+const config = (options, enableCacheInterception) => `import { defineCloudflareConfig } from "@opennextjs/cloudflare";
+import queue from "@opennextjs/cloudflare/overrides/queue/memory-queue";
+import { openNextCache } from "cachelet/durable-object/client";
+export default defineCloudflareConfig({
+  ...openNextCache(${JSON.stringify({ timeout: "1m", ...options })}), queue, enableCacheInterception: ${enableCacheInterception},
+});`;
+
+const FILES = {
+  // With this file, Next checks the types of open-next.config.ts.
+  "tsconfig.json": { compilerOptions: { strict: true, skipLibCheck: true }, include: ["open-next.config.ts"] },
+  "worker.js": `import site from "./.open-next/worker.js";
+import { NextCacheObject as Base } from "cachelet/durable-object";
+export class NextCacheObject extends Base {
+  calls = [];
+  async cacheletNext(method, request) {
+    if (this.db.exists("down")) throw new Error("The object is unreachable");
+    this.calls.push(method);
+    return super.cacheletNext(method, request);
+  }
+  takeCalls() { return this.calls.splice(0); }
+}
+export default {
+  async fetch(request, env, ctx) {
+    if (request.url.endsWith("/object")) {
+      const [method, ...args] = await request.json();
+      return Response.json(await env.NEXT_CACHE.getByName("next")[method](...args));
+    }
+    // The response waits for background work, so that the next step of a test comes after it.
+    const work = [];
+    const response = await site.fetch(request, env, { waitUntil: (promise) => work.push(promise) });
+    const body = await response.arrayBuffer();
+    while (work.length > 0) await work.pop();
+    return new Response(body, response);
+  },
+};`,
+  "app/posts/[id]/page.js": `${LOAD}
+export const generateStaticParams = () => ["built", "a é", "tag", "path", "soft", "late", "outage"].map((id) => ({ id }));
+export default async ({ params }) => <p>{await tagged(decodeURIComponent((await params).id))}</p>;`,
+  "app/isr/page.js": `${LOAD} export default async () => <p>{await load("isr", { next: { revalidate: 2 } })}</p>;`,
+  "app/fetch/page.js": dynamicPage(`const read = () => tagged("fetch");`),
+  "app/function/page.js": dynamicPage(
+    `const read = unstable_cache(() => load("function"), [], { tags: ["function"] });`,
+  ),
+  "app/revalidate/route.js": `import { revalidatePath, revalidateTag } from "next/cache";
+export async function POST(request) {
+  const { tag, path, profile = { expire: 0 } } = await request.json();
+  if (tag) revalidateTag(tag, profile);
+  else revalidatePath(path);
+  return Response.json("done");
+}`,
+  "pages/old/[id].js": `${LOAD}
+export const getStaticPaths = () => ({ paths: ["/old/page"], fallback: true });
+export const getStaticProps = async ({ params }) => ({ props: { text: await load(params.id) } });
+export default ({ text }) => <p>{text ?? "[v-1]"}</p>;`,
+  "pages/api/refresh.js": `export default async (request, response) => {
+  await response.revalidate("/old/page");
+  response.json("done");
+};`,
+};
+
+const DEPLOYS = [
+  {
+    name: "interception",
+    maxStale: 0,
+    data: ["fetch", "function"],
+    files: { ...FILES, "next.config.mjs": "export default {};", "open-next.config.ts": config({}, true) },
+  },
+  {
+    name: "components",
+    maxStale: 300,
+    data: ["fetch", "function", "directive"],
+    files: {
+      "next.config.mjs": "export default { cacheComponents: true };",
+      "open-next.config.ts": config({ readCache: { maxStale: 300 } }, false),
+      "app/directive/page.js": dynamicPage(
+        `async function read() { "use cache"; cacheTag("directive"); return load("directive"); }`,
+      ),
+    },
+  },
+];
+
+const folder = await createSite();
+const storage = mkdtempSync(join(folder, ".storage-"));
+let workerd;
+after(() => workerd?.dispose());
+
+async function start(bundle) {
+  await workerd?.dispose();
+  const workers = ["one", "two"].map((name) => ({
+    name,
+    routes: [`${name}.localhost/*`],
+    assets: { ...bundle.assets, workerName: name },
+    serviceBindings: { WORKER_SELF_REFERENCE: name },
+    durableObjects: { NEXT_CACHE: { className: "NextCacheObject", scriptName: "one" } },
+  }));
+  workerd = startWorker(bundle, { workers, durableObjectsPersist: storage });
+}
+
+async function request(isolate, path, body) {
+  const init = body && { method: "POST", body: JSON.stringify(body) };
+  const response = await workerd.dispatchFetch(`http://${isolate}.localhost${path}`, init);
+  const text = await response.text();
+  assert.equal(response.status, 200, `${path}: ${text.slice(0, 500)}`);
+  return text;
+}
+
+const object = async (...call) => JSON.parse(await request("one", "/object", call));
+const shown = async (isolate, path) => Number(/\[v(-?\d+)\]/.exec(await request(isolate, path))?.[1]);
+
+async function assertCurrent(path, name = path.split("/").at(-1)) {
+  for (const isolate of ["two", "one"])
+    assert.equal(await shown(isolate, path), versions[name] ?? 0, `${path} on ${isolate}`);
+}
+
+for (const { name, maxStale, data, files } of DEPLOYS) {
+  test(`deploy with ${name}`, async (t) => {
+    change("built");
+    const bundle = await buildSite(folder, name, files);
+    change("late");
+    if (workerd) await request("one", "/revalidate", { tag: "late" });
+    const isRedeploy = workerd !== undefined;
+    await start(bundle);
+    const revalidate = (what) => request("one", "/revalidate", what).then(() => sleep(maxStale));
+
+    await t.test("prerendered pages are served from the first request on", async () => {
+      const before = { ...reads };
+      for (const path of ["/posts/built", "/posts/a é", "/old/page"]) await assertCurrent(path);
+      assert.deepEqual(reads, before);
+    });
+
+    if (isRedeploy)
+      await t.test("a revalidation between the build and its deploy applies", () => assertCurrent("/posts/late"));
+
+    await t.test("a cached page with ten tags costs one call", async () => {
+      for (const path of ["/posts/built", "/posts/rendered"]) {
+        await assertCurrent(path);
+        await sleep(maxStale);
+        await object("takeCalls");
+        await shown("two", path);
+        assert.deepEqual(await object("takeCalls"), ["lookup"], path);
+      }
+    });
+
+    await t.test("revalidateTag() and revalidatePath() reach the other isolate", async () => {
+      for (const [id, what] of Object.entries({ tag: { tag: "tag" }, path: { path: "/posts/path" } })) {
+        for (let round = 0; round < 2; round++) {
+          await assertCurrent(`/posts/${id}`);
+          change(id);
+          assert.equal(await shown("two", `/posts/${id}`), versions[id] - 1);
+          await revalidate(what);
+          await assertCurrent(`/posts/${id}`);
+        }
+      }
+    });
+
+    await t.test('revalidateTag(tag, "max") serves the stale page while it regenerates', async () => {
+      await assertCurrent("/posts/soft");
+      change("soft");
+      await revalidate({ tag: "soft", profile: "max" });
+      assert.equal(await shown("two", "/posts/soft"), versions.soft - 1);
+      await assertCurrent("/posts/soft");
+    });
+
+    await t.test("ISR regenerates a page after its lifetime", async () => {
+      change("isr");
+      for (const isolate of ["one", "two"])
+        await until(async () => (await shown(isolate, "/isr")) === versions.isr, { intervalMs: 200 });
+    });
+
+    for (const kind of data) {
+      await t.test(`cached data is shared, and follows tags and paths: ${kind}`, async () => {
+        for (const what of [{ tag: kind }, { path: `/${kind}` }]) {
+          await assertCurrent(`/${kind}`);
+          change(kind);
+          for (const isolate of ["one", "two"]) assert.equal(await shown(isolate, `/${kind}`), versions[kind] - 1);
+          await revalidate(what);
+          await assertCurrent(`/${kind}`);
+        }
+      });
+    }
+
+    await t.test("res.revalidate() replaces a page of the Pages Router", async () => {
+      change("page");
+      await request("one", "/api/refresh");
+      await sleep(maxStale);
+      await assertCurrent("/old/page");
+    });
+
+    await t.test("pages render while the object is unreachable", async () => {
+      await object("call", "SET", "down", 1);
+      change("outage");
+      for (const path of ["/posts/outage", "/posts/tag", "/old/page", ...data.map((kind) => `/${kind}`)])
+        await assertCurrent(path);
+      assert.equal(await shown("two", "/old/unknown"), -1);
+      await object("call", "DEL", "down");
+    });
+
+    await t.test("revalidated pages stay gone after eviction and a restart", async () => {
+      for (const key of await object("call", "KEYS", "*"))
+        if ((await object("call", "TTL", key)) > 0) await object("call", "DEL", key);
+      await start(bundle);
+      const before = reads.built;
+      for (const path of ["/posts/built", "/posts/tag", "/posts/path", "/posts/soft", "/old/page"])
+        await assertCurrent(path);
+      assert.equal(reads.built, before);
+    });
+  });
+}
