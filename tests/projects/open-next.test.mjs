@@ -1,5 +1,5 @@
 // A Next.js site, built by OpenNext, runs in two isolates of workerd that share one NextCacheObject. It is deployed twice:
-// first with cache interception, and then with Cache Components and the read cache.
+// first with cache interception, and then with "use cache" and the read cache.
 // needs: recent-node
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -103,11 +103,12 @@ const DEPLOYS = [
     files: { ...FILES, "next.config.mjs": "export default {};", "open-next.config.ts": config({}, true) },
   },
   {
-    name: "components",
+    name: "directive",
     maxStale: 300,
     data: ["fetch", "function", "directive"],
     files: {
-      "next.config.mjs": "export default { cacheComponents: true };",
+      // With `cacheComponents`, renders hang in workerd, also without any cache.
+      "next.config.mjs": "export default { experimental: { useCache: true } };",
       "open-next.config.ts": config({ readCache: { maxStale: 300 } }, false),
       "app/directive/page.js": dynamicPage(
         `async function read() { "use cache"; cacheTag("directive"); return load("directive"); }`,
