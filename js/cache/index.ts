@@ -18,6 +18,7 @@ import { type Contents, type Entry, type Lease, Store, type Tagging } from "./st
 
 export type { Duration } from "../errors/duration.js";
 export type { CacheOptions, EntryOptions } from "./options.js";
+export { betterAuthStorage, type BetterAuthStorage, type BetterAuthStorageOptions } from "./better-auth.js";
 
 /** Counts of what happened in the calls of `wrap()`. */
 export interface CacheStats {

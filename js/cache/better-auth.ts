@@ -1,0 +1,108 @@
+// Secondary storage for Better Auth, which holds its sessions, one-time tokens and rate limits.
+//
+// Every request involves one key and no script. It therefore works on clusters and the slim engine, and does not
+// invalidate the rest of an isolate's read cache.
+import type { ReplyError } from "../errors/index.js";
+import { checkOptions } from "../errors/options.js";
+import type { AsyncClient, Cachelet } from "../index.js";
+import { asyncClientOf } from "./below.js";
+import { expiryOf } from "./bulk.js";
+
+/** Options of {@link betterAuthStorage}. */
+export interface BetterAuthStorageOptions {
+  /** Key prefix. Default: `better-auth:`. */
+  prefix?: string;
+}
+
+/** Better Auth's `SecondaryStorage`. TTLs are in seconds, and may be fractional. */
+export interface BetterAuthStorage {
+  /** Returns the current value, never a cached or replicated copy. */
+  get(key: string): Promise<string | null>;
+  /** Deletes a key and returns its value. Only one of several concurrent callers gets it. */
+  getAndDelete(key: string): Promise<string | null>;
+  /** Stores a value. Without a TTL it never expires, and a TTL of 0 or less deletes the key. */
+  set(key: string, value: string, ttl?: number): Promise<void>;
+  /** Deletes a key, even if the database is full. */
+  delete(key: string): Promise<void>;
+  /** Adds 1 to a counter and returns the result. Only the call that creates the counter sets its TTL. */
+  increment(key: string, ttl: number): Promise<number>;
+}
+
+/** Sends an idempotent request once more if its reply is lost. The client itself never resends a write command. */
+function withRetry<T>(request: () => Promise<T>): Promise<T> {
+  return request().catch((error: Error) => (error.name === "InterruptedError" ? request() : Promise.reject(error)));
+}
+
+/**
+ * Reads a string from the database that takes the writes. GETEX is a write command, so no cache or replica answers it,
+ * but without options it changes and logs nothing. GET in a transaction would still run on a replica.
+ */
+async function readCurrent(client: AsyncClient, key: string): Promise<string | null> {
+  try {
+    return await client.getex(key);
+  } catch (error) {
+    if ((error as ReplyError).code !== "OOM") throw error;
+  }
+  // At `memoryLimit`, the engine refuses GETEX, which could add a TTL. HDEL needs no memory, cannot change a string, and
+  // routes the pipeline as a write. It is only the fallback because its WRONGTYPE reply counts in the error statistics.
+  const [write, value] = await client.pipeline().hdel(key, "").get(key).exec({ keepErrors: true });
+  if (write instanceof Error && write.code !== "WRONGTYPE") throw write;
+  if (value instanceof Error) throw value;
+  return value;
+}
+
+/** A `binary()` client returns bytes, which Better Auth would misread without an error. */
+const textOf = (value: string | Uint8Array | null): string | null =>
+  value === null || typeof value === "string" ? value : new TextDecoder().decode(value);
+
+function expiryAfter(seconds: number): ReturnType<typeof expiryOf> {
+  if (!(seconds > 0)) throw new RangeError(`ttl must be a positive number of seconds, got ${seconds}`);
+  return expiryOf(seconds * 1000);
+}
+
+/**
+ * Creates Better Auth's `secondaryStorage` for a database or any async client. Its reads bypass read caches, replicas
+ * and `maxStale`, so a revoked session is refused at once. The database must not evict keys.
+ *
+ * @example
+ * const auth = betterAuth({ secondaryStorage: betterAuthStorage(cacheletClient(env.CACHE, "auth")) });
+ */
+export function betterAuthStorage(
+  db: Cachelet | AsyncClient,
+  options: BetterAuthStorageOptions = {},
+): BetterAuthStorage {
+  checkOptions("betterAuthStorage", options, { prefix: 1 });
+  if (typeof db?.multi !== "function")
+    throw new TypeError(
+      "betterAuthStorage() expects a Cachelet client, such as the awaited result of open() or connect()",
+    );
+  const client = asyncClientOf(db);
+  const { prefix = "better-auth:" } = options;
+  const remove = async (key: string) => void (await withRetry(() => client.del(prefix + key)));
+
+  // Better Auth calls `increment` without its object, so these methods must not use `this`.
+  return {
+    get: async (key) => textOf(await withRetry(() => readCurrent(client, prefix + key))),
+    getAndDelete: async (key) => textOf(await client.getdel(prefix + key)),
+    delete: remove,
+    async set(key, value, ttl) {
+      const seconds = ttl ?? Infinity;
+      // Better Auth rounds down, so it passes 0 for a session in its last second.
+      if (seconds <= 0) return remove(key);
+      // A retry could restore a session that was revoked after the first attempt.
+      await client.set(prefix + key, value, expiryAfter(seconds));
+    },
+    async increment(key, ttl) {
+      const name = prefix + key;
+      // Redis 7 lacks INCREX. Outside a transaction, the counter could expire before INCR, and return without a TTL.
+      const replies = await client
+        .multi()
+        .set(name, 0, { nx: true, ...expiryAfter(ttl) })
+        .incr(name)
+        .exec();
+      if (!replies)
+        throw new Error("increment() was aborted by a WATCH on the same client. Use transaction() instead of watch()");
+      return Number(replies[1]);
+    },
+  };
+}
