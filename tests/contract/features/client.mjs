@@ -316,7 +316,7 @@ scenario("database", "FLUSHDB deletes every key and no later one", async ({ clie
 });
 
 /** Reads a key until the client serves it without asking the server. */
-async function cache({ client, countSent, eventually }, key) {
+export async function cache({ client, countSent, eventually }, key) {
   await eventually(`${key} is cached`, async () => {
     await client.get(key);
     const before = countSent("GET");

@@ -6,6 +6,7 @@ import "./tracing.mjs";
 import "./live.mjs";
 import "./hono.mjs";
 import "./adapters.mjs";
+import "./better-auth.mjs";
 import "./recipes.mjs";
 import "./rdb.mjs";
 import "./maxstorage.mjs";
