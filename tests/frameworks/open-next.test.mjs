@@ -76,6 +76,15 @@ test("a stale page expires at the end of its grace period", async (t) => {
   }
 });
 
+test("a fetched response expires instead of becoming stale, unlike a result of unstable_cache()", async (t) => {
+  const request = (await Deployment.start(t)).isolate();
+  for (const [url, expected] of Object.entries({ "https://example.com/": "miss", "": "stale text" })) {
+    await request().render("data", { html: "text", data: { url } }, "fetch");
+    await request().revalidate("a", 60);
+    assert.equal(await request().show("data", "fetch", ["a"]), expected);
+  }
+});
+
 test("a slow render does not replace the result of a later one", async (t) => {
   const request = (await Deployment.start(t)).isolate();
   const slow = request();

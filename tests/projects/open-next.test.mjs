@@ -192,11 +192,13 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
     });
 
     await t.test('revalidateTag(tag, "max") serves the stale page while it regenerates', async () => {
-      await assertCurrent("/posts/soft");
-      change("soft");
-      await revalidate({ tag: "soft", profile: "max" });
-      assert.equal(await shown("two", "/posts/soft"), versions.soft - 1);
-      await assertCurrent("/posts/soft");
+      // In the second round, the page's data is in the cache too.
+      for (let round = 0; round < 2; round++) {
+        change("soft");
+        await revalidate({ tag: "soft", profile: "max" });
+        assert.equal(await shown("two", "/posts/soft"), versions.soft - 1);
+        await assertCurrent("/posts/soft");
+      }
     });
 
     await t.test("ISR regenerates a page after its lifetime", async () => {
@@ -214,6 +216,9 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
           await revalidate(what);
           await assertCurrent(`/${kind}`);
         }
+        change(kind);
+        await revalidate({ tag: kind, profile: "max" });
+        await until(async () => (await shown("two", `/${kind}`)) === versions[kind]);
       });
     }
 

@@ -14,6 +14,8 @@ import type { CacheResult, CacheType, TagWrite } from "./types.js";
 interface Value {
   type?: string;
   meta?: { headers?: Record<string, unknown> };
+  /** Of fetched data. The URL is empty for a result of `unstable_cache()`. */
+  data?: { url?: string };
   tags?: string[];
   timestamp?: number;
   revalidate?: number | false;
@@ -42,7 +44,7 @@ export class RequestCache {
   /** This request's reads. Cache interception and the server both look a page up, and tags are checked twice. */
   readonly #reads = new Map<string, Promise<Answer | undefined>>();
   /** The entries whose tags OpenNext will check, by the `lastModified` that it passes back. */
-  readonly #unchecked = new Map<number | undefined, NonNullable<Lookup["entry"]>>();
+  readonly #unchecked = new Map<number | undefined, { entry: NonNullable<Lookup["entry"]>; isResponse: boolean }>();
   readonly #lookedUpAt = new Map<string, number>();
   /** The oldest answer so far. Any value that the request renders may contain data of that age. */
   #oldest: Dated<Answer> | undefined;
@@ -61,12 +63,13 @@ export class RequestCache {
     if (!entry || !body) return type === "cache" ? fallbackPage(key) : null;
     // OpenNext names the tags of fetched data only when it checks them, and only that check can report staleness.
     const shouldBypassTagCache = type !== "fetch" && !entry.isStale;
+    const value = parse(body);
     let { lastModified } = entry;
     if (!shouldBypassTagCache) {
-      while ((this.#unchecked.get(lastModified) ?? entry) !== entry) lastModified--;
-      this.#unchecked.set(lastModified, entry);
+      while ((this.#unchecked.get(lastModified)?.entry ?? entry) !== entry) lastModified--;
+      this.#unchecked.set(lastModified, { entry, isResponse: type === "fetch" && value.data?.url !== "" });
     }
-    return { value: parse(body), lastModified, shouldBypassTagCache };
+    return { value, lastModified, shouldBypassTagCache };
   }
 
   /** Stores a value, or deletes the entry if there is none. */
@@ -93,13 +96,16 @@ export class RequestCache {
 
   /** The effect of `tags` on the entry that `get` returned with `lastModified`. */
   async freshness(tags: string[], lastModified: number | undefined): Promise<Freshness> {
-    const entry = this.#unchecked.get(lastModified);
+    const { entry, isResponse } = this.#unchecked.get(lastModified) ?? {};
     if (!entry) return (await this.lastRevalidated(tags)) >= (lastModified ?? Date.now()) ? "expired" : "fresh";
     if (entry.isStale) return "stale";
     const request = { renderedAt: entry.renderedAt, tags };
     const check = () => this.#connection.call("check", request);
     const changes = entry.changes ?? (await this.#read(JSON.stringify(request), true, check))?.changes;
-    return changes ? worst(changes.filter(([tag]) => tags.includes(tag)).map(([, effect]) => effect)) : "expired";
+    const effects = changes?.filter(([tag]) => tags.includes(tag)).map(([, effect]) => effect) ?? ["expired"];
+    // OpenNext marks data as stale by dating it to 1970. Next keeps a `force-cache` response for longer than that, and
+    // would never fetch it again.
+    return isResponse && effects.length > 0 ? "expired" : worst(effects);
   }
 
   async lastRevalidated(tags: string[]): Promise<number> {
