@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
-const SOURCE = `import { NextCacheObject, openNextCache } from "cachelet/durable-object";
-export { NextCacheObject };
+const SOURCE = `import { NextCacheObject as Base, openNextCache } from "cachelet/durable-object";
+import { meterStorage, takeCounts } from ${JSON.stringify(`${import.meta.dirname}/../bench/cloudflare/meter.mjs`)};
+export class NextCacheObject extends Base { constructor(ctx, env) { meterStorage(ctx.storage); super(ctx, env); } }
 globalThis.__BUILD_TIMESTAMP_MS__ = 36 ** 7;
 process.env.OPEN_NEXT_BUILD_ID = "build";
 const page = (key, length) => ({ html: "x".repeat(length), meta: { headers: { "x-next-cache-tags": "layout," + key } } });
@@ -19,7 +20,9 @@ export default {
     const actions = {
       length: async (key) => (await incrementalCache.get(key))?.value.html.length,
       render: (key, length) => incrementalCache.get(key).then(() => incrementalCache.set(key, page(key, length))),
-      revalidate: (tag) => tagCache.writeTags([tag]),
+      revalidate: (...tags) => tagCache.writeTags(tags),
+      delete: incrementalCache.delete,
+      rows: () => takeCounts().rowsWritten,
       call: (...command) => env.NEXT_CACHE.getByName(name).call(...command),
       restart: () => actions.call("SHUTDOWN").catch(() => {}),
     };
@@ -41,6 +44,20 @@ const siteNamed =
     assert.deepEqual(errors, []);
     return result;
   };
+
+// This test comes first, because all objects share the meter.
+test("rows written grow with neither the tags of a revalidation, hits nor missing pages", async () => {
+  const site = siteNamed("billed");
+  await site("render", "/page", 10);
+  await site("rows");
+  await site("revalidate", ...Array.from({ length: 200 }, (_, at) => `tag-${at}`));
+  for (let count = 0; count < 30; count++) {
+    await site("delete", "/missing");
+    assert.equal(await site("length", "/page"), 10);
+  }
+  const rows = await site("rows");
+  assert.ok(rows > 0 && rows < 20, `${rows} rows`);
+});
 
 test("the largest entries exceed memory together, evict nothing and survive a restart", async () => {
   const site = siteNamed("large");

@@ -85,6 +85,34 @@ test("a fetched response expires instead of becoming stale, unlike a result of u
   }
 });
 
+test('a page that joins an outdated "use cache" call of another request is not stored', async (t) => {
+  const request = (await Deployment.start(t)).isolate();
+  const [leader, joiner] = [request(), request()];
+  await leader.show("part", "composable");
+  await request().revalidate("a");
+  await joiner.show("/");
+  await leader.set("part", { html: "old", tags: ["a"], timestamp: Date.now() }, "composable");
+  await joiner.set("/", page("old"));
+  assert.equal(await request().show("/"), "miss");
+  await request().render("/", page("new"));
+  assert.equal(await request().show("/"), "new");
+});
+
+test("res.revalidate() also applies to a pending deploy", async (t) => {
+  const keys = ["/updated", "/deleted", "/untouched"];
+  const output = Object.fromEntries(keys.map((key) => [key, page("built", [])]));
+  const site = await Deployment.start(t, output);
+  const request = site.isolate();
+  const showAll = () => Promise.all(keys.map((key) => request().show(key)));
+  await request().render("/updated", page("new", []));
+  const deleting = request();
+  await deleting.show("/deleted");
+  await deleting.delete("/deleted");
+  assert.deepEqual(await showAll(), ["new", "miss", "built"]);
+  site.deploy(output);
+  assert.deepEqual(await showAll(), ["miss", "miss", "built"]);
+});
+
 test("a slow render does not replace the result of a later one", async (t) => {
   const request = (await Deployment.start(t)).isolate();
   const slow = request();

@@ -86,7 +86,7 @@ export async function POST(request) {
   return Response.json("done");
 }`,
   "pages/old/[id].js": `${LOAD}
-export const getStaticPaths = () => ({ paths: ["/old/page"], fallback: true });
+export const getStaticPaths = () => ({ paths: ["/old/page", "/old/other"], fallback: true });
 export const getStaticProps = async ({ params }) => ({ props: { text: await load(params.id) } });
 export default ({ text }) => <p>{text ?? "[v-1]"}</p>;`,
   "pages/api/refresh.js": `export default async (request, response) => {
@@ -155,19 +155,25 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
     change("built");
     const bundle = await buildSite(folder, name, files);
     change("late");
-    if (workerd) await request("one", "/revalidate", { tag: "late" });
     const isRedeploy = workerd !== undefined;
+    if (isRedeploy) {
+      await request("one", "/revalidate", { tag: "late" });
+      change("page");
+      await request("one", "/api/refresh");
+    }
     await start(bundle);
     const revalidate = (what) => request("one", "/revalidate", what).then(() => sleep(maxStale));
 
     await t.test("prerendered pages are served from the first request on", async () => {
       const before = { ...reads };
-      for (const path of ["/posts/built", "/posts/a é", "/old/page"]) await assertCurrent(path);
+      for (const path of ["/posts/built", "/posts/a é", "/old/other"]) await assertCurrent(path);
       assert.deepEqual(reads, before);
     });
 
     if (isRedeploy)
-      await t.test("a revalidation between the build and its deploy applies", () => assertCurrent("/posts/late"));
+      await t.test("a revalidation between the build and its deploy applies", async () => {
+        for (const path of ["/posts/late", "/old/page"]) await assertCurrent(path);
+      });
 
     await t.test("a cached page with ten tags costs one call", async () => {
       for (const path of ["/posts/built", "/posts/rendered"]) {

@@ -5,6 +5,7 @@ import { Answers } from "./answers.js";
 import { Connection } from "./connection.js";
 import { RequestCache } from "./request-cache.js";
 import { ASSETS_CACHE_NAME, currentContext } from "./runtime.js";
+import { SharedResults } from "./shared-results.js";
 import type { OpenNextCache, OpenNextCacheOptions } from "./types.js";
 
 const OPTIONS: OptionNames<OpenNextCacheOptions> = {
@@ -33,12 +34,13 @@ export function openNextCache(options: OpenNextCacheOptions = {}): OpenNextCache
 export function createOverrides(identity: string, options: OpenNextCacheOptions): OpenNextCache {
   const connection = new Connection(options);
   const answers = new Answers(identity, readCacheLimits(options.readCache));
+  const shared = new SharedResults();
   const requests = new WeakMap<object, RequestCache>();
   const { report } = connection;
 
   function request(): RequestCache {
     const context = currentContext();
-    if (!requests.has(context)) requests.set(context, new RequestCache(connection, answers));
+    if (!requests.has(context)) requests.set(context, new RequestCache(connection, answers, shared));
     return requests.get(context)!;
   }
 

@@ -40,6 +40,8 @@ export interface Write {
   revalidate: number | undefined;
   expire: number | undefined;
   replacesOutput: boolean;
+  /** Whether to revalidate `tags` first, so that the write also outdates the page in other builds. */
+  isOnDemand: boolean;
 }
 
 export interface SiteCalls {

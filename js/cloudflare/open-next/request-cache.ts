@@ -4,10 +4,12 @@ import { type Durations, tagsIn } from "../../frameworks/next/entries.js";
 import { type Freshness, worst } from "../../frameworks/next/journal.js";
 import { text } from "../../frameworks/next/store.js";
 import { encode } from "../../resp/text.js";
+import { currentMoment } from "../sync-token.js";
 import type { Answers, Dated } from "./answers.js";
 import type { Connection } from "./connection.js";
 import type { Answer, Lookup } from "./protocol.js";
-import { buildId, buildTime, readOutput } from "./runtime.js";
+import { buildId, buildTime, isRegeneration, readOutput } from "./runtime.js";
+import type { SharedResults } from "./shared-results.js";
 import type { CacheResult, CacheType, TagWrite } from "./types.js";
 
 /** The fields of OpenNext's values that Cachelet uses. */
@@ -30,7 +32,14 @@ const nameOf = (key: string, type: CacheType) =>
   type === "fetch" ? `data:${key}` : `${buildId()}@${buildTime().toString(36)}:${key}`;
 
 const parse = (body: Uint8Array): Value => JSON.parse(text(body));
-const tagsOf = (value: Value | undefined) => value?.tags ?? tagsIn(value?.meta?.headers);
+
+/** A page of the Pages Router has no tags, so it gets one that names it in all builds. */
+const ownTag = (key: string) => `,${key}`;
+
+function pageTags(key: string, value: Value | undefined): string[] {
+  const tags = tagsIn(value?.meta?.headers);
+  return tags.length > 0 ? tags : [ownTag(key)];
+}
 
 function toRevalidation(write: TagWrite): [string, Durations] {
   if (typeof write === "string") return [write, { expire: 0 }];
@@ -41,26 +50,33 @@ function toRevalidation(write: TagWrite): [string, Durations] {
 export class RequestCache {
   readonly #connection: Connection;
   readonly #answers: Answers;
+  readonly #shared: SharedResults;
+  readonly #began = currentMoment();
   /** This request's reads. Cache interception and the server both look a page up, and tags are checked twice. */
   readonly #reads = new Map<string, Promise<Answer | undefined>>();
   /** The entries whose tags OpenNext will check, by the `lastModified` that it passes back. */
   readonly #unchecked = new Map<number | undefined, { entry: NonNullable<Lookup["entry"]>; isResponse: boolean }>();
   readonly #lookedUpAt = new Map<string, number>();
+  readonly #found = new Set<string>();
   /** The oldest answer so far. Any value that the request renders may contain data of that age. */
   #oldest: Dated<Answer> | undefined;
   /** After a failed read, a revalidation during the render cannot be detected, so nothing is stored. */
   #hasFailed = false;
 
-  constructor(connection: Connection, answers: Answers) {
+  constructor(connection: Connection, answers: Answers, shared: SharedResults) {
     this.#connection = connection;
     this.#answers = answers;
+    this.#shared = shared;
   }
 
   async get(key: string, type: CacheType): Promise<CacheResult | null> {
     const name = nameOf(key, type);
     if (!this.#lookedUpAt.has(name)) this.#lookedUpAt.set(name, Date.now());
-    const { entry, body } = (await this.#read(name, type !== "cache", () => this.#lookup(key, type))) ?? {};
+    const answer = await this.#read(name, type !== "cache", () => this.#lookup(key, type));
+    const { entry, body } = answer ?? {};
     if (!entry || !body) return type === "cache" ? fallbackPage(key) : null;
+    this.#found.add(name);
+    if (type === "composable") this.#shared.note(answer);
     // OpenNext names the tags of fetched data only when it checks them, and only that check can report staleness.
     const shouldBypassTagCache = type !== "fetch" && !entry.isStale;
     const value = parse(body);
@@ -75,14 +91,20 @@ export class RequestCache {
   /** Stores a value, or deletes the entry if there is none. */
   async set(key: string, value: Value | undefined, type: CacheType): Promise<void> {
     const name = nameOf(key, type);
-    const body = value && !this.#hasFailed ? this.#serialize(key, value) : undefined;
+    const basis = this.#shared.oldest(this.#oldest, this.#began);
+    const sharedAnswer = type === "composable" ? this.#oldest : undefined;
+    this.#shared.note(sharedAnswer);
+    const tags = type === "cache" ? pageTags(key, value) : (value?.tags ?? []);
+    const body = value && !this.#hasFailed ? this.#serialize(key, value, basis) : undefined;
     // A page may come from `res.revalidate()`, so its previous value is deleted even if it cannot be stored.
     if (this.#hasFailed && type !== "cache") return;
     const write = {
       key: name,
       body,
-      tags: tagsOf(value),
-      position: this.#oldest?.position,
+      tags,
+      position: basis?.position,
+      // The request's headers are not available. Outside the queue, Next renders a cached page for `res.revalidate()`.
+      isOnDemand: tags[0] === ownTag(key) && this.#found.has(name) && !isRegeneration(),
       startedAt: this.#lookedUpAt.get(name) ?? Date.now(),
       revalidate: value?.revalidate === false ? undefined : value?.revalidate,
       expire: value?.expire,
@@ -91,6 +113,7 @@ export class RequestCache {
       const replacesOutput = type === "cache" && (await readOutput(key, "HEAD").then(Boolean, () => true));
       await this.#connection.call("write", { ...write, replacesOutput });
     });
+    this.#shared.note(sharedAnswer);
     this.#reads.delete(name);
   }
 
@@ -121,7 +144,7 @@ export class RequestCache {
   }
 
   /** Reports a failure, and then returns undefined. */
-  #read<T extends Answer>(key: string, feedsRenders: boolean, load: () => Promise<T>): Promise<T | undefined> {
+  #read<T extends Answer>(key: string, feedsRenders: boolean, load: () => Promise<T>): Promise<Dated<T> | undefined> {
     const read = async () => {
       // One timeout is enough for a request.
       if (this.#hasFailed) return undefined;
@@ -135,7 +158,7 @@ export class RequestCache {
       }
     };
     if (!this.#reads.has(key)) this.#reads.set(key, read());
-    return this.#reads.get(key) as Promise<T | undefined>;
+    return this.#reads.get(key) as Promise<Dated<T> | undefined>;
   }
 
   async #lookup(key: string, type: CacheType): Promise<Lookup> {
@@ -147,13 +170,13 @@ export class RequestCache {
     if (!output) return found;
     const judged = found.entry
       ? found
-      : await this.#connection.call("adopt", { key: name, tags: tagsOf(parse(output)), builtAt: buildTime() });
+      : await this.#connection.call("adopt", { key: name, tags: pageTags(key, parse(output)), builtAt: buildTime() });
     return { ...judged, body: judged.entry && (judged.body ?? output) };
   }
 
-  #serialize(key: string, value: Value): Uint8Array | undefined {
+  #serialize(key: string, value: Value, basis: Dated<Answer> | undefined): Uint8Array | undefined {
     // Next compares the timestamp of a "use cache" result with the last revalidation of the page that reads it.
-    const validAt = this.#oldest ? this.#answers.validAt(this.#oldest) : Infinity;
+    const validAt = basis ? this.#answers.validAt(basis) : Infinity;
     const timestamp = value.timestamp && Math.min(value.timestamp, validAt);
     const body = encode(JSON.stringify({ ...value, timestamp }));
     if (body.length <= MAX_ENTRY_BYTES) return body;

@@ -23,6 +23,10 @@ export function currentContext(): CloudflareContext {
   return context;
 }
 
+/** Whether OpenNext's queue has sent the current request, to regenerate a stale page. */
+export const isRegeneration = (): boolean =>
+  Boolean(Reflect.get(globalThis, "__openNextAls")?.getStore()?.isISRRevalidation);
+
 export const buildId = (): string => process.env.OPEN_NEXT_BUILD_ID ?? "";
 
 /** When prerendering ended. */

@@ -26,12 +26,14 @@ const MAX_CHANGES = 64;
 const outputTag = (key: string) => `,${key}`;
 
 export class Site implements SiteCalls {
+  readonly #sync: Cachelet;
   readonly #db: AsyncClient;
   readonly #entries: Entries;
   readonly #times: TagTimes;
   #lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(db: Cachelet, ttl: Duration, isFirstUse: () => boolean) {
+    this.#sync = db;
     this.#db = db.asyncClient();
     this.#entries = new Entries(new Store(this.#db, { ttl }), codec);
     this.#times = new TagTimes(db, `${this.#entries.store.prefix}times`, isFirstUse);
@@ -76,15 +78,21 @@ export class Site implements SiteCalls {
     return { position, time: Math.max(this.#times.horizon(), ...tags.map((tag) => this.#times.get(tag))) };
   }
 
-  write({ key, body, tags, position, startedAt, revalidate, expire, replacesOutput }: Write): Promise<void> {
+  write(write: Write): Promise<void> {
+    const { key, body, tags, startedAt, revalidate, expire } = write;
+    const { store, journal } = this.#entries;
+    const startKey = `${store.prefix}started:${key}`;
     return this.#update(async () => {
-      const startKey = `${this.#entries.store.prefix}started:${key}`;
-      if (Number(await this.#db.get(startKey)) > startedAt) return;
+      // The commands of the sync client share one row of the log.
+      if (Number(this.#sync.get(startKey)) > startedAt) return;
       // The previous value must go even if the new one is refused.
-      await this.#entries.delete(this.#db, key);
-      if (replacesOutput && this.#times.get(outputTag(key)) === 0) this.#times.add(outputTag(key));
-      await this.#db.set(startKey, startedAt, { px: MAX_RENDER_MS });
+      const wasStored = this.#sync.del(store.prefix + key) > 0;
+      if (write.replacesOutput && this.#times.get(outputTag(key)) === 0) this.#times.add(outputTag(key));
+      // OpenNext deletes a page on every request that does not find it, which must not cost a row.
+      if (body || wasStored) this.#sync.set(startKey, startedAt, { px: MAX_RENDER_MS });
+      if (write.isOnDemand) await this.#revalidate(tags, 0);
       if (!body) return;
+      const position = write.isOnDemand ? journal.position : write.position;
       const lastModified = Date.now();
       const dueAt = revalidate === undefined ? undefined : lastModified + revalidate * 1000;
       await this.#store(
@@ -98,12 +106,17 @@ export class Site implements SiteCalls {
 
   revalidate({ tags }: RequestOf<"revalidate">): Promise<void> {
     return this.#update(async () => {
-      // One event for each tag keeps the journal within the object's memory.
-      for (const [tag, durations] of tags) {
-        this.#times.add(tag);
-        await this.#entries.revalidate(this.#db, [tag], durations);
+      for (const grace of new Set(tags.map(([, { expire }]) => expire))) {
+        const names = tags.filter(([, { expire }]) => expire === grace).map(([tag]) => tag);
+        await this.#revalidate(names, grace ?? Infinity);
       }
     });
+  }
+
+  #revalidate(tags: readonly string[], expire: number): Promise<void> {
+    for (const tag of tags) this.#times.add(tag);
+    // One event for each tag keeps the journal within the object's memory.
+    return this.#entries.revalidate(this.#db, tags, { expire }, true);
   }
 
   /** Runs updates one at a time, because each decides by what it has read. */

@@ -201,14 +201,15 @@ export class Entries {
     return records;
   }
 
-  /** Invalidates the entries with these tags on all instances. */
-  async revalidate(db: AsyncClient, tags: readonly string[], durations?: Durations): Promise<void> {
+  /** Invalidates the entries with these tags on all instances. With `isSplit`, each tag is an event of the journal. */
+  async revalidate(db: AsyncClient, tags: readonly string[], durations?: Durations, isSplit = false): Promise<void> {
     const now = Date.now();
     const seconds = durations ? (durations.expire ?? Infinity) : 0;
     const until = Math.min(Math.ceil(now + seconds * 1000), Number.MAX_SAFE_INTEGER);
     const times = seconds > 0 ? ["stale", now, "until", until] : ["dead", now];
     await this.ensureJournal(db);
-    await this.journal.append(db, { tags, ...(seconds > 0 && { staleUntil: until }) });
+    const groups = isSplit ? tags.map((tag) => [tag]) : [tags];
+    await this.journal.append(db, ...groups.map((tags) => ({ tags, ...(seconds > 0 && { staleUntil: until }) })));
     await send(
       db,
       tags.flatMap((tag): Command[] => [

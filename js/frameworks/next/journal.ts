@@ -91,8 +91,8 @@ export class Journal {
     if (joined) await this.update(db, (await send(db, [this.tail()]))[0]!);
   }
 
-  async append(db: AsyncClient, event: Omit<JournalEvent, "id" | "time">): Promise<void> {
-    const replies = await send(db, [...this.#push(event), this.tail()]);
+  async append(db: AsyncClient, ...events: Omit<JournalEvent, "id" | "time">[]): Promise<void> {
+    const replies = await send(db, [...events.flatMap((event) => this.#push(event)), this.tail()]);
     await this.update(db, replies.at(-1)!);
   }
 
