@@ -16,7 +16,7 @@ import { application, summaryLine } from "./views/application.js";
 import { Cards } from "./views/cards.js";
 import { changes, keysOf, keyspace, summaryOf } from "./views/keyspace.js";
 import { effects } from "./views/log.js";
-import { memory } from "./views/memory.js";
+import { memory, memoryOf, usageLine } from "./views/memory.js";
 import { clearNotice, offerJournal, showNotice } from "./views/notice.js";
 import { listenToPanes, showPanes } from "./views/panes.js";
 import { listenToTabs } from "./views/tabs.js";
@@ -39,7 +39,7 @@ function found(world, console) {
     return { ...none, trouble: `${console} ${reason}. Choose another console to see that server's keys.` };
   }
   try {
-    return keysOf(server, world.stateOf(console).db);
+    return { ...keysOf(server, world.stateOf(console).db), ...memoryOf(server) };
   } catch (error) {
     // For example, a script is still running, or some hash slots are not covered.
     return { ...none, trouble: error.message };
@@ -248,7 +248,7 @@ class App {
     );
     if (this.lesson === SANDBOX && previous?.lesson === SANDBOX) this.play.isClockRunning = previous.isClockRunning;
     this.play.onShow = (what) => this.console.show(what);
-    this.console.choose(console || this.play.world.consoles[0], this.play);
+    this.console.choose(console || this.play.lastConsole, this.play);
     this.before = undefined;
     this.refresh();
     revealStep($("task"));
@@ -376,7 +376,7 @@ class App {
     const isSplit = showPanes(play, active, (console) => this.interrupt(console));
     // The lesson above it may have grown.
     if (isAtEnd) log.scrollTop = log.scrollHeight;
-    const { total, trouble } = this.found;
+    const { trouble } = this.found;
     const keys = () => (trouble ? html`<p class="empty">${trouble}</p>` : keyspace(this.found, this.before));
     const views = {
       nodes: () => this.group.nodes(play.world),
@@ -390,9 +390,7 @@ class App {
       time(play, { at: this.at, console: active, entries: this.entries, futures: this.futures.length, act: this.act }),
       $("time"),
     );
-    // A cluster client, a Sentinel or a stopped server has no key count to show.
-    const keyCount = trouble ? "" : `${total.toLocaleString("en")} ${total === 1 ? "key" : "keys"}, `;
-    $("figures").textContent = `${keyCount}${(play.world.memory / 1048576).toFixed(1)} MB`;
+    $("figures").textContent = usageLine(this.found);
     this.console.refresh({ ...play.world.stateOf(active), ...(isSplit && { name: active }) });
     // If the focused button was removed or disabled, the focus returns to the prompt.
     if (focused && focused !== document.body && (!focused.isConnected || focused.disabled)) this.#toPrompt();

@@ -108,10 +108,48 @@ test("the order of actions matters where the task depends on it", () => {
     });
 });
 
+test("answers that only resemble the task do not pass", () => {
+  for (const [id, step, lines] of [
+    ["05-sets", 1, "SADD user:1:tags rust"],
+    ["05-sets", 3, "SADD seen ann bob ; SCARD common"],
+    ["09-full-memory", 2, "DEL page:1 page:40 ; 5x SET order:# x"],
+    ["11-lfu", 1, "OBJECT FREQ page:1 ; STRLEN hit:1"],
+    ["11-lfu", 2, "GET page:1 ; 60x SET new:# @10kb"],
+    ["12-snapshots", 3, 'CONFIG SET save "30 1" ; wait 60 ; kill ; SET order:3 paid'],
+    ["13-append-log", 2, "SRANDMEMBER lots ; SREM lots a"],
+    ["13-append-log", 4, "CONFIG SET appendfsync always ; unplug ; SET order:3 paid"],
+    ["18-locks", 1, "DEL lock:job ; SET lock:job mine NX EX 10"],
+    ["19-streams", 5, "wait 60 ; XAUTOCLAIM log w w2 0 0"],
+    ["20-failover", 1, "M> SET order:1 paid ; M> GET order:1 ; R1> SET x 1"],
+    ["21-slots", 3, "App> 12x SET user:# x ; App> DEL {app}:user:1 {app}:user:6 {app}:user:12"],
+  ])
+    atStep(id, step, (play) => {
+      for (const line of lines.split(" ; ")) play.run(line);
+      assert.ok(!play.isDone, lines);
+    });
+});
+
+test("a typed $cursor continues a scan, and is data in other commands", () =>
+  atStep("07-one-thread", 1, (play) => {
+    for (const line of [...play.step.solutions[0], "SET a $cursor"]) play.do(["type", "A", line]);
+    assert.deepEqual([play.isDone, ask(play, "GET a")], [true, "$cursor"]);
+  }));
+
+test("a session continues in a console whose server is up", () =>
+  atStep("20-failover", 3, (play) => {
+    play.run("kill M");
+    assert.equal(play.lastConsole, "R1");
+  }));
+
 test("common slips that no lesson lists get a general hint", () =>
   atStep("01-counters", 1, (play) => {
     for (const [line, hint] of [
-      ['SET "a', /quote/],
+      ['SET "a', /quote is missing/],
+      ['JSON.SET order:2 $ {"items":[]}', /single quotes around JSON/],
+      ['SET a "{"b": 1}"', /single quotes around JSON/],
+      ['JSON.GET a $[?(@.b=="c")]', /single quotes around JSON/],
+      [`JSON.SET a $ '{"b":1}`, /quote is missing/],
+      ["SET a it's", /apostrophe/],
       ["SELECT 1", /SELECT 0/],
       ["SUBSCRIBE a", /SELECT 0/],
       ["GET a", /UNSUBSCRIBE/],
@@ -192,6 +230,19 @@ test("earlier share links open at the same step, which can be solved", async () 
   const play = replay(readLesson("", "needs server --appendonly yes"), entries);
   assert.deepEqual([ask(play, "TTL a"), ask(play, "LRANGE q 0 -1")], ["50", "x y"]);
   play.close();
+});
+
+test("links to the lessons that were completed at commit 4da9ef95 still solve every step", async () => {
+  for (const hash of JSON.parse(readFileSync(new URL("lessons/saved-4da9ef95.json", import.meta.url), "utf8"))) {
+    const { lesson, entries } = await readLink(hash);
+    const play = replay(lessonOf(lesson));
+    for (const entry of entries) {
+      assert.ok(entry[0] !== "next" || play.isDone, `${lesson}, step ${play.at + 1}`);
+      play.do(entry);
+    }
+    assert.equal(play.step, undefined);
+    play.close();
+  }
 });
 
 test("progress that was saved earlier still applies", () => {

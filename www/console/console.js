@@ -4,6 +4,7 @@ import { controlLabel } from "../views/controls.js";
 import { Completions } from "./completions.js";
 import { History } from "./history.js";
 import { curlyQuoteHint, planPaste, withoutPrompt } from "./paste.js";
+import { explainQuotes } from "./quotes.js";
 import { explainUnsupported } from "./unsupported.js";
 
 const $ = (id) => document.getElementById(id);
@@ -107,7 +108,7 @@ export class Console {
       return this.#say(this.#completions.about(typed.trim().slice(5)) || "Unknown command.");
     if (word === "exit" || word === "quit") return this.#say("This console stays connected until you close the tab.");
     const running = this.run(typed, this.active);
-    this.#sayAfter(running, curlyQuoteHint(typed));
+    this.#sayAfter(running, curlyQuoteHint(typed) || explainQuotes(typed)?.replaceAll("`", ""));
     return running;
   }
 

@@ -26,7 +26,6 @@ const ERRORS = [
   [/^ERR EXEC without MULTI/, () => "No transaction is open. Start one with `MULTI`."],
   [/^ERR Error compiling script/, () => "The Lua script has a syntax error. Check its quotes, `then` and `end`."],
   [/^ERR Can't execute/, () => "A subscribed console only receives messages. Use the other one, or run `UNSUBSCRIBE`."],
-  [/^unbalanced quotes/, () => "A quote is missing. Every opening quote needs a closing one."],
   [/^Could not connect/, () => "That server is down. Choose another console, or start the server again."],
 ];
 

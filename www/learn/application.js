@@ -60,6 +60,7 @@ export class Application {
   error = "";
   #secondsMeasured = 0;
   #isBurstMeasured = false;
+  #wasInvalidated = false;
   #seed = 1;
   #machine;
 
@@ -88,6 +89,7 @@ export class Application {
    * @returns {number | undefined} Undefined until the workload has run in full.
    */
   metric(name) {
+    if (name === "reprice.invalidated") return Number(this.#wasInvalidated);
     const [workload, field] = name.split(".");
     const traffic = this.#secondsMeasured >= WINDOW_SECONDS ? this.traffic : undefined;
     const burst = this.#isBurstMeasured ? this.burst : undefined;
@@ -114,7 +116,8 @@ export class Application {
       this.prices.set(id, price + 5);
       // Earlier requests say nothing about how this change is handled.
       this.beginMeasurement();
-      if (this.#settings().invalidate === "yes") this.#call(`DEL product:${id}`);
+      this.#wasInvalidated = this.#settings().invalidate === "yes";
+      if (this.#wasInvalidated) this.#call(`DEL product:${id}`);
     }
   }
 

@@ -39,6 +39,9 @@ export class Checker {
   #start;
   /** The step's `once` tests that have not been true yet. */
   #pending;
+  /** The result of each `recovered` test just after the latest restart. */
+  #recovered;
+  #controlsObserved;
   /** @type {Map<string, boolean>} */
   #trialResults = new Map();
 
@@ -53,6 +56,8 @@ export class Checker {
     this.#start = { units: world.units.length, replies: world.replies.length, controls: world.controls.length };
     const tests = [...step.checks, ...step.mistakes.map(({ condition }) => condition)].flat(2);
     this.#pending = new Set(tests.flatMap((test) => (test.kind === "once" ? [test.test] : [])));
+    this.#recovered = new Map(tests.flatMap((test) => (test.kind === "recovered" ? [[test.test, false]] : [])));
+    this.#controlsObserved = world.controls.length;
   }
 
   /** The replies that the learner has received during the step. */
@@ -65,6 +70,10 @@ export class Checker {
   observe() {
     this.#trialResults.clear();
     for (const test of this.#pending) if (this.#replyMatches(test)) this.#pending.delete(test);
+    const { controls, powers } = this.#world;
+    if (controls.slice(this.#controlsObserved).some((control) => powers.includes(control)))
+      for (const test of this.#recovered.keys()) this.#recovered.set(test, this.#replyMatches(test));
+    this.#controlsObserved = controls.length;
   }
 
   /** @param {Condition} condition */
@@ -89,16 +98,30 @@ export class Checker {
         return this.#replyMatches(test);
       case "once":
         return !this.#pending.has(test.test);
+      case "recovered":
+        return this.#recovered.get(test.test) === true;
+      case "ran": {
+        let found = 0;
+        for (const { node, request } of this.replies)
+          if (
+            node.type !== "error" &&
+            matches(test.patterns[found], request.join(" "), "i") &&
+            ++found === test.patterns.length
+          )
+            return true;
+        return false;
+      }
       case "did":
         return world.controls.includes(test.name, this.#start.controls);
       case "measured":
         return compare(String(world.app?.metric(test.metric) ?? ""), test);
       case "got": {
-        const { pattern, argument, after } = test;
+        const { pattern, words, after } = test;
         return this.replies.some(
-          ({ text, request, controls }) =>
+          ({ text, request, controls, console }) =>
             matches(pattern, text) &&
-            (!argument || request.some((word) => matches(argument, word, "i"))) &&
+            words.every((wanted) => request.some((word) => matches(wanted, word, "i"))) &&
+            matches(test.console ?? "*", console) &&
             (!after || world.controls.slice(this.#start.controls, controls).includes(after)),
         );
       }

@@ -253,6 +253,10 @@ export class Group extends Machine {
     this.#chronicle.hear(this.now, name, line);
   }
 
+  isUp(console) {
+    return this.named(console)?.isUp ?? true;
+  }
+
   stateOf(console) {
     return { db: 0, tx: false, ...this.named(console)?.sessions.get(console)?.state, name: console };
   }
@@ -331,10 +335,6 @@ export class Group extends Machine {
               .map((key) => ({ key, slot: server.call("CLUSTER", "KEYSLOT", key) }))
           : [],
     };
-  }
-
-  get memory() {
-    return this.servers.reduce((sum, { db }) => sum + db.instance.door.memory, 0);
   }
 
   dangers(console) {

@@ -5,9 +5,10 @@
  * @typedef {{ operator: string, expected: string }} Comparison
  * @typedef {{ kind: "reply", command: string, field?: string } & Comparison} ReplyTest
  * @typedef {ReplyTest
- *   | { kind: "once", test: ReplyTest }
+ *   | { kind: "once" | "recovered", test: ReplyTest }
  *   | { kind: "saw", effects: string[] }
- *   | { kind: "got", pattern: string, argument?: string, after?: string }
+ *   | { kind: "got", pattern: string, words: string[], console?: string, after?: string }
+ *   | { kind: "ran", patterns: string[] }
  *   | { kind: "did" | "passes", name: string }
  *   | ({ kind: "measured", metric: string } & Comparison)} Test
  * @typedef {(Test & { not: boolean })[][]} Condition True if all tests of any one alternative are true.
@@ -69,11 +70,16 @@ function parseTest(text) {
   const [, kind, rest] = /^(\S+) (.*)$/.exec(text) ?? [];
   if (kind === "saw") return { kind, effects: rest.split(" + ") };
   if (kind === "did" || kind === "passes") return { kind, name: rest };
-  if (kind === "once") return { kind, test: parseReplyTest(rest) };
+  if (kind === "ran") {
+    const [, times, pattern] = /^(\d+)x (.*)$/.exec(rest) ?? [];
+    return { kind, patterns: times ? Array(Number(times)).fill(pattern) : rest.split(" + ") };
+  }
+  if (kind === "once" || kind === "recovered") return { kind, test: parseReplyTest(rest) };
   if (kind === "got") {
     const [reply, after] = rest.split(" after ");
-    const [pattern, argument] = reply.split(" for ");
-    return { kind, pattern, argument, after };
+    const [exchange, console] = reply.split(" on ");
+    const [pattern, words] = exchange.split(" for ");
+    return { kind, pattern, words: words?.split(" + ") ?? [], console, after };
   }
   if (kind === "measured") {
     const { command: metric, operator, expected } = parseReplyTest(rest);

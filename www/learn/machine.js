@@ -71,6 +71,11 @@ export class Machine {
     this.onReply(this.replies.at(-1));
   }
 
+  /** Whether a console's server is running. */
+  isUp(_console) {
+    return true;
+  }
+
   /** Whether a line's command may write. */
   writes(line) {
     const name = decoder.decode(splitLine(line)?.[0] ?? new Uint8Array()).toUpperCase();
@@ -82,6 +87,11 @@ export class Machine {
   /** Replaces `$id` and `$cursor` with the latest stream ID and SCAN cursor. */
   resolve(line) {
     return line.replaceAll("$id", this.#lastId).replaceAll("$cursor", this.#lastCursor);
+  }
+
+  /** In a typed line, the placeholders apply only to commands that take a cursor or an ID. Elsewhere they are data. */
+  resolveTyped(line) {
+    return /^\s*(?:scan|xack|xclaim|xdel)\s/i.test(line) ? this.resolve(line) : line;
   }
 
   /** Whether a line in lesson syntax stands for a button rather than a command. */

@@ -1,6 +1,7 @@
 // @ts-check
 // A learner's progress through a lesson, or a session without one. Every action is an entry in a journal, and the same
 // journal always produces the same state. Undo, reset, trials, share links and reloads are therefore all replays.
+import { explainQuotes } from "../console/quotes.js";
 import { explainError, STUCK, WRONG_DATABASE } from "./advice.js";
 import { Application } from "./application.js";
 import { Checker } from "./check.js";
@@ -14,6 +15,7 @@ import { World } from "./world.js";
 export const MAX_SAVED_ENTRIES = 20_000;
 /** How far a running clock advances at a time. */
 export const TICK_MS = 1000;
+const CONDITIONAL_WRITE = /^(?:[hm]?setnx|set|p?expire|exec|eval|evalsha|fcall)$/i;
 
 /**
  * An action: a typed line, a line in lesson syntax (which includes controls), time passing on the running clock,
@@ -48,6 +50,9 @@ export class Play {
   #matching = [];
   /** @type {Mistake | undefined} The latest mistake, while its condition stays true. */
   #mistake;
+  /** @type {number[]} The length of the journal after each attempt that Redis refused, until the step's first write. */
+  #refusals = [];
+  #hasWritten = false;
   #othersHaveRun = false;
   #isSettingUp = false;
   #Kind;
@@ -78,6 +83,13 @@ export class Play {
   /** @returns {Step | undefined} */
   get step() {
     return this.lesson.steps[this.at];
+  }
+
+  /** The console to continue in: the one that was used last, of those whose server is up. */
+  get lastConsole() {
+    const { world, shown } = this;
+    const used = shown.filter((output) => "sent" in output && !output.isControl).map(({ console }) => console);
+    return [...used.reverse(), ...world.consoles].find((name) => world.isUp(name)) ?? world.consoles[0];
   }
 
   /** Whether the learner has done anything in the current step. */
@@ -181,7 +193,8 @@ export class Play {
   #beginStep() {
     const { step } = this;
     this.#stepStart = this.entries.length;
-    this.#othersHaveRun = this.isDone = false;
+    this.#othersHaveRun = this.#hasWritten = this.isDone = false;
+    this.#refusals = [];
     this.hint = this.#mistake = this.#checker = undefined;
     if (!step) return;
     this.#setUp(step.given);
@@ -210,22 +223,38 @@ export class Play {
   #line(kind, console, line) {
     const [, name, rest] = NAMED.exec(line) ?? [];
     const [target, command] = this.world.consoles.includes(name) ? [name, rest] : [console, line];
-    const sent = kind === "run" ? this.world.resolve(command) : command;
+    const sent = kind === "run" ? this.world.resolve(command) : this.world.resolveTyped(command);
     const replyCount = this.world.replies.length;
     const isControl = kind === "run" && this.world.isControl(sent);
     this.#show({ console: target, sent, isControl, state: { ...this.world.stateOf(target) } });
     let error = "";
     try {
       this.#runOthers(sent);
-      if (kind === "run") this.world.run(sent, target);
-      else this.world.type(sent, target);
+      if (isControl) this.world.run(sent, target);
+      else this.#attempt(() => this.world[kind](sent, target));
     } catch (fault) {
       error = /** @type {Error} */ (fault).message;
       this.#show({ console: target, fault: error });
     }
     const reply = this.world.replies.slice(replyCount).findLast((one) => one.console === target);
     if (reply?.node.type === "error") error = reply.text;
-    this.#evaluate(explainError(error) ?? (this.world.stateOf(target).db === 0 ? undefined : WRONG_DATABASE));
+    this.#evaluate(
+      explainQuotes(sent) ?? explainError(error) ?? (this.world.stateOf(target).db === 0 ? undefined : WRONG_DATABASE),
+    );
+  }
+
+  /**
+   * Sends commands, and records whether they ended in a refused conditional write, such as SETNX on an existing key.
+   * @param {() => void} send
+   */
+  #attempt(send) {
+    const { units, replies } = this.world;
+    const unitCount = units.length;
+    send();
+    this.#hasWritten ||= units.length > unitCount;
+    const reply = replies.at(-1);
+    if (!this.#hasWritten && reply && CONDITIONAL_WRITE.test(reply.request[0]) && ["0", "(nil)"].includes(reply.text))
+      this.#refusals.push(this.entries.length);
   }
 
   /**
@@ -277,12 +306,22 @@ export class Play {
   #runTrial(step, name) {
     const trial = step.trials.get(name);
     if (!trial) throw new Error(`${this.lesson.id}: unknown trial "${name}"`);
+    // A refused attempt changed nothing here, but could succeed in the copy and spoil the correct one that follows. The
+    // correct attempt may have been refused too, so it starts after one of the last two refusals.
+    return [this.#stepStart, ...this.#refusals.slice(-2)].some((start) => this.#passesFrom(start, trial));
+  }
+
+  /**
+   * @param {number} start The first journal entry of the attempt.
+   * @param {import("./lesson.js").Trial} trial
+   */
+  #passesFrom(start, trial) {
     const copy = new Play(this.open, this.lesson, this.#Kind, false);
     try {
       for (const entry of this.entries.slice(0, this.#stepStart)) copy.do(entry);
       copy.#setUp(trial.setup);
       copy.#othersHaveRun = true;
-      for (const entry of this.entries.slice(this.#stepStart)) copy.do(entry);
+      for (const entry of this.entries.slice(start)) copy.do(entry);
       return copy.#checker?.holds(trial.condition) ?? false;
     } finally {
       copy.close();

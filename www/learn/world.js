@@ -126,11 +126,6 @@ export class World extends Machine {
     return this;
   }
 
-  /** The size of the engine's wasm memory, in bytes. */
-  get memory() {
-    return this.db.instance.door.memory;
-  }
-
   /** Returns the state for a console's prompt: its database, and whether a transaction is open. */
   stateOf(console) {
     return this.#consoles.get(console)?.state ?? { db: 0, tx: false };

@@ -11,13 +11,21 @@ const kilo = (bytes) =>
       ? `${Math.round(bytes / 1024)} KB`
       : `${(bytes / 1_048_576).toFixed(1)} MB`;
 
-/** @param {import("../learn/world.js").World} world */
-export function memory(world, { keys, more, total, db }) {
-  const info = world.client().call("INFO", "memory", "stats");
+/** Reads a server's memory statistics. The header and the Memory tab show the same reading. */
+export function memoryOf(server) {
+  const info = server.client().call("INFO", "memory", "stats");
   const field = (name) => new RegExp(`^${name}:(.*?)\\r?$`, "m").exec(info)?.[1] ?? "0";
-  const [limit, evicted] = ["maxmemory", "evicted_keys"].map((name) => Number(field(name)));
   // The records that the views need do not count towards the limit.
-  const used = Number(field("used_memory")) - Number(field("mem_not_counted_for_evict"));
+  return { field, used: Number(field("used_memory")) - Number(field("mem_not_counted_for_evict")) };
+}
+
+/** The header's text. A cluster client, a Sentinel or a stopped server has no keys to count. */
+export const usageLine = ({ trouble, total, used }) =>
+  trouble ? "No keys to show" : `${plural(total, "key")}, ${kilo(used)} used`;
+
+/** @param {import("../learn/world.js").World} world */
+export function memory(world, { keys, more, total, db, field, used }) {
+  const [limit, evicted] = ["maxmemory", "evicted_keys"].map((name) => Number(field(name)));
   const largest = keys.toSorted((a, b) => b.bytes - a.bytes).slice(0, 60);
   const drawn = largest.reduce((sum, { bytes }) => sum + bytes, 0);
   // Without a limit the keys are compared with each other.
