@@ -4,6 +4,7 @@
 //   app-*.js, app-*.css      the page, with the list of lessons
 //   lessons-*.json           the text of the lessons, which the page loads when it needs it
 //   group-*.js               the additional code for lessons with several servers
+//   code-*.js                the editor, the challenges, and the script of the worker that runs a learner's code
 //   cachelet-*.wasm          the engine. The npm package omits this copy: see js/server/pages.ts
 //   server.html, server-*.js the dashboard of the server that serves the page
 //   element.js               <cachelet-playground> for other pages
@@ -40,6 +41,18 @@ function writeLessons() {
   return { file, contents };
 }
 
+/** The editor's completions: each method of the client, with the summary and example of its documentation. */
+function clientMethods() {
+  const source = readFileSync(join(root, "js/generated/commands.ts"), "utf8");
+  const documented = source.matchAll(
+    /^ {3}\* ([^@\n].*?\.) .*\n {3}\* @example (?:await )?db\.(?:\w+\(\)\.)?((\w+)\(.*)/gm,
+  );
+  const methods = new Map(
+    [...documented].map(([, summary, example, label]) => [label, `${summary}\nredis.${example}`]),
+  );
+  return [...methods].map(([label, info]) => ({ label, info }));
+}
+
 /** Writes dist/site and returns the paths of its files. The engine and the TypeScript must be built first. */
 export async function site() {
   rmSync(out, { recursive: true, force: true });
@@ -57,9 +70,10 @@ export async function site() {
     absWorkingDir: root,
     logLevel: "warning",
   };
-  const bundle = async (entries, define) => {
+  const bundle = async (entries, define, banner = {}) => {
     const { metafile } = await build({
       ...options,
+      banner,
       entryPoints: entries.map((file) => join(www, file)),
       // The site serves the wasm file itself.
       define: { ...define, "globalThis.CACHELET_INLINE": "false" },
@@ -72,10 +86,19 @@ export async function site() {
   };
   // Bundled separately, because a chunk shared with the page would cost every visitor another request.
   const group = (await bundle(["group.js"], {}))("group.js");
+  // The sandbox can load nothing, so the editor's bundle contains the worker's script as a string.
+  const worker = await build({ ...options, entryPoints: [join(www, "code/worker.js")], format: "iife", write: false });
+  const assets = { worker: worker.outputFiles[0].text, methods: clientMethods() };
+  const license = readFileSync(join(root, "node_modules/@codemirror/view/LICENSE"), "utf8");
+  const banner = { js: `/*! Contains CodeMirror and Lezer.\n\n${license}*/` };
+  const code = (await bundle(["code.js"], { CODE_ASSETS: JSON.stringify(assets) }, banner))("code.js");
+  const lessons = writeLessons();
   const made = await bundle(["app.js", "server.js", "app.css", "server/server.css"], {
     ENGINE: JSON.stringify(engine),
     GROUP: JSON.stringify(group),
-    LESSONS: JSON.stringify(writeLessons()),
+    CODE: JSON.stringify(code),
+    LESSONS: JSON.stringify(lessons.contents),
+    LESSON_TEXT: JSON.stringify(lessons.file),
   });
   const named = (page) =>
     readFileSync(join(www, page), "utf8").replace(
@@ -98,10 +121,10 @@ export async function site() {
     [],
     files.map((file) => `dist/site/${file}`),
   ).slice(0, 12);
-  const worker = readFileSync(join(www, "offline.js"), "utf8");
+  const serviceWorker = readFileSync(join(www, "offline.js"), "utf8");
   writeFileSync(
     join(out, "offline.js"),
-    `const VERSION = "${version}";\nconst FILES = ${JSON.stringify(["./", ...files.filter((file) => file !== "index.html")])};\n${worker}`,
+    `const VERSION = "${version}";\nconst FILES = ${JSON.stringify(["./", ...files.filter((file) => file !== "index.html")])};\n${serviceWorker}`,
   );
   return [...files, "offline.js"].map((file) => `dist/site/${file}`);
 }

@@ -52,6 +52,7 @@ const TIERS = {
     "packaging/examples.test.mjs",
     "packaging/manifest.test.mjs",
     "packaging/peer-dependencies.test.mjs",
+    "playground/code-and-requests.test.mjs",
     "playground/deployment.test.mjs",
     "playground/keyboard.test.mjs",
     "playground/lessons-redis.test.mjs",

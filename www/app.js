@@ -1,23 +1,25 @@
 // The playground's entry point. It connects the lessons, consoles and views to a simulated server that runs in this
 // page.
-import { html, render } from "lit-html";
+import { render } from "lit-html";
 import { openWith } from "../dist/index.js";
 import { engineModule } from "../dist/platform/browser.js";
+import { CodeTab } from "./code/tab.js";
 import { Console } from "./console/console.js";
 import { Demo } from "./home/demo.js";
 import { isHome, showPage } from "./home/page.js";
 import { readLesson } from "./learn/lesson.js";
 import { NAMED } from "./learn/machine.js";
-import { MAX_SAVED_ENTRIES, Play, TICK_MS } from "./learn/play.js";
+import { isAction, MAX_SAVED_ENTRIES, Play, TICK_MS } from "./learn/play.js";
 import { journalOf, keep, keepLastLesson, keepProgress, progress } from "./learn/kept.js";
 import { readLink, writeLink } from "./learn/link.js";
+import { World } from "./learn/world.js";
+import { fetchLessons, importCode, importGroup } from "./loading.js";
 import { setRoute } from "./route.js";
-import { application, summaryLine } from "./views/application.js";
 import { Cards } from "./views/cards.js";
-import { changes, keysOf, keyspace, summaryOf } from "./views/keyspace.js";
-import { effects } from "./views/log.js";
-import { memory, memoryOf, usageLine } from "./views/memory.js";
+import { summaryOf } from "./views/keyspace.js";
+import { usageLine } from "./views/memory.js";
 import { clearNotice, offerJournal, showNotice } from "./views/notice.js";
+import { lastChange, readServer, tabsOf, viewOf } from "./views/panel.js";
 import { listenToPanes, showPanes } from "./views/panes.js";
 import { listenToTabs } from "./views/tabs.js";
 import { revealStep, task } from "./views/task.js";
@@ -25,49 +27,15 @@ import { time } from "./views/time.js";
 
 const $ = (id) => document.getElementById(id);
 
-/** On narrow screens, only one panel is visible at a time. */
-const isNarrow = matchMedia("(max-width: 639px)");
-
-/* global ENGINE, GROUP, LESSONS: file names and the table of contents, defined by scripts/site.mjs */
-
-/** Reads the keys of a console's server. If that is not possible, `trouble` has the reason. */
-function found(world, console) {
-  const none = { keys: [], more: 0, total: 0 };
-  const server = world.serverOf(console);
-  if (!server) {
-    const reason = world.named(console)?.isUp === false ? "is down" : "stores no keys";
-    return { ...none, trouble: `${console} ${reason}. Choose another console to see that server's keys.` };
-  }
-  try {
-    return { ...keysOf(server, world.stateOf(console).db), ...memoryOf(server) };
-  } catch (error) {
-    // For example, a script is still running, or some hash slots are not covered.
-    return { ...none, trouble: error.message };
-  }
-}
+/* global ENGINE, LESSONS: the engine's file name and the table of contents, defined by scripts/site.mjs */
 
 /** The sandbox: a lesson without steps. Like most servers, it has a disk and an append-only log. */
 const SANDBOX = readLesson("", '# Sandbox\nneeds server --save "" --appendonly yes --appendfsync everysec');
 /** The ID, title, chapter and number of steps of every lesson. */
-const all = LESSONS.contents;
+const all = LESSONS;
 /** The IDs of the completed lessons. */
 const done = progress();
 const titleOf = (id) => all.find((lesson) => lesson.id === id)?.title;
-let lessonsRequest;
-
-const importGroup = () => import(new URL(GROUP, import.meta.url));
-
-/** Resolves to all lessons. A failed download is tried again on the next call. */
-function fetchLessons() {
-  lessonsRequest ??= fetch(new URL(LESSONS.file, import.meta.url))
-    .then((response) => (response.ok ? response.json() : Promise.reject(new Error(`HTTP ${response.status}`))))
-    .then((sources) => sources.map(([id, text]) => readLesson(id, text)))
-    .catch((error) => {
-      lessonsRequest = undefined;
-      throw error;
-    });
-  return lessonsRequest;
-}
 
 /** Whether the command reference embeds this page. It then shows the reader's own saved session. */
 const isBeside = window.top !== window && location.hash.startsWith("#beside=") && isSameOrigin(window.parent);
@@ -98,6 +66,7 @@ class App {
   /** The state of each lesson that was left, by ID. It has more than the saved journal, and needs no storage. */
   #visited = new Map();
   #isSaved = true;
+  #refreshTimer;
   /** The lazily loaded group.js, which simulates and draws several servers. */
   group = {};
 
@@ -109,6 +78,24 @@ class App {
       () => this.play.isDone && this.act.next(),
     );
     this.console.onChoose = () => this.refresh();
+    this.console.runCode = async (source) => {
+      // A challenge's editor holds the learner's solution, which a line from the prompt must not replace.
+      const workbench = await this.code.open(this.lesson.challenge ? undefined : source);
+      await workbench?.run(source);
+    };
+    this.code = new CodeTab({
+      load: importCode,
+      isPersistent: !framed,
+      play: () => this.play,
+      perform: (entry) => this.do(entry),
+      refresh: () => this.refresh(),
+      show: () => this.chooseView("code", true),
+      createWorld: () => new World(open),
+      selectConsole: () => {
+        if (this.play.world.isCluster) this.console.choose("App");
+        return this.console.active;
+      },
+    });
     this.chooseView = listenToTabs((view) => {
       this.view = view;
       if (this.play) this.refresh();
@@ -161,6 +148,7 @@ class App {
       this.#visited.set(this.lesson.id, { entries, at, futures, view, console: this.console.active });
     }
     const state = this.#visited.get(lesson.id) ?? { entries: framed ? given : journalOf(lesson.id) };
+    this.code.close();
     this.lesson = lesson;
     this.entries = state.entries;
     this.futures = state.futures ?? [];
@@ -173,19 +161,19 @@ class App {
     document.body.classList.toggle("framed", window.top !== window);
     document.body.classList.toggle("beside", isBeside);
     document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === SANDBOX));
-    const views = lesson.group ? ["nodes", "keys"] : lesson.app ? ["app", "keys"] : ["keys", "memory", "log"];
+    const views = tabsOf(lesson);
     for (const tab of $("tabs").children) tab.hidden = !views.includes(tab.id.slice("tab-".length));
     this.view = state.view ?? lesson.view;
     this.seek(state.at ?? this.entries.length, state.console ?? "");
     for (const button of $("consoles").children) button.classList.remove("news");
-    this.chooseView(this.view);
+    this.chooseView(state.view ?? this.play.step?.view ?? lesson.view);
     revealStep($("task"));
   }
 
   async #download(id) {
     if (!all.some((lesson) => lesson.id === id)) return SANDBOX;
     const lesson = (await fetchLessons()).find((one) => one.id === id);
-    if (lesson.group && !this.group.Group) this.group = await importGroup();
+    if (lesson.group || lesson.isDesign) this.group = await importGroup();
     return lesson;
   }
 
@@ -223,6 +211,13 @@ class App {
     this.#focusStep();
   }
 
+  #showStepView() {
+    const { step } = this.play;
+    // The summary needs the editor's space.
+    const view = step ? step.view : this.view === "code" && "keys";
+    if (view) this.chooseView(view);
+  }
+
   #focusStep() {
     if (this.play.step || this.lesson === SANDBOX) this.#toPrompt();
     else $("notes").focus();
@@ -238,13 +233,14 @@ class App {
   /** Restores the state after the first `at` entries of the journal. */
   seek(at, console = this.console.active) {
     const previous = this.play;
+    this.code.workbench?.stop();
     previous?.close();
     this.at = at;
     this.play = Play.replay(
       this.open,
       this.lesson,
       structuredClone(this.entries.slice(0, at)),
-      this.lesson.group && this.group.Group,
+      this.lesson.isDesign ? this.group.withDesign(World) : this.lesson.group && this.group.Group,
     );
     if (this.lesson === SANDBOX && previous?.lesson === SANDBOX) this.play.isClockRunning = previous.isClockRunning;
     this.play.onShow = (what) => this.console.show(what);
@@ -260,18 +256,31 @@ class App {
       if (entry[0] === "flow") return;
       this.futures.push(this.entries);
     }
-    const isAct = entry[0] !== "flow";
-    if (isAct) this.before = new Map(this.found.keys.map((key) => [key.name, summaryOf(key)]));
+    // A reload or an undo can leave a program's connections open, where they could still pop a list.
+    if (entry[0] !== "end" && this.play.isProgramRunning && !this.code.workbench?.isRunning) this.play.do(["end"]);
+    const isAct = isAction(entry);
+    if (entry[0] !== "flow" && !this.play.isProgramRunning)
+      this.before = new Map(this.found.keys.map((key) => [key.name, summaryOf(key)]));
     this.eventsBefore = this.play.world.events.length;
     const wasDone = this.play.isDone;
     this.play.do(entry);
     this.entries = this.play.entries.slice();
     this.at = this.entries.length;
+    if (!isAct && entry[0] !== "flow") return this.#refreshSoon();
     // In a lesson, the running clock can complete a step, so its ticks are saved too.
     if (isAct || this.lesson !== SANDBOX) this.#save();
     this.refresh(isAct);
     // The running clock can solve a step too.
     if (this.play.step && (isAct || this.play.isDone !== wasDone)) revealStep($("task"));
+  }
+
+  /** A program sends commands faster than they can be drawn and saved one by one. */
+  #refreshSoon() {
+    this.#refreshTimer ??= setTimeout(() => {
+      this.#refreshTimer = undefined;
+      this.#save();
+      this.refresh();
+    }, 200);
   }
 
   type(line, console) {
@@ -294,12 +303,14 @@ class App {
       }
       this.do(["next"]);
       this.#mark();
+      this.#showStepView();
       this.#focusStep();
     },
     reset: () => this.#switchTo(this.play.resetJournal()),
     skip: () => {
       this.solution = false;
       this.#switchTo(this.play.skipJournal());
+      this.#showStepView();
     },
     toggleClock: () => {
       this.play.isClockRunning = !this.play.isClockRunning;
@@ -311,7 +322,13 @@ class App {
       this.refresh();
     },
     nextLesson: () => this.navigate(all[this.#position + 1].id),
-    again: () => this.#switchTo([], true),
+    again: () => {
+      this.#switchTo([], true);
+      this.chooseView(this.play.step.view ?? this.lesson.view);
+    },
+    type: (line) => this.type(line, this.console.active),
+    editCode: (source) => this.code.open(source),
+    runCode: async (source) => (await this.code.open(source))?.run(),
     cards: () => this.#showCards(),
     toggleSolution: () => {
       this.solution = !this.solution;
@@ -321,18 +338,22 @@ class App {
     offer: (line) => {
       const { world } = this.play;
       const [, console = world.consoles[0], command] = NAMED.exec(line);
-      if (world.isControl(command)) return this.do(["run", this.console.active, command]);
+      if (world.isControl(command)) return this.act.control(command);
       if (console !== this.console.active) {
         this.console.choose(console);
         this.refresh();
       }
       this.console.offer([world.resolve(command)]);
     },
-    control: (line) => this.do(["run", this.console.active, line]),
-    undo: () => {
-      const last = this.entries.slice(0, this.at).findLastIndex(([kind]) => kind !== "flow");
-      this.seek(Math.max(last, 0));
+    control: (line) => {
+      this.do(["run", this.console.active, line]);
+      // A workload is meant to be watched, and on a phone its view is behind the console.
+      if (this.play.world.trace.scene.title) {
+        this.chooseView(this.lesson.view, true);
+        $("view").scrollTop = 0;
+      }
     },
+    undo: () => this.seek(this.play.undoPosition),
     seek: (at) => this.seek(at),
     other: () => {
       const other = this.futures.shift();
@@ -348,21 +369,8 @@ class App {
     const log = $("log");
     const isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < 9;
     const { active } = this.console;
-    this.found = found(play.world, active);
-    if (isAct) {
-      // On a phone, the view hides the console, so the reply is repeated here.
-      const reply =
-        document.body.classList.contains("looking") && isNarrow.matches
-          ? play.world.replies.at(-1)?.text.slice(0, 60)
-          : "";
-      const [kind, , line] = play.entries.at(-1);
-      const metrics = kind === "run" && (line === "traffic" || line === "burst") && play.world.app?.[line];
-      $("changes").textContent = metrics
-        ? summaryLine(metrics)
-        : [reply, play.world.events.slice(this.eventsBefore).at(-1)?.text ?? changes(this.found, this.before)]
-            .filter(Boolean)
-            .join(" · ");
-    }
+    this.found = readServer(play.world, active);
+    if (isAct) $("changes").textContent = lastChange(this);
     if (this.lesson !== SANDBOX)
       render(
         task(play, {
@@ -376,16 +384,8 @@ class App {
     const isSplit = showPanes(play, active, (console) => this.interrupt(console));
     // The lesson above it may have grown.
     if (isAtEnd) log.scrollTop = log.scrollHeight;
-    const { trouble } = this.found;
-    const keys = () => (trouble ? html`<p class="empty">${trouble}</p>` : keyspace(this.found, this.before));
-    const views = {
-      nodes: () => this.group.nodes(play.world),
-      app: () => application(play.world, play.world.app),
-      keys,
-      memory: () => (trouble ? keys() : memory(play.world, this.found)),
-      log: () => effects(play.world),
-    };
-    render(views[this.view](), $("view"));
+    document.body.classList.toggle("coding", this.view === "code");
+    render(viewOf(this), $("view"));
     render(
       time(play, { at: this.at, console: active, entries: this.entries, futures: this.futures.length, act: this.act }),
       $("time"),
@@ -425,7 +425,7 @@ class App {
       this.#showCards();
     });
     $("share").addEventListener("click", async () => {
-      const link = await writeLink(this.lesson.id, this.entries.slice(0, this.at)).catch((error) =>
+      const link = await writeLink(this.lesson.id, this.entries.slice(0, this.at), this.code.draft).catch((error) =>
         showNotice(`No link was copied: ${error.message}.`),
       );
       if (!link) return;
@@ -456,11 +456,13 @@ class App {
     if (!shared) return showNotice("This share link is incomplete or corrupt.");
     const title = titleOf(shared.lesson);
     const id = title ? shared.lesson : "";
-    offerJournal(shared.entries, title ? `the lesson "${title}"` : "the sandbox", async (isAccepted) => {
+    offerJournal(shared, title ? `the lesson "${title}"` : "the sandbox", async (isAccepted) => {
       clearNotice();
       if (!isAccepted) return setRoute(undefined, { replace: true });
       await this.navigate(id, { replace: true });
-      if (this.lesson.id === id) this.#switchTo(shared.entries, this.entries.length > 0);
+      if (this.lesson.id !== id) return;
+      this.#switchTo(shared.entries, this.entries.length > 0);
+      if (shared.code) await this.code.open(shared.code);
     });
   }
 }

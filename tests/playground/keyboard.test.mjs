@@ -62,10 +62,20 @@ class Learner {
     if ((await this.page.getAttribute(button, "aria-pressed")) !== "true") await this.press(button, "Shift+Tab");
   }
 
+  async runCode(source) {
+    await this.press("#tab-code");
+    await this.page.locator(".cm-content").waitFor();
+    await this.reach(".cm-content");
+    await this.page.keyboard.press("Control+a");
+    await this.page.keyboard.insertText(source);
+    await this.page.keyboard.press("Control+Enter");
+  }
+
   /** Performs one line of a solution. */
   async perform(line) {
     const [, console = "A", bare] = NAMED.exec(line);
-    const [, control, what] = /^(wait|kill|unplug|start|cut|join|traffic|reprice|burst)\b ?(.*)$/.exec(bare) ?? [];
+    const [, control, what] =
+      /^(wait|kill|unplug|start|cut|join|traffic|reprice|burst|race|spike|outage|partition)\b ?(.*)$/.exec(bare) ?? [];
     if (control === "wait") {
       let left = Number(what);
       for (const [size, name] of CLOCK) {
@@ -79,11 +89,7 @@ class Learner {
     } else {
       await this.choose(console);
       await this.reach("#line", "Shift+Tab");
-      const log = await this.page.textContent("#log");
-      const last = (pattern) => [...log.matchAll(pattern)].at(-1)?.[1];
-      await this.page.keyboard.insertText(
-        bare.replace("$id", last(/(\d{5,}-\d+)/g)).replace("$cursor", last(/1\) "(\d+)"/g)),
-      );
+      await this.page.keyboard.insertText(bare);
       await this.page.keyboard.press("Enter");
     }
   }
@@ -95,7 +101,9 @@ class Learner {
     for (const [at, step] of lesson.steps.entries()) {
       await page.locator(`.steps .now[data-step="${at + 1}"]`).waitFor();
       assert.ok(await page.evaluate(isStepInView), `${lesson.id}, step ${at + 1} opens out of sight`);
-      for (const line of step.solutions[0]) await this.perform(line);
+      const code = lesson.challenge ? lesson.code : step.code;
+      if (code) await this.runCode(code);
+      else for (const line of step.solutions[0]) await this.perform(line);
       const praise = page.locator(".praise");
       await praise
         .waitFor()

@@ -11,7 +11,7 @@ const servers = new Servers();
 after(() => servers.end());
 
 for (const lesson of selected) {
-  if (lesson.group) {
+  if (lesson.group || lesson.isDesign) {
     test(lesson.id, { skip: "it needs several servers with one clock" }, () => {});
     continue;
   }

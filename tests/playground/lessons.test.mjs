@@ -1,35 +1,25 @@
 // Every lesson of the playground, played on the engine. Arguments select lessons by parts of their IDs.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
-import { openSync } from "../../dist/platform/node.js";
-import { Group } from "../../www/learn/group.js";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
 import { journalOf, known, lastLesson, progress } from "../../www/learn/kept.js";
 import { readLesson } from "../../www/learn/lesson.js";
 import { readLink } from "../../www/learn/link.js";
 import { NAMED } from "../../www/learn/machine.js";
-import { Play } from "../../www/learn/play.js";
 import { textOf } from "../../www/learn/replies.js";
-import { assertResults, instrument, parseExamples } from "../packaging/doc-examples.mjs";
 import { assertFacts } from "./lessons/facts.mjs";
-import { assertSolves, fairnessCases, lessons, runCase, selected, serverCases } from "./lessons/play.mjs";
+import {
+  assertSolves,
+  atStep,
+  fairnessCases,
+  lessonOf,
+  replay,
+  runCase,
+  selected,
+  serverCases,
+} from "./lessons/play.mjs";
 
-const replay = (lesson, entries = []) => Play.replay(openSync, lesson, entries, lesson.group && Group);
-const lessonOf = (id) => lessons.find((lesson) => lesson.id === id);
 const ask = (play, command) => textOf(play.world.ask(command));
-
-/** Runs a function at the start of a step, counted from 1. */
-const atStep = (id, step, run) => runCase((entries) => replay(lessonOf(id), entries), step - 1, { run });
-
-// The JavaScript examples create directories.
-const directory = mkdtempSync(join(tmpdir(), "lessons-"));
-process.chdir(directory);
-after(() => {
-  process.chdir(tmpdir());
-  rmSync(directory, { recursive: true, force: true });
-});
 
 /** The keys and values in a step's checks that also occur in its solution, and so must come from the learner. */
 function requiredValues({ checks, solutions }) {
@@ -53,18 +43,6 @@ for (const lesson of selected) {
         step.task,
       );
     }
-  });
-
-  test(`${lesson.id}: the JavaScript example returns the results that it shows`, async () => {
-    assert.deepEqual(parseExamples(`\`\`\`js\n${lesson.code}\n\`\`\``).unchecked, []);
-    const code = instrument(lesson.code).replace(/(?<=from ")cachelet[^"]*/g, (name) => import.meta.resolve(name));
-    await import(`data:text/javascript,${encodeURIComponent(code)}`).catch((error) => {
-      // The example may have left a server open, which would keep this process running.
-      setTimeout(() => process.exit(1), 120_000).unref();
-      throw error;
-    });
-    assert.ok(globalThis.docResults.length > 0);
-    assertResults(lesson.code, globalThis.docResults);
   });
 
   for (const [at, step] of lesson.steps.entries())

@@ -3,6 +3,7 @@ import { print, printRaw } from "../../dist/resp/print.js";
 import { controlLabel } from "../views/controls.js";
 import { Completions } from "./completions.js";
 import { History } from "./history.js";
+import { isJavaScript } from "./javascript.js";
 import { curlyQuoteHint, planPaste, withoutPrompt } from "./paste.js";
 import { explainQuotes } from "./quotes.js";
 import { explainUnsupported } from "./unsupported.js";
@@ -41,6 +42,10 @@ export class Console {
   #names = ["A", "B"];
   /** Called when the user switches to another console. */
   onChoose = () => {};
+  /** @type {((source: string) => void) | undefined} Runs JavaScript, on a page that has an editor. */
+  runCode;
+  /** The offer to run JavaScript, until the next line is entered. */
+  #codeButton;
 
   /**
    * @param {(line: string, console: string) => void | Promise<void>} run
@@ -97,6 +102,9 @@ export class Console {
 
   #enter(typed) {
     const word = typed.trim().toLowerCase();
+    const button = this.#codeButton;
+    this.#codeButton = undefined;
+    if (word === "" && button?.isConnected) return button.click();
     if (word === "") return this.onEmpty();
     if (word === "clear") return this.#clear();
     this.#history.add(typed);
@@ -107,14 +115,31 @@ export class Console {
     if (word.startsWith("help "))
       return this.#say(this.#completions.about(typed.trim().slice(5)) || "Unknown command.");
     if (word === "exit" || word === "quit") return this.#say("This console stays connected until you close the tab.");
+    if (this.runCode && isJavaScript(typed)) return this.#offerCode(typed);
     const running = this.run(typed, this.active);
     this.#sayAfter(running, curlyQuoteHint(typed) || explainQuotes(typed)?.replaceAll("`", ""));
     return running;
   }
 
+  #offerCode(source) {
+    const button = (this.#codeButton = Object.assign(document.createElement("button"), {
+      textContent: "Run as JavaScript",
+    }));
+    button.addEventListener("click", () => {
+      this.#codeButton = undefined;
+      this.runCode(source);
+    });
+    this.#log([truncateLines(source)], "sent");
+    this.#log(["That is JavaScript, not a Redis command.\n", button, " or press Enter"], "said");
+  }
+
   #paste(event) {
     const { value, selectionStart, selectionEnd } = this.line;
     const text = event.clipboardData.getData("text");
+    if (this.runCode && value === "" && isJavaScript(text) && text.trim().includes("\n")) {
+      event.preventDefault();
+      return this.#offerCode(text);
+    }
     const paste = planPaste(text, value.slice(0, selectionStart), value.slice(selectionEnd));
     // The browser's own paste can be undone, so it is preferred where the result is the same.
     if (!paste || (paste.line === text && !paste.note)) return;
@@ -230,7 +255,7 @@ export class Console {
     else if (sent !== undefined) {
       const mark = document.createElement("b");
       mark.textContent = prompt(state);
-      this.#log([mark, ` ${sent}`], "sent", log);
+      this.#log([mark, ` ${truncateLines(sent)}`], "sent", log);
     } else if (fault !== undefined) this.#log([`(error) ${fault}`], "error", log);
     else
       this.#log(

@@ -3,6 +3,7 @@
 import { html, nothing } from "lit-html";
 import { journalOf, lastLesson } from "../learn/kept.js";
 import { hrefOf } from "../route.js";
+import { plural } from "../views/format.js";
 
 /** @typedef {{ id: string, title: string, chapter: string, steps: number }} Listing */
 
@@ -55,7 +56,7 @@ export function courseMap(lessons, done) {
     const isDone = done.has(lesson.id);
     return html`<li class=${isDone ? "done" : lesson === next ? "next" : nothing}><a href=${hrefOf(lesson.id)}>
       <i aria-hidden="true">${isDone ? "✓" : lessons.indexOf(lesson) + 1}</i> <span>${lesson.title}</span>
-      <small>${isDone ? "Complete" : (position(lesson) ?? `${lesson.steps} steps`)}</small></a></li>`;
+      <small>${isDone ? "Complete" : (position(lesson) ?? plural(lesson.steps, "step"))}</small></a></li>`;
   };
   return [...new Set(lessons.map(({ chapter }) => chapter))].map(
     (chapter) =>

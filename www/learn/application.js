@@ -3,9 +3,10 @@
 //
 // Every cache operation is a real command, and hits, misses, stale reads and queries are counted as they happen. Only
 // durations are simulated, from the constants below, so that a replay produces the same results.
+import { createScene, HOP_MS, kindOf, shorten } from "../flow/scene.js";
 import { textOf } from "./replies.js";
 
-export const CACHE_MS = 1;
+export const CACHE_MS = 2 * HOP_MS;
 export const QUERY_MS = 50;
 /** How many queries the database runs at once. The others wait in a queue. */
 export const CONNECTIONS = 10;
@@ -25,6 +26,10 @@ export const CONTROLS = {
   traffic: ["Send traffic", `Sends ${WINDOW_SECONDS * REQUESTS_PER_SECOND} requests over ${WINDOW_SECONDS} seconds`],
   reprice: ["Change price", "Raises the price of product 1 in the database by 5"],
   burst: ["Send burst", `Sends ${BURST_REQUESTS} simultaneous requests for product 1`],
+  race: ["Compare", "Sends ten commands one by one, and the same ten as a pipeline"],
+  spike: ["Spike", "Tests your design with a traffic spike"],
+  outage: ["Crash", "Tests your design with a power failure on every machine"],
+  partition: ["Partition", "Tests your design by cutting a master off from the network"],
 };
 
 /**
@@ -61,6 +66,8 @@ export class Application {
   #secondsMeasured = 0;
   #isBurstMeasured = false;
   #wasInvalidated = false;
+  /** @type {((request: string, reply: string, kind: import("../flow/scene.js").Kind) => void) | undefined} Set while a request runs. */
+  #record;
   #seed = 1;
   #machine;
 
@@ -71,6 +78,7 @@ export class Application {
   constructor(machine, controls) {
     this.#machine = machine;
     this.controls = controls;
+    machine.trace.nodes.push({ id: "Database", column: 1, capacity: CONNECTIONS });
   }
 
   /** @returns {Metrics | undefined} The metrics of the latest traffic. */
@@ -139,6 +147,8 @@ export class Application {
    */
   #call(command) {
     const reply = this.#machine.ask(command);
+    const outcome = command.startsWith("GET") ? { reply: "hit: ", miss: "miss: " }[String(kindOf(reply))] : "";
+    this.#record?.(command, shorten(`${outcome ?? ""}${textOf(reply)}`), kindOf(reply));
     if (reply?.type === "error") this.error = `${command}: ${textOf(reply)}`;
     return !reply || reply.type === "null" || reply.type === "error" ? undefined : textOf(reply);
   }
@@ -160,13 +170,33 @@ export class Application {
     const settings = this.#settings();
     /** When each database connection becomes free. */
     const freeAt = Array(CONNECTIONS).fill(0);
+    const { trace } = this.#machine;
+    const scene = createScene([...trace.nodes], intervalMs > 0 ? "The last second of traffic" : "The burst");
+    /** @type {(from: string, to: string, start: number, label: string, kind: import("../flow/scene.js").Kind) => void} */
+    const record = (from, to, start, label, kind) =>
+      void scene.messages.push({ from, to, start, end: start + HOP_MS, label, kind });
     const requests = ids.map((id, index) => {
+      const client = `Client ${index + 1}`;
+      scene.nodes.push({ id: client, column: 0 });
       const result = { ms: 0, isHit: false, isStale: false, hasQueried: false, hasWaited: false };
-      return { result, steps: this.#request(id, settings, result), start: index * intervalMs, due: index * intervalMs };
+      return {
+        id,
+        client,
+        result,
+        steps: this.#request(id, settings, result),
+        start: index * intervalMs,
+        due: index * intervalMs,
+      };
     });
     for (const running = new Set(requests); running.size > 0;) {
       const request = [...running].reduce((first, other) => (other.due < first.due ? other : first));
+      const { id, client, due } = request;
+      this.#record = (command, reply, kind) => {
+        record(client, "Redis", due, command, "request");
+        record("Redis", client, due + HOP_MS, reply, kind);
+      };
       const { done, value } = request.steps.next();
+      this.#record = undefined;
       if (done) {
         request.result.ms = request.due - request.start;
         running.delete(request);
@@ -174,8 +204,11 @@ export class Application {
         const connection = freeAt.indexOf(Math.min(...freeAt));
         request.due = freeAt[connection] = Math.max(request.due, freeAt[connection]) + QUERY_MS;
         request.result.hasQueried = true;
+        record(client, "Database", due, `price of product ${id}`, "query");
+        record("Database", client, request.due - HOP_MS, String(this.prices.get(id)), "reply");
       } else request.due += value;
     }
+    trace.show(scene);
     return requests.map(({ result }) => result);
   }
 

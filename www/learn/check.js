@@ -111,6 +111,8 @@ export class Checker {
             return true;
         return false;
       }
+      case "pipelined":
+        return this.replies.some(({ batchSize }) => batchSize >= test.count);
       case "did":
         return world.controls.includes(test.name, this.#start.controls);
       case "measured":

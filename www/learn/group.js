@@ -6,7 +6,8 @@
 import { splitLine } from "../../dist/resp/split.js";
 import { Network } from "../../dist/database/network.js";
 import { Chronicle } from "./chronicle.js";
-import { Machine, NAMED } from "./machine.js";
+import { idOf, MASTER_NAME, NODE_TIMEOUT_MS, Server } from "./group-server.js";
+import { consoleOf, Machine, NAMED } from "./machine.js";
 import { textOf } from "./replies.js";
 import { Session } from "./session.js";
 
@@ -14,12 +15,8 @@ const START_TIME = Date.UTC(2026, 0, 1, 12);
 export const SLOTS = 16_384;
 /** The console of a cluster-aware client. */
 const APP = "App";
-/** The name under which the Sentinels monitor their master. */
-const MASTER_NAME = "main";
 /** The maximum number of attempts when the client follows MOVED and ASK. */
 const MAX_ATTEMPTS = 5;
-/** The time after which a silent server is considered down. The default is 30 s for Sentinel and 15 s for a cluster. */
-const NODE_TIMEOUT_MS = 3000;
 /** The approximate number of keys per node that the diagram shows as dots. */
 const MAX_KEY_DOTS = 100;
 /** The simulated time that a line takes, because some work waits for the servers' next periodic task. */
@@ -32,126 +29,12 @@ const EVENT_TIMEOUT_MS = 15_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Derives a server's ID of 40 hexadecimal digits from its name. */
-const idOf = (name) =>
-  [...encoder.encode(name)]
-    .map((byte) => byte.toString(16))
-    .join("")
-    .repeat(20)
-    .slice(0, 40);
-
-/** One simulated server: its engine, configuration files and sessions. */
-class Server {
-  /** Sessions by console. */
-  sessions = new Map();
-  /** Its configuration files, by the name of the engine's request that saves them. */
-  files = new Map();
-  starts = 0;
-  #reader;
-
-  /** @param shade The index of its color, which a master shares with its replicas. */
-  constructor(group, name, at, shade) {
-    Object.assign(this, { group, name, shade, ip: `10.0.0.${at}`, isSentinel: false, config: {} });
-  }
-
-  get port() {
-    return this.isSentinel ? 26379 : 6379;
-  }
-
-  get address() {
-    return `${this.ip}:${this.port}`;
-  }
-
-  get isUp() {
-    return !this.db.instance.closed;
-  }
-
-  get isCut() {
-    return this.group.network.isCut(this.ip);
-  }
-
-  start() {
-    const { group, files } = this;
-    const { now, prepared } = group.network.place(this.ip, this.port);
-    this.sessions.clear();
-    this.db = group.open({
-      seed: [group.seed[0] + this.starts++, Number(this.ip.split(".").at(-1))],
-      now,
-      sentinel: this.isSentinel,
-      config: this.config,
-      prepared: (instance) => {
-        prepared(instance);
-        instance.door.setFiles((what, text) => {
-          if (what.endsWith(" save")) files.set(what, text.slice());
-          else if (what === "cluster load") return files.get("cluster save") ?? new Uint8Array();
-          else return undefined;
-          return new Uint8Array();
-        });
-        instance.door.rarely((engine) => engine.set_log((_, text) => group.hear(this.name, text)));
-      },
-    });
-    if (this.isSentinel) for (const words of this.#sentinelConfig()) this.db.instance.door.configure("sentinel", words);
-  }
-
-  /** Returns a Sentinel's configuration lines: those that it has saved, or else initial ones that list all servers. */
-  #sentinelConfig() {
-    const written = this.files.get("sentinel save");
-    if (written)
-      return decoder
-        .decode(written)
-        .split("\n")
-        .map((line) => line.split("\0"));
-    const [master, ...others] = this.group.servers.filter((server) => server !== this);
-    return [
-      ["myid", idOf(this.name)],
-      ["monitor", MASTER_NAME, master.ip, "6379", "2"],
-      ["down-after-milliseconds", MASTER_NAME, String(NODE_TIMEOUT_MS)],
-      ["failover-timeout", MASTER_NAME, "5000"],
-      ...others.map(({ name, ip, isSentinel }) =>
-        isSentinel
-          ? ["known-sentinel", MASTER_NAME, ip, "26379", idOf(name)]
-          : ["known-replica", MASTER_NAME, ip, "6379"],
-      ),
-    ];
-  }
-
-  /** Returns a console's session. If the server has closed it, this reconnects, as redis-cli does. */
-  session(console, take) {
-    let session = this.sessions.get(console);
-    if (!session?.isOpen) this.sessions.set(console, (session = new Session(this.db.instance, take)));
-    return session;
-  }
-
-  /**
-   * Returns a client that can read all keys of this server, including those of a replica and of a slot that is being
-   * imported.
-   */
-  reader() {
-    if (!this.config["cluster-enabled"]) return this.db;
-    if (this.#reader?.of !== this.db) {
-      const client = this.db.client();
-      client.call("READONLY");
-      const get =
-        (_, name) =>
-        (...args) => {
-          client.call("ASKING");
-          return client[name](...args);
-        };
-      this.#reader = { of: this.db, client: new Proxy(client, { get }) };
-    }
-    return this.#reader.client;
-  }
-
-  /** Runs a command for the page itself. Returns undefined if the server is down. */
-  call(...words) {
-    return this.isUp ? this.db.call(...words) : undefined;
-  }
-}
-
 export class Group extends Machine {
   powers = ["kill", "start", "cut", "join"];
   // Simulating an hour on seven servers would be too slow.
   strides = this.strides.slice(0, 2);
+  maxSleepMs = 120_000;
+  lineDurationMs = LINE_DURATION_MS;
   network = new Network(START_TIME);
   #chronicle = new Chronicle((text) => this.servers.find(({ name, ip }) => ip === text || idOf(name) === text)?.name);
   events = this.#chronicle.events;
@@ -159,11 +42,16 @@ export class Group extends Machine {
   asked;
   /** The cluster client's cached slot map, as `[first, last, server]`. */
   #slotMap = [];
-  #answer;
+  /** @type {{ console: string, take: Function } | undefined} Intercepts the reply that the cluster client awaits. */
+  #awaited;
 
-  constructor(open, { group: [kind, ...words], seed = [1, 2] }) {
+  /**
+   * @param {any} open
+   * @param {{ group: string[], seed?: number[], config?: object }} options `config` applies to all data servers, and gives each a disk.
+   */
+  constructor(open, { group: [kind, ...words], seed = [1, 2], config }) {
     super();
-    Object.assign(this, { open, seed, isCluster: kind === "cluster" });
+    Object.assign(this, { open, seed, config, isCluster: kind === "cluster" });
     const shards = words.map((word) => word.replace("+", "").split(":"));
     this.servers = shards
       .flatMap((names, shade) => names.map((name) => [name, shade]))
@@ -174,6 +62,12 @@ export class Group extends Machine {
     for (const server of this.servers) server.start();
     this.#waitUntilReady();
     this.events.length = 0;
+    const columnOf = (name) => (shards.some(([first]) => first === name) ? 1 : 2);
+    this.trace.nodes = [
+      { id: "Client", column: 0 },
+      ...this.servers.filter(({ isSentinel }) => !isSentinel).map(({ name }) => ({ id: name, column: columnOf(name) })),
+    ];
+    this.note();
   }
 
   get now() {
@@ -194,7 +88,7 @@ export class Group extends Machine {
   #configureReplication(shards) {
     for (const [first, ...replicas] of shards) {
       const master = this.named(first);
-      master.isSentinel = replicas.length === 0;
+      master.isSentinel = master !== this.servers[0];
       // Distinct priorities make the choice of the new master predictable.
       replicas.forEach(
         (name, at) => (this.named(name).config = { replicaof: `${master.ip} 6379`, "replica-priority": 10 * (at + 1) }),
@@ -250,7 +144,13 @@ export class Group extends Machine {
 
   /** Adds a line of a server's log to the timeline. */
   hear(name, line) {
+    const count = this.events.length;
     this.#chronicle.hear(this.now, name, line);
+    for (const { text } of this.events.slice(count)) this.trace.note({ text });
+  }
+
+  consoleFor(server) {
+    return super.consoleFor(this.at(server)?.name ?? server);
   }
 
   isUp(console) {
@@ -361,26 +261,45 @@ export class Group extends Machine {
     }
   }
 
-  send(console, lines) {
+  /** @param {Uint8Array[][]} [batch] All the commands, if they are a pipeline. */
+  send(console, lines, batch = []) {
+    const isRouted = consoleOf(console) === APP;
+    // MULTI and EXEC have no key, and must go to the node of the commands between them.
+    const key =
+      isRouted && /^multi$/i.test(decoder.decode(batch[0]?.[0]))
+        ? batch.map((words) => this.#keyOf(words)).find(Boolean)
+        : undefined;
+    const server = key ? this.ownerOf(key) : this.named(consoleOf(console));
     for (const words of lines) {
       const sent = words.map((word) => this.#expandNodeId(word));
       if (this.isCluster) this.#noteKey(sent);
-      if (console === APP) this.#ask(sent, (node, isText) => this.receive(console, node, isText), console);
-      else this.#sendTo(this.named(console), sent, console, (node, isText) => this.receive(console, node, isText));
+      if (isRouted && !server) this.#ask(sent, (node, isText) => this.receive(console, node, isText), console);
+      else this.#sendTo(server, sent, console, (node, isText) => this.receive(console, node, isText));
     }
-    this.network.pass(LINE_DURATION_MS);
+    this.network.pass(this.lineDurationMs);
   }
 
-  /** Records the command's first key, if it has one. */
-  #noteKey(words) {
-    const server = this.servers.find(({ isUp }) => isUp);
-    let key;
+  /** Returns the command's first key, if it has one. */
+  #keyOf(words) {
     try {
-      key = server?.call("COMMAND", "GETKEYS", ...words)[0];
+      return this.servers.find(({ isUp }) => isUp)?.call("COMMAND", "GETKEYS", ...words)[0];
     } catch {
-      return; // The command has no keys, or is unknown.
+      return undefined; // The command has no keys, or is unknown.
     }
-    if (key !== undefined) this.asked = { key, slot: server.call("CLUSTER", "KEYSLOT", key) };
+  }
+
+  #noteKey(words) {
+    const key = this.#keyOf(words);
+    if (key !== undefined)
+      this.asked = { key, slot: this.servers.find(({ isUp }) => isUp).call("CLUSTER", "KEYSLOT", key) };
+  }
+
+  /** Returns the master of a key, according to a reachable node. */
+  ownerOf(key) {
+    const node = this.#nodeFor([]);
+    const slot = node.call("CLUSTER", "KEYSLOT", key);
+    this.#reloadSlots(node);
+    return this.#slotMap.find(([first, last]) => first <= slot && slot <= last)?.[2];
   }
 
   /** Replaces `$C` with the ID of node C, so that learners need not copy 40 digits. */
@@ -391,7 +310,12 @@ export class Group extends Machine {
 
   #sendTo(server, words, console, take) {
     if (!server?.isUp) throw new Error(`Could not connect to Redis at ${server?.address}: Connection refused`);
-    server.session(console, take).send(words);
+    this.trace.request("Client", server.name, words);
+    const receive = (node, isText) => {
+      this.trace.reply(server.name, "Client", node);
+      (this.#awaited?.console === console ? this.#awaited.take : take)(node, isText);
+    };
+    server.session(console, receive).send(words);
     this.network.settle();
   }
 
@@ -401,9 +325,9 @@ export class Group extends Machine {
     const ask = (server, sent) => {
       reply = undefined;
       // The later reply of a blocking command also goes to the console.
-      this.#answer = (node, isText) => (reply = { node, isText });
-      this.#sendTo(server, sent, console, (...given) => this.#answer(...given));
-      this.#answer = take;
+      this.#awaited = { console, take: (node, isText) => (reply = { node, isText }) };
+      this.#sendTo(server, sent, console, take);
+      this.#awaited = undefined;
     };
     let server = this.#nodeFor(words);
     for (let turn = 0; turn < MAX_ATTEMPTS; turn++) {
@@ -412,7 +336,11 @@ export class Group extends Machine {
       const next = address && this.at(address);
       if (!next?.isUp) break;
       take(
-        { type: "status", text: encoder.encode(`-> ${how} ${slot}: redirected to ${next.name} at ${address}`) },
+        {
+          type: "status",
+          text: encoder.encode(`-> ${how} ${slot}: redirected to ${next.name} at ${address}`),
+          isNotice: true,
+        },
         true,
       );
       if (how === "MOVED") this.#reloadSlots(next);
@@ -454,7 +382,6 @@ export class Group extends Machine {
       session.close();
       if (answer && answer.type !== "error") break;
     }
-    this.note();
     return answer;
   }
 
@@ -472,6 +399,7 @@ export class Group extends Machine {
 
   flow(ms) {
     this.pass(ms);
+    this.note();
   }
 
   crash(how, whom) {
@@ -489,10 +417,17 @@ export class Group extends Machine {
         join: `${whom} was reconnected`,
       }[how],
     );
+    this.trace.note({ text: this.events.at(-1).text });
+    this.note();
     this.network.settle();
   }
 
-  note() {}
+  /** Records the status of each server for the request view. */
+  note() {
+    for (const server of this.servers)
+      if (!server.isSentinel)
+        this.trace.note({ node: server.name, status: server.status, isDown: !server.isUp, isCut: server.isCut });
+  }
 
   close() {
     for (const { db } of this.servers) if (!db.instance.closed) db.instance.close();

@@ -1,9 +1,10 @@
 // What the browser stores for the next visit: a journal for each lesson and for the sandbox, and the learner's progress.
 // The page also works where storage is unavailable.
-import { isSecret } from "../console/secret.js";
+import { isSecret, mayContainSecret } from "../console/secret.js";
 
 /** Followed by a lesson's ID, which is empty for the sandbox. */
 const JOURNAL = "cachelet-journal:";
+const DRAFT = "cachelet-code:";
 const LAST = "cachelet-last-lesson";
 /** Earlier versions stored a single `{ lesson, entries }` here. It is only read. */
 const SINGLE_JOURNAL = "cachelet-play";
@@ -32,20 +33,31 @@ function write(name, value) {
   }
 }
 
-const KINDS = { type: 3, run: 3, flow: 2, next: 1, skip: 1, break: 2 };
+/** The types of the arguments of each kind of entry. */
+const KINDS = {
+  type: "string,string",
+  run: "string,string",
+  code: "string,string",
+  break: "string",
+  close: "string",
+  flow: "number",
+  sleep: "number",
+  next: "",
+  skip: "",
+  end: "",
+  passed: "",
+};
+
+const isValid = ([kind, ...parts]) =>
+  KINDS[kind] === parts.map((part) => typeof part).join() &&
+  parts.every((part) => typeof part === "string" || (part >= 0 && part < 1e10));
 
 /** Drops invalid entries, which may come from a share link or a later version. */
 export const sound = (entries) =>
-  Array.isArray(entries)
-    ? entries.filter(
-        (entry) =>
-          Array.isArray(entry) &&
-          KINDS[entry[0]] === entry.length &&
-          entry
-            .slice(1)
-            .every((part) => typeof part === "string" || (Number.isFinite(part) && part >= 0 && part < 1e10)),
-      )
-    : [];
+  Array.isArray(entries) ? entries.filter((entry) => Array.isArray(entry) && isValid(entry)) : [];
+
+/** @type {(entry: import("./play.js").Entry) => string[]} The command lines in an entry. */
+export const linesOf = ([kind, , text]) => (kind === "code" ? text.split("\n") : text === undefined ? [] : [text]);
 
 /**
  * @param {string} lesson
@@ -64,10 +76,17 @@ export const lastLesson = () => String(read(LAST) ?? read(SINGLE_JOURNAL)?.lesso
 export const keepLastLesson = (id) => write(LAST, id);
 
 /** Drops entries that contain a password, before a journal is saved or shared. */
-export const withoutSecrets = (entries) =>
-  entries.filter(([kind, , line]) => !(kind === "type" || kind === "run") || !isSecret(line));
+export const withoutSecrets = (entries) => entries.filter((entry) => !linesOf(entry).some(isSecret));
 
 export const keep = (lesson, entries) => write(JOURNAL + lesson, withoutSecrets(entries));
+
+/** Returns the code in a lesson's editor, if any was saved. */
+export function draftOf(lesson) {
+  const source = read(DRAFT + lesson);
+  return typeof source === "string" ? source : undefined;
+}
+
+export const keepDraft = (lesson, source) => !mayContainSecret(source) && write(DRAFT + lesson, source);
 
 const ids = (name) => new Set([read(name)].flat().filter((id) => typeof id === "string"));
 

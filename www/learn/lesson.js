@@ -8,6 +8,7 @@
  *   | { kind: "once" | "recovered", test: ReplyTest }
  *   | { kind: "saw", effects: string[] }
  *   | { kind: "got", pattern: string, words: string[], console?: string, after?: string }
+ *   | { kind: "pipelined", count: number }
  *   | { kind: "ran", patterns: string[] }
  *   | { kind: "did" | "passes", name: string }
  *   | ({ kind: "measured", metric: string } & Comparison)} Test
@@ -21,6 +22,8 @@
  * @property {string} won Explains the result.
  * @property {string[]} given
  * @property {string[]} others
+ * @property {string} [view] The view to show when the step begins.
+ * @property {string} [code] The solution in JavaScript, if the step needs the editor.
  * @property {string[][]} solutions The first one is shown to the learner.
  * @property {Condition[]} checks
  * @property {Map<string, Trial>} trials
@@ -36,14 +39,18 @@
  * @property {string[]} [group] The topology of several servers.
  * @property {string[]} [app] The controls of the simulated application.
  * @property {string} view
+ * @property {string} [challenge] The name of the coding challenge that solves its step.
+ * @property {string} [starter] The editor's initial code.
+ * @property {boolean} [isDesign] Whether it is the design exercise.
  * @property {string[]} given
  * @property {Step[]} steps
  * @property {[name: string, text: string][]} notes
- * @property {string} code The lesson in JavaScript.
+ * @property {string} code The lesson in JavaScript, or the solution of its challenge.
  */
 
 const COMPARISON = /^(.*?) (==|~|>=|<=|in) (.*)$/;
 const CODE_BLOCK = /^```js\r?\n([^]*?)\r?\n```/m;
+const STARTER_BLOCK = /^```js starter\r?\n([^]*?)\r?\n```/m;
 
 /**
  * Splits at semicolons that are not inside double quotes.
@@ -70,6 +77,7 @@ function parseTest(text) {
   const [, kind, rest] = /^(\S+) (.*)$/.exec(text) ?? [];
   if (kind === "saw") return { kind, effects: rest.split(" + ") };
   if (kind === "did" || kind === "passes") return { kind, name: rest };
+  if (kind === "pipelined") return { kind, count: Number(rest) };
   if (kind === "ran") {
     const [, times, pattern] = /^(\d+)x (.*)$/.exec(rest) ?? [];
     return { kind, patterns: times ? Array(Number(times)).fill(pattern) : rest.split(" + ") };
@@ -108,7 +116,7 @@ const parseCondition = (text) =>
 function addToStep(step, keyword, rest) {
   const parts = rest.split(" | ");
   if (keyword === "tell") step.tell.push(rest);
-  else if (keyword === "won") step.won = rest;
+  else if (keyword === "won" || keyword === "view" || keyword === "code") step[keyword] = rest;
   else if (keyword === "given" || keyword === "others") step[keyword].push(...splitCommands(rest));
   else if (keyword === "solve") step.solutions.unshift(splitCommands(rest));
   else if (keyword === "also") step.solutions.push(splitCommands(rest));
@@ -142,6 +150,8 @@ function addToLesson(lesson, keyword, rest) {
   else if (keyword === "needs") {
     const [kind, ...words] = rest.split(/\s+/);
     if (kind === "server" || kind === "app") lesson[kind] = words;
+    else if (kind === "challenge") lesson.challenge = words[0];
+    else if (kind === "design") lesson.isDesign = true;
     else lesson.group = [kind, ...words];
   } else if (/^[A-Z][\w-]*:$/.test(keyword)) lesson.notes.push([keyword.slice(0, -1), rest]);
   else return false;
@@ -165,9 +175,10 @@ export function readLesson(id, text) {
     given: [],
     steps: [],
     notes: [],
+    starter: STARTER_BLOCK.exec(text)?.[1],
     code: CODE_BLOCK.exec(text)?.[1] ?? "",
   };
-  for (const line of text.replace(CODE_BLOCK, "").split(/\r?\n/)) {
+  for (const line of text.replace(CODE_BLOCK, "").replace(STARTER_BLOCK, "").split(/\r?\n/)) {
     const [, keyword, rest] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
     if (!keyword) continue;
     const step = lesson.steps.at(-1);

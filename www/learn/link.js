@@ -1,4 +1,5 @@
 // Share links. The journal is compressed into the URL's fragment, which is never sent to a server.
+import { mayContainSecret } from "../console/secret.js";
 import { sound, withoutSecrets } from "./kept.js";
 
 /** The limits of a journal: in characters of the link, and in bytes after decompression. */
@@ -16,10 +17,16 @@ const through = async (bytes, stream) => {
   return new Uint8Array(await new Blob(parts).arrayBuffer());
 };
 
-/** Returns the share link for a journal. */
-export async function writeLink(lesson, entries) {
+/** Returns the share link for a journal and the editor's code. */
+export async function writeLink(lesson, entries, code) {
   const packed = await through(
-    new TextEncoder().encode(JSON.stringify({ lesson, entries: withoutSecrets(entries) })),
+    new TextEncoder().encode(
+      JSON.stringify({
+        lesson,
+        entries: withoutSecrets(entries),
+        code: code && !mayContainSecret(code) ? code : undefined,
+      }),
+    ),
     new CompressionStream("deflate-raw"),
   );
   const text = btoa(String.fromCharCode(...packed))
@@ -30,15 +37,15 @@ export async function writeLink(lesson, entries) {
   return `${location.origin}${location.pathname}#play=${text}`;
 }
 
-/** Returns the lesson and journal of a share link, or undefined if the fragment is not one. */
+/** Returns the lesson, journal and code of a share link, or undefined if the fragment is not one. */
 export async function readLink(hash) {
   const text = /^#play=([\w-]+)$/.exec(hash)?.[1];
   if (!text || text.length > MAX_LINK_LENGTH) return undefined;
   const packed = Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) =>
     letter.charCodeAt(0),
   );
-  const { lesson, entries } = JSON.parse(
+  const { lesson, entries, code } = JSON.parse(
     new TextDecoder().decode(await through(packed, new DecompressionStream("deflate-raw"))),
   );
-  return { lesson: String(lesson), entries: sound(entries) };
+  return { lesson: String(lesson), entries: sound(entries), code: typeof code === "string" ? code : undefined };
 }

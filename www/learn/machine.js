@@ -1,6 +1,8 @@
 // Runs typed lines and lesson syntax. A subclass provides the servers: engines in this page (world.js and group.js), or
 // a redis-server that the tests compare them with.
 import { splitLine } from "../../dist/resp/split.js";
+import { MAX_REPLY_CHARACTERS } from "../code/protocol.js";
+import { Trace } from "../flow/trace.js";
 import { textOf } from "./replies.js";
 
 const SIZES = { b: 1, kb: 1024, mb: 1024 ** 2 };
@@ -11,13 +13,26 @@ const decoder = new TextDecoder();
 /** A line that names its console: `B> GET a`. */
 export const NAMED = /^(?:([A-Z][a-z]*\d?)> )?(.*)$/s;
 
+/** A program's connections are named after the console that shows their commands: `A/1`, `A/2` and so on. */
+export const consoleOf = (connection) => connection.split("/")[0];
+export const isProgram = (connection) => connection.includes("/");
+
 /**
  * @typedef {Parameters<typeof textOf>[0]} Node
- * @typedef {{ console: string, node: Node, text: string, isText: boolean, request: string[], controls: number }} Reply
+ * @typedef {{ console: string, node: Node, text: string, isText: boolean, request: string[], controls: number, batchSize: number }} Reply
  *   `request` has the words of the line that the console sent last. `controls` counts the controls used before.
+ *   `batchSize` is the number of commands that were sent together.
  * @typedef {{ number: number, effects: { text: string }[] }} Unit An atomic group of writes.
  *
+ * @typedef {object} Workload Simulated clients that the learner starts with buttons.
+ * @property {string[]} controls
+ * @property {(control: string, argument: string) => void} perform
+ * @property {() => void} beginMeasurement
+ * @property {(name: string) => number | undefined} metric
+ * @property {() => void} [serveOneSecond] Sends the traffic of one second of the running clock.
+ *
  * @typedef {object} Backend The methods that a subclass adds.
+ * @property {number} now
  * @property {(line: string) => Node} ask Runs a command in a hidden session and returns the reply.
  * @property {(console: string, lines: Iterable<Uint8Array[]>) => void} send
  * @property {(ms: number) => void} pass Advances the clock in large steps.
@@ -52,10 +67,16 @@ export class Machine {
   replies = [];
   /** @type {string[]} The controls that were used. */
   controls = [];
-  /** @type {import("./application.js").Application | undefined} */
+  /** @type {Workload | undefined} */
   app;
   /** @type {(reply: Reply) => void} */
   onReply = () => {};
+  /** @type {(connection: string, reply: Node | string) => void} A string says why the connection failed. */
+  onProgramReply = () => {};
+  /** How far one program may advance the clock. */
+  maxSleepMs = 86_400_000;
+  trace = new Trace(() => this.now);
+  #batchSize = 1;
   #flags = new Map();
   #lastId = "0-0";
   #lastCursor = "0";
@@ -67,8 +88,50 @@ export class Machine {
     if (id) this.#lastId = id;
     const request = this.#requests.get(console) ?? [];
     if (/^scan$/i.test(request[0]) && node.items) this.#lastCursor = textOf(node.items[0]);
-    this.replies.push({ console, node, text, isText, request, controls: this.controls.length });
+    this.replies.push({
+      console: consoleOf(console),
+      node,
+      text,
+      isText,
+      request,
+      controls: this.controls.length,
+      batchSize: this.#batchSize,
+    });
     this.onReply(this.replies.at(-1));
+    if (isProgram(console) && !node.isNotice) this.onProgramReply(console, node);
+  }
+
+  /** Returns the console of the server that a program names in `connect()`. */
+  consoleFor(server) {
+    if (!this.consoles.includes(server)) throw new RangeError(`connect() expects one of: ${this.consoles.join(", ")}`);
+    return server;
+  }
+
+  /** Sends commands together, without waiting for replies. The lines are not in lesson syntax. */
+  pipeline(connection, lines) {
+    const commands = [...splitLines(lines)];
+    this.#batchSize = commands.length;
+    try {
+      this.trace.pipelined(() => this.send(connection, this.#tracked(connection, commands), commands));
+    } finally {
+      this.#batchSize = 1;
+    }
+    this.note();
+  }
+
+  /** Records each command as the connection's latest request at the moment when it is sent. */
+  *#tracked(connection, commands) {
+    let received = 0;
+    for (const words of commands) {
+      if (received > MAX_REPLY_CHARACTERS) throw new RangeError("the replies to this pipeline are too large");
+      const count = this.replies.length;
+      this.#requests.set(
+        connection,
+        words.map((word) => decoder.decode(word)),
+      );
+      yield words;
+      for (const { text } of this.replies.slice(count)) received += text.length;
+    }
   }
 
   /** Whether a console's server is running. */
@@ -118,11 +181,12 @@ export class Machine {
   #perform(console, line) {
     const [, word, rest] = /^(\S*)\s*(.*)$/s.exec(line);
     if (word === "limit") return this.#limit(rest);
+    if (word === "pipeline") return this.pipeline(console, rest.split(", "));
     if (!this.isControl(line)) return this.#repeat(console, line);
     this.note();
     this.controls.push(word === "event" ? "wait" : word);
     if (word === "event") this.passToNextEvent();
-    else if (word === "wait") this.pass(Number(rest) * 1000);
+    else if (word === "wait") this.pass(Math.round(Number(rest) * 1000));
     else if (this.powers.includes(word)) this.crash(word, rest);
     else this.app.perform(word, rest);
   }

@@ -5,7 +5,8 @@ import { explainQuotes } from "../console/quotes.js";
 import { explainError, STUCK, WRONG_DATABASE } from "./advice.js";
 import { Application } from "./application.js";
 import { Checker } from "./check.js";
-import { NAMED } from "./machine.js";
+import { consoleOf, NAMED } from "./machine.js";
+import { RoundTrips } from "./round-trips.js";
 import { World } from "./world.js";
 
 /** @import { Lesson, Mistake, Step } from "./lesson.js" */
@@ -19,11 +20,19 @@ const CONDITIONAL_WRITE = /^(?:[hm]?setnx|set|p?expire|exec|eval|evalsha|fcall)$
 
 /**
  * An action: a typed line, a line in lesson syntax (which includes controls), time passing on the running clock,
- * leaving a step that was solved or skipped, or cancelling a blocking command.
- * @typedef {["type" | "run", console: string, line: string] | ["flow", ms: number] | ["next"] | ["skip"] | ["break", console: string]} Entry
+ * leaving a step that was solved or skipped, cancelling a blocking command, or passing a challenge's tests. A program is
+ * recorded as its effects: the commands that it sent together, one per line, its closed connections, pauses and end.
+ * @typedef {["code", connection: string, lines: string] | ["close", connection: string] | ["sleep", ms: number] | ["end"]} ProgramEntry
+ * @typedef {["type" | "run", console: string, line: string] | ["flow", ms: number] | ["next"] | ["skip"] | ["break", console: string] | ["passed"] | ProgramEntry} Entry
  * @typedef {Reply | { console: string, sent: string, isControl: boolean, state: object } | { console: string, fault: string }} Output
  * @typedef {new (open: any, lesson: any) => LessonMachine} MachineClass
  */
+
+/**
+ * Whether an entry completes an action of the learner. Undo and the slider treat a whole program as one action.
+ * @param {Entry} entry
+ */
+export const isAction = ([kind]) => !["flow", "code", "close", "sleep"].includes(kind);
 
 export class Play {
   /** @type {Entry[]} */
@@ -53,6 +62,8 @@ export class Play {
   /** @type {number[]} The length of the journal after each attempt that Redis refused, until the step's first write. */
   #refusals = [];
   #hasWritten = false;
+  /** @type {Set<string> | undefined} The connections of the running program. */
+  #connections;
   #othersHaveRun = false;
   #isSettingUp = false;
   #Kind;
@@ -72,7 +83,8 @@ export class Play {
     /** In a lesson, the clock is paused until the learner starts it. */
     this.isClockRunning = lesson.steps.length === 0;
     this.world = new Kind(open, lesson);
-    if (lesson.app) this.world.app = new Application(this.world, lesson.app);
+    if (lesson.app?.includes("race")) this.world.app = new RoundTrips(this.world);
+    else if (lesson.app) this.world.app = new Application(this.world, lesson.app);
     this.world.onReply = (reply) => {
       if (!this.#isSettingUp && this.world.consoles.includes(reply.console)) this.#show(reply);
     };
@@ -83,6 +95,19 @@ export class Play {
   /** @returns {Step | undefined} */
   get step() {
     return this.lesson.steps[this.at];
+  }
+
+  get isProgramRunning() {
+    return this.#connections !== undefined;
+  }
+
+  /** The length of the journal before the latest action. A program is undone as a whole. */
+  get undoPosition() {
+    const { entries } = this;
+    const last = entries.findLastIndex(([kind]) => kind !== "flow");
+    if (entries[last]?.[0] !== "end" && !this.isProgramRunning) return Math.max(last, 0);
+    const previous = entries.slice(0, last).findLastIndex(isAction);
+    return entries.findIndex(([kind], index) => index > previous && kind !== "flow");
   }
 
   /** The console to continue in: the one that was used last, of those whose server is up. */
@@ -107,6 +132,7 @@ export class Play {
     const last = this.entries.at(-1);
     if (entry[0] === "flow" && last?.[0] === "flow") last[1] += entry[1];
     else this.entries.push([...entry]);
+    if (entry[0] !== "flow" && !this.isProgramRunning) this.world.trace.beginAction();
     if (entry[0] === "flow") this.#flow(entry[1]);
     else if (entry[0] === "next" || entry[0] === "skip") {
       if (!this.step) return;
@@ -117,7 +143,48 @@ export class Play {
     } else if (entry[0] === "break") {
       this.world.interrupt(entry[1]);
       this.#show({ console: entry[1], fault: "blocking command cancelled" });
-    } else this.#line(...entry);
+    } else if (entry[0] === "passed") {
+      this.world.controls.push("pass");
+      this.#evaluate();
+    } else if (entry[0] === "type" || entry[0] === "run") this.#line(...entry);
+    else this.#program(/** @type {ProgramEntry} */ (entry));
+  }
+
+  /** @param {ProgramEntry} entry */
+  #program(entry) {
+    const { world } = this;
+    const connections = (this.#connections ??= new Set());
+    if (entry[0] === "end") {
+      for (const connection of connections) world.interrupt(connection);
+      this.#connections = undefined;
+      return this.#evaluate();
+    }
+    if (entry[0] === "close") world.interrupt(entry[1]);
+    else if (entry[0] === "sleep") world.run(`wait ${Math.min(entry[1], world.maxSleepMs) / 1000}`);
+    else {
+      connections.add(entry[1]);
+      this.#sendCode(entry[1], entry[2].split("\n"));
+    }
+    if (!this.isDone) this.#checker?.observe();
+  }
+
+  /**
+   * @param {string} connection
+   * @param {string[]} lines
+   */
+  #sendCode(connection, lines) {
+    const console = consoleOf(connection);
+    try {
+      for (const sent of lines) {
+        this.#show({ console, sent, isControl: false, state: { name: "js" } });
+        this.#runOthers(sent);
+      }
+      this.#attempt(() => this.world.pipeline(connection, lines));
+    } catch (error) {
+      const fault = /** @type {Error} */ (error).message;
+      this.#show({ console, fault });
+      this.world.onProgramReply(connection, fault);
+    }
   }
 
   /** @param {string} line In lesson syntax. */
@@ -174,6 +241,7 @@ export class Play {
    * @returns {Entry[]}
    */
   #solution(at) {
+    if (this.lesson.challenge) return [["passed"]];
     return this.lesson.steps[at].solutions[0].map((line) => ["run", this.world.consoles[0], line]);
   }
 
@@ -196,8 +264,9 @@ export class Play {
     this.#othersHaveRun = this.#hasWritten = this.isDone = false;
     this.#refusals = [];
     this.hint = this.#mistake = this.#checker = undefined;
+    this.#setUp(step?.given ?? []);
+    this.world.trace.reset();
     if (!step) return;
-    this.#setUp(step.given);
     this.world.app?.beginMeasurement();
     const checker = (this.#checker = new Checker(this.world, step, (name) => this.#runTrial(step, name)));
     // A condition that is already true says nothing about the learner, so it must not produce a hint.
@@ -208,7 +277,7 @@ export class Play {
   #flow(ms) {
     // The journal merges consecutive ticks. A replay must check at the same moments as the original did.
     for (let left = ms; left > 0; left -= TICK_MS) {
-      if (this.world.app?.controls.includes("traffic")) this.world.app.serveOneSecond();
+      if (this.world.app?.controls.includes("traffic")) this.world.app.serveOneSecond?.();
       this.world.flow(Math.min(left, TICK_MS));
       if (this.step) this.world.controls.push("wait");
       this.#evaluate();
@@ -287,10 +356,12 @@ export class Play {
     this.#matching = matching;
     this.#mistake = latest ?? matching.find((mistake) => mistake === this.#mistake);
     // Watching time pass, by the second or by the event, is not an attempt.
-    const lines = this.entries
-      .slice(this.#stepStart)
-      .filter(([kind, , line]) => kind !== "flow" && line !== "event").length;
-    const isStuck = step.solutions.every((solution) => lines > solution.length + 1);
+    const lines = this.entries.slice(this.#stepStart).filter((entry) => isAction(entry) && entry[2] !== "event").length;
+    // Challenges and the design exercise invite experiments, and give their own feedback.
+    const isStuck =
+      !this.lesson.challenge &&
+      !this.lesson.isDesign &&
+      step.solutions.every((solution) => lines > solution.length + 1);
     const general = errorHint ?? (isStuck ? STUCK : undefined);
     if (this.#mistake && (latest || !errorHint))
       this.hint = { text: this.#mistake.hint, needsReset: this.#mistake.needsReset };

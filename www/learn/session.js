@@ -24,9 +24,12 @@ export class Session {
   /**
    * @param {import("../../dist/index.js").Instance} instance
    * @param {(node: import("../../dist/resp/nodes.js").Node, isText: boolean) => void} take
+   * @param {boolean} [isResp3] The JavaScript client needs the reply types of RESP3.
    */
-  constructor(instance, take) {
+  constructor(instance, take, isResp3 = false) {
+    let isHandshake = isResp3;
     const reader = nodeReader((node) => {
+      if (isHandshake) return void (isHandshake = false);
       this.#trackWaiting(node);
       this.#watch(node);
       take(node, answersText(this.#sent));
@@ -40,6 +43,7 @@ export class Session {
       this.state = initialState();
     };
     this.#connection = instance.connect({ write, close }, { internal: false, address: "console", local: "page" });
+    if (isResp3) this.#connection.receive(encodeCommand(["HELLO", 3]));
   }
 
   /** @param {Uint8Array[]} words */

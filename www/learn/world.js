@@ -4,7 +4,7 @@ import { Cachelet } from "../../dist/client/client.js";
 import { splitLine } from "../../dist/resp/split.js";
 import { Disk } from "./disk.js";
 import { RECORDED_EVICTIONS } from "./evictions.js";
-import { Machine } from "./machine.js";
+import { isProgram, Machine } from "./machine.js";
 import { textOf } from "./replies.js";
 import { Session } from "./session.js";
 
@@ -15,6 +15,12 @@ const STEP_MS = 1000;
 const VIEW_REPLY_BYTES = 16_000;
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
+
+/** The name of a connection in the request view. */
+function clientOf(connection) {
+  if (isProgram(connection)) return "Your code";
+  return { A: "Console A", B: "Console B", others: "Other client" }[connection] ?? connection;
+}
 
 export class World extends Machine {
   /** Milliseconds since 1970. */
@@ -40,6 +46,7 @@ export class World extends Machine {
     this.open = open;
     this.server = server;
     this.seed = seed;
+    this.trace.nodes = [{ id: "Redis", column: 1 }];
     this.#start();
   }
 
@@ -101,7 +108,7 @@ export class World extends Machine {
     if (!console?.isOpen)
       this.#consoles.set(
         name,
-        (console = new Session(this.db.instance, (node, isText) => this.receive(name, node, isText))),
+        (console = new Session(this.db.instance, (node, isText) => this.receive(name, node, isText), isProgram(name))),
       );
     return console;
   }
@@ -135,12 +142,25 @@ export class World extends Machine {
   interrupt(console) {
     this.#consoles.get(console)?.close();
     this.#consoles.delete(console);
+    this.#traceWaiting(console);
+  }
+
+  #traceWaiting(console) {
+    const { pending = [], subscriptions } = this.stateOf(console);
+    const status = pending.length > 0 ? "blocked" : subscriptions ? "subscribed" : "";
+    this.trace.note({
+      node: clientOf(console),
+      status,
+      text: status && `${clientOf(console)} is ${status}, and waits`,
+    });
   }
 
   receive(console, node, isText) {
     // A script's log messages are shown before its reply.
     for (const line of this.#logged.splice(0))
-      super.receive(console, { type: "string", text: encoder.encode(`log: ${line}`) }, true);
+      super.receive(console, { type: "string", text: encoder.encode(`log: ${line}`), isNotice: true }, true);
+    if (console !== "given") this.trace.reply("Redis", clientOf(console), node);
+    this.#traceWaiting(console);
     super.receive(console, node, isText);
   }
 
@@ -164,7 +184,11 @@ export class World extends Machine {
   }
 
   send(name, lines) {
-    for (const words of lines) this.#console(name).send(words);
+    for (const words of lines) {
+      if (name !== "given") this.trace.request(clientOf(name), "Redis", words);
+      this.#console(name).send(words);
+    }
+    this.#traceWaiting(name);
     this.#trackSnapshots();
   }
 
@@ -202,7 +226,11 @@ export class World extends Machine {
 
   /** Simulates a crash of the process or a power failure, and restarts the server. */
   crash(how) {
+    const names = [...this.#consoles.keys()];
     this.#consoles.clear();
+    for (const name of names) this.#traceWaiting(name);
+    for (const name of names.filter(isProgram)) this.onProgramReply(name, "The server closed the connection");
+    this.trace.note({ text: "Redis crashes and restarts" });
     // Writes that the process has not passed to the operating system are lost.
     this.db.instance.close();
     if (how === "unplug") this.disk.unplug();

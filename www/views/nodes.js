@@ -55,7 +55,7 @@ function needle({ slot, key }) {
     <text class="asked" x="110" y="119">${slot}</text>`;
 }
 
-/** Draws the data servers above the network and the Sentinels below it, each with its cable. */
+/** Draws the data servers above the Sentinels. Every Sentinel has a line to every server, because it monitors them all. */
 function plan(servers) {
   const rows = [servers.filter(({ role }) => role !== "sentinel"), servers.filter(({ role }) => role === "sentinel")];
   const reaches = (name) => servers.some((server) => server.name === name && server.isUp && !server.isCut);
@@ -69,14 +69,17 @@ function plan(servers) {
   );
   return html`<svg class="plan" viewBox="0 0 320 120" aria-hidden="true">
     <defs><marker id="head" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7" orient="auto"><path d="M0 0 8 4 0 8z" /></marker></defs>
-    <line class="net" x1="30" y1="72" x2="290" y2="72" />
+    ${rows[1].flatMap((sentinel) =>
+      rows[0].map(({ name }) => {
+        const [from, to] = [at.get(sentinel.name), at.get(name)];
+        return svg`<line class=${reaches(sentinel.name) && reaches(name) ? "watch" : "watch lost"} x1=${from.x} y1=${from.y - 14} x2=${to.x} y2=${to.y + 14} />`;
+      }),
+    )}
     ${servers.map(({ name, role, of, isCut, isUp, isLinked }) => {
       const { x, y } = at.get(name);
-      const [end, way] = y < 72 ? [y + 14, 1] : [y - 14, -1];
       const source = role === "replica" && at.get(of);
       const middle = source && (x + source.x) / 2;
-      return svg`<line class=${isCut ? "cable cut" : "cable"} x1=${x} y1="72" x2=${x} y2=${isCut ? end + way * 10 : end} />
-        ${source ? svg`<path class=${isLinked && !isCut && reaches(of) ? "stream" : "stream broken"} marker-end="url(#head)" d=${`M${source.x} ${source.y - 14}Q${middle} ${source.y - 14 - Math.abs(x - source.x) / 4.5} ${x} ${y - 14}`} />` : nothing}
+      return svg`${source ? svg`<path class=${isLinked && !isCut && reaches(of) ? "stream" : "stream broken"} marker-end="url(#head)" d=${`M${source.x} ${source.y - 14}Q${middle} ${source.y - 14 - Math.abs(x - source.x) / 4.5} ${x} ${y - 14}`} />` : nothing}
         <g class=${[role, isUp ? "" : "down", isCut ? "cut" : ""].join(" ")}><rect x=${x - 30} y=${y - 14} width="60" height="28" rx=${role === "sentinel" ? 14 : 7} /><text x=${x} y=${y}>${name}</text></g>`;
     })}
   </svg>`;
@@ -87,7 +90,7 @@ function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone,
   if (!isUp) return "down";
   if (trouble) return trouble;
   const facts = [];
-  if (role === "sentinel") facts.push(of ? `Sentinel, monitoring master ${of}` : "Sentinel");
+  if (role === "sentinel") facts.push(of ? `Sentinel, monitoring master ${of} and its replicas` : "Sentinel");
   else if (role === "replica") facts.push(`replica of ${of ?? "an unknown node"}${isLinked ? "" : ", not connected"}`);
   else facts.push(isAlone ? "not in the cluster" : "master");
   if (slots.length > 0)

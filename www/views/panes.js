@@ -10,7 +10,7 @@ import { html, nothing, render } from "lit-html";
 const $ = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
 /** @param {Lesson} lesson */
-const usesConsoleB = ({ steps }) => steps.some(({ solutions }) => solutions[0].some((line) => line.startsWith("B> ")));
+const usesConsoleB = ({ steps }) => steps.some(({ solutions }) => solutions[0]?.some((line) => line.startsWith("B> ")));
 
 /**
  * Returns undefined for a console that is not waiting.

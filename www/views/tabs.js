@@ -4,7 +4,7 @@ const $ = (id) => document.getElementById(id);
 
 /**
  * @param {(view: string) => void} onChoose
- * @returns {(view: string) => void} selects a view, without hiding the console on a phone
+ * @returns {(view: string, isInFront?: boolean) => void} selects a view. By default, a phone keeps showing the console
  */
 export function listenToTabs(onChoose) {
   const tabs = [...$("tabs").children];
@@ -30,8 +30,8 @@ export function listenToTabs(onChoose) {
     });
   }
   $("consoles").addEventListener("click", () => look(false));
-  return (view) => {
+  return (view, isInFront = false) => {
     choose($(`tab-${view}`));
-    look(false);
+    look(isInFront);
   };
 }

@@ -59,7 +59,7 @@ function stepList({ lesson, at, isDone, skipped }) {
  */
 function feedback({ lesson, at, isDone, explanation, hint }, { act }) {
   if (isDone)
-    return html`<div class="praise"><p><b>Correct.</b> ${rich(explanation)}</p>
+    return html`<div class="praise"><p><b>${lesson.isDesign ? "Done." : "Correct."}</b> ${rich(explanation)}</p>
       <p><button class="main" @click=${act.next}>${at + 1 < lesson.steps.length ? "Next step" : "Finish"}</button> <small>or press Enter</small></p></div>`;
   if (!hint) return nothing;
   return html`<p class="hint">${rich(hint.text)} ${hint.needsReset ? html`<button @click=${act.reset}>Reset and try again</button>` : nothing}</p>`;
@@ -70,17 +70,20 @@ function feedback({ lesson, at, isDone, explanation, hint }, { act }) {
  * @param {Step} step
  * @param {TaskView} view
  */
-function help({ isStarted }, step, { solution, act }) {
+function help({ isStarted, lesson }, step, { solution, act }) {
+  const code = lesson.challenge ? lesson.code : step.code?.replaceAll("; ", ";\n");
   return html`<p class="help">
       <button @click=${act.toggleSolution} aria-expanded=${solution ? "true" : "false"}>${solution ? "Hide solution" : "Show solution"}</button>
       <button @click=${act.reset} title="Go back to the start of this step">Reset step</button>
       <button @click=${act.skip} title="Run the solution and go to the next step">Skip</button>
     </p>
     ${
-      solution
-        ? html`<ol class="solution">${step.solutions[0].map((line) => html`<li><button @click=${() => act.offer(line)}>${controlLabel(line) ?? line.replace(/\$(id|cursor)/, "<$1>")}</button></li>`)}</ol>
+      solution && code
+        ? html`<div class="solution"><button @click=${() => act.editCode(code)}>Copy to the editor</button><pre><code>${code}</code></pre></div>`
+        : solution
+          ? html`<ol class="solution">${step.solutions[0].map((line) => html`<li><button @click=${() => act.offer(line)}>${controlLabel(line) ?? line.replace(/\$(id|cursor)/, "<$1>")}</button></li>`)}</ol>
           <p class="about">Select each line in turn to use it.${isStarted ? " If an earlier attempt changed the data, press Reset step first." : ""}</p>`
-        : nothing
+          : nothing
     }`;
 }
 
@@ -97,8 +100,9 @@ function summary({ lesson, skipped }, { act, number, done }) {
       <p>${status}</p>
       <p class="progress" aria-hidden="true">${done.map((isDone) => html`<i class=${isDone ? "done" : ""}></i>`)}</p>
       ${lesson.notes.map(note)}
-      <h3>In JavaScript</h3>
+      <h3>${lesson.challenge ? "One solution" : "In JavaScript"}</h3>
       <pre><code>${lesson.code}</code></pre>
+      <p><button @click=${() => act.runCode(lesson.code)}>Run this example</button></p>
     </div>
     <p>${number < done.length ? html`<button class="main" @click=${act.nextLesson}>Next lesson</button>` : html`That was the last lesson. <button class="main" @click=${act.cards}>Practice interview questions</button>`} <button @click=${act.again}>Restart lesson</button></p>`;
 }

@@ -1,12 +1,19 @@
 // The bottom bar: a slider over the journal, the clock's controls, and buttons that send traffic or crash a server.
 import { html, nothing } from "lit-html";
 import { CONTROLS } from "../learn/application.js";
+import { isAction } from "../learn/play.js";
 import { controlLabel } from "./controls.js";
 import { truncate } from "./format.js";
 
 const clock = (ms) => new Date(ms).toISOString().slice(11, 19);
 const named = ([kind, , line]) =>
-  ({ next: "the next step", skip: "the next step", break: "cancelling a blocking command" })[kind] ??
+  ({
+    end: "running your code",
+    passed: "passing the tests",
+    next: "the next step",
+    skip: "the next step",
+    break: "cancelling a blocking command",
+  })[kind] ??
   (kind === "run" ? controlLabel(line) : undefined) ??
   line;
 
@@ -19,7 +26,7 @@ export function time(play, { at, console, entries, futures, act }) {
   const { app } = play.world;
   const dangers = play.world.dangers(console);
   // The slider has a stop after each action of the learner, but none for ticks of the running clock.
-  const stops = [0, ...entries.flatMap(([kind], index) => (kind === "flow" ? [] : [index + 1]))];
+  const stops = [0, ...entries.flatMap((entry, index) => (isAction(entry) ? [index + 1] : []))];
   const stop = stops.findLastIndex((one) => one <= at);
   const next = at < entries.length ? entries[stops[stop + 1] - 1] : undefined;
   const go = ({ target }) => act.seek(Number(target.value) === stops.length - 1 ? entries.length : stops[target.value]);

@@ -4,6 +4,9 @@ import { readLesson } from "../../../www/learn/lesson.js";
 
 /** @type {[commands: string, reply: RegExp, serverOptions?: string][]} */
 const FACTS = [
+  ["CONFIG GET proto-max-bulk-len", / 536870912$/],
+  ["CONFIG GET cluster-allow-replica-migration", / yes$/],
+  ["ZADD z 1 b 1 a ; ZPOPMIN z", /^a 1$/],
   ["TTL missing", /^-2$/],
   ["SET a 1 EX 30 ; INCR a ; TTL a", /^30$/],
   ["SET a 1 EX 30 ; PERSIST a ; TTL a", /^-1$/],

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../../scripts/shell.mjs";
+import { openSync } from "../../../dist/platform/node.js";
+import { withDesign } from "../../../www/design/design.js";
+import { Group } from "../../../www/learn/group.js";
 import { readLesson } from "../../../www/learn/lesson.js";
+import { Play } from "../../../www/learn/play.js";
+import { World } from "../../../www/learn/world.js";
 
 const folder = join(root, "www/lessons");
 
@@ -12,10 +17,18 @@ export const lessons = readdirSync(folder)
   .sort()
   .map((file) => readLesson(file.slice(0, -3), readFileSync(join(folder, file), "utf8")));
 
-/** The lessons whose IDs contain a command-line argument, or all of them. */
-export const selected = lessons.filter(
-  ({ id }) => process.argv.length <= 2 || process.argv.slice(2).some((word) => id.includes(word)),
-);
+export const lessonOf = (id) => lessons.find((lesson) => lesson.id === id);
+
+export const replay = (lesson, entries = []) =>
+  Play.replay(openSync, lesson, entries, lesson.isDesign ? withDesign(World) : lesson.group && Group);
+
+/** Runs a function at the start of a step, counted from 1. */
+export const atStep = (id, step, run) => runCase((entries) => replay(lessonOf(id), entries), step - 1, { run });
+
+/** The lessons whose IDs contain a command-line argument, or all of them. challenges.test.mjs has the challenges. */
+export const selected = lessons
+  .filter(({ challenge }) => !challenge)
+  .filter(({ id }) => process.argv.length <= 2 || process.argv.slice(2).some((word) => id.includes(word)));
 
 /** Commands that solve no step, although they return the usual replies: OK, nil, 0, 1 and 2. */
 const UNRELATED = ["PING", "SET other 1", "INCR other", "GET missing", "EXISTS missing", "DEL other"];
@@ -49,7 +62,6 @@ function assertSolvesCleanly(play, lines, afterEachLine = () => {}) {
 /**
  * A case gets a play at the start of the step, and a function that replaces it with the replay of a journal.
  * @typedef {{ name: string, run: (play: Play, replay: (entries: Entry[]) => Play) => void }} Case
- * @typedef {import("../../../www/learn/play.js").Play} Play
  * @typedef {import("../../../www/learn/play.js").Entry} Entry
  */
 

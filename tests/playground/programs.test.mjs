@@ -1,0 +1,104 @@
+// A learner's JavaScript on a lesson's servers: the closing examples, the journal and the limits.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runProgram } from "../../www/code/program.js";
+import { isJavaScript } from "../../www/console/javascript.js";
+import { isSecret } from "../../www/console/secret.js";
+import { sound, withoutSecrets } from "../../www/learn/kept.js";
+import { assertSolves, lessonOf, replay, selected } from "./lessons/play.mjs";
+import { startSandbox } from "./lessons/sandbox.mjs";
+
+async function run(play, source, onBlocked) {
+  const output = [];
+  const console = play.world.isCluster ? "App" : play.lastConsole;
+  await runProgram(
+    startSandbox((text) => output.push(text)),
+    source,
+    { play, console, perform: (entry) => play.do(entry), onBlocked },
+  );
+  return output;
+}
+
+function open(t, id = "01-counters", entries = []) {
+  const play = replay(lessonOf(id), entries);
+  t.after(() => play.close());
+  return play;
+}
+
+for (const { id, code } of selected)
+  test(`${id}: the closing example prints the results that it shows, also when it is repeated`, async (t) => {
+    const play = open(t, id);
+    for (; play.step; play.next()) {
+      if (play.step.code) await run(play, play.step.code);
+      assertSolves(play, play.step.code ? [] : play.step.solutions[0]);
+    }
+    const shown = [...code.matchAll(/console\.log\(.*; \/\/ (.*)/g)].map(([, result]) => result);
+    assert.ok(shown.length > 0);
+    assert.deepEqual(await run(play, `{${code}\n}\n{${code}\n}`), [...shown, ...shown]);
+  });
+
+test("a program solves a step, and its journal replays without the code", async (t) => {
+  const play = open(t);
+  const output = await run(
+    play,
+    String.raw`await redis.set("user:1:name", "Alice");
+    for (const text of ["", "a b", "'\"\\\n", "é✓", "$cursor", "@10kb"]) {
+      await redis.set("a", text, { px: 1500 });
+      if ((await redis.get("a")) !== text) throw new Error(text);
+    }
+    await redis.set("b", Uint8Array.of(0, 255));
+    await sleep(1001);
+    console.log(await redis.pttl("a"), await redis.binary().get("b"), new Date());`,
+  );
+  assert.deepEqual(output, ["499 [0, 255] 2026-01-01T12:00:01.001Z"]);
+  const copy = open(t, "01-counters", sound(JSON.parse(JSON.stringify(play.entries))));
+  assert.deepEqual([copy.isDone, copy.shown], [true, play.shown]);
+});
+
+test("blocking commands and subscriptions wait for another client", async (t) => {
+  const play = open(t);
+  const when = (line) => (isBlocked) => isBlocked && setImmediate(() => play.run(line));
+  assert.deepEqual(await run(play, 'redis.blpop("q", 0)', when("RPUSH q x")), ['["q", "x"]']);
+  const listen = 'for await (const { message } of await redis.subscribe("c")) { console.log(message); break; }';
+  assert.deepEqual(await run(play, listen, when("PUBLISH c hi")), ["hi"]);
+  await assert.rejects(run(play, 'redis.blpop("q", 0); await sleep(1); throw new Error("early")'), /early/);
+  for (const line of ["RPUSH q y", "LLEN q"]) play.run(line);
+  assert.equal(play.shown.at(-1).text, "1");
+});
+
+test("errors and exceeded limits end a program with an explanation", async (t) => {
+  for (const [source, message] of [
+    ["1;\nmissing()", /missing is not defined \(line 2\)/],
+    ['1;\nawait redis.lpush("views", 1)', /WRONGTYPE.*line 2/],
+    ['redis.lpush("views", 1); 1', /WRONGTYPE/],
+    ["const = 1", /SyntaxError/],
+    ['import { open } from "cachelet"', /Remove import/],
+    ['connect("Z").ping()', /one of: A, B/],
+    ["for (;;) await redis.ping()", /2,000 commands/],
+    ["for (;;) redis.ping()", /too many commands/],
+    ["setInterval(() => {}, 1)", /2,000 timers/],
+    ["sleep(Infinity)", /seconds of sleep/],
+    ['redis.set("a", "x".repeat(1e6))', /too much data/],
+    ['await redis.setrange("a", 5e6, "x"); for (;;) await redis.get("a")', /characters of replies/],
+    ['await redis.setrange("a", 5e6, "x"); for (let i = 0; i < 1900; i++) redis.get("a")', /characters of replies/],
+  ])
+    await assert.rejects(run(open(t), source), message);
+  const output = await run(open(t), 'for (let i = 0; i < 1e4; i++) console.log("x".repeat(1e4))');
+  assert.deepEqual([output.length, output[0].length], [200, 2000]);
+});
+
+test("a program can catch the failure of a server that is down", async (t) => {
+  const play = open(t, "19b-replication-lag", [["run", "M", "kill M"]]);
+  assert.match((await run(play, 'connect("M").ping().catch(String)'))[0], /Connection refused/);
+});
+
+test("passwords and malformed entries are not saved", () => {
+  assert.deepEqual(withoutSecrets([["code", "A/1", "PING\nAUTH secret"], ["end"]]), [["end"]]);
+  assert.ok(isSecret('redis.auth("secret")'));
+  assert.deepEqual(sound([["code", 1, 2], ["sleep", "x"], ["sleep", -1], ["toString"]]), []);
+});
+
+test("JavaScript at the prompt is told apart from commands", () => {
+  assert.ok(['redis.set("a", 1)', 'await redis.get("a")', "const a = 1"].every(isJavaScript));
+  assert.ok(!["JSON.GET a", `EVAL "redis.call('PING')" 0`, "WAIT 1 0"].some(isJavaScript));
+});

@@ -1,0 +1,68 @@
+// Chooses the content of the tabbed panel, and of the line that summarizes the latest action.
+import { html } from "lit-html";
+import { RequestFlow } from "../flow/element.js";
+import { application, summaryLine } from "./application.js";
+import { changes, keysOf, keyspace } from "./keyspace.js";
+import { effects } from "./log.js";
+import { memory, memoryOf } from "./memory.js";
+
+customElements.define("request-flow", RequestFlow);
+
+/** On narrow screens, only one panel is visible at a time. */
+const isNarrow = matchMedia("(max-width: 639px)");
+
+/** Reads the keys of a console's server. If that is not possible, `trouble` has the reason. */
+export function readServer(world, console) {
+  const none = { keys: [], more: 0, total: 0 };
+  const server = world.serverOf(console);
+  if (!server) {
+    const reason = world.named(console)?.isUp === false ? "is down" : "stores no keys";
+    return { ...none, trouble: `${console} ${reason}. Choose another console to see that server's keys.` };
+  }
+  try {
+    return { ...keysOf(server, world.stateOf(console).db), ...memoryOf(server) };
+  } catch (error) {
+    // For example, a script is still running, or some hash slots are not covered.
+    return { ...none, trouble: error.message };
+  }
+}
+
+/** @param {import("../learn/lesson.js").Lesson} lesson */
+export function tabsOf({ group, challenge, view }) {
+  if (challenge) return ["keys", "code"];
+  if (group) return ["nodes", "keys", "flow", "code"];
+  // These two views include the requests.
+  return view === "app" || view === "design" ? [view, "keys", "code"] : ["keys", "memory", "log", "flow", "code"];
+}
+
+/** Returns the content of the application's selected tab. */
+export function viewOf({ play, view, found, before, group, code, act }) {
+  const { world } = play;
+  const { scene } = world.trace;
+  const keys = () => (found.trouble ? html`<p class="empty">${found.trouble}</p>` : keyspace(found, before));
+  const isLive = play.isClockRunning && play.entries.at(-1)?.[0] === "flow";
+  const flow = () => html`<request-flow .recording=${{ scene, isLive }}></request-flow>`;
+  return {
+    keys,
+    flow,
+    nodes: () => group.nodes(world),
+    design: () => group.designView(world.app, scene, act.type),
+    app: () => html`${flow()}${application(world, world.app)}`,
+    memory: () => (found.trouble ? keys() : memory(world, found)),
+    log: () => effects(world),
+    code: () => code.view(),
+  }[view]();
+}
+
+/** Describes the effect of the application's latest action. */
+export function lastChange({ play: { world, entries }, found, before, eventsBefore }) {
+  const [kind, , line] = entries.at(-1);
+  const metrics = kind === "run" && (line === "traffic" || line === "burst") && world.app?.[line];
+  if (metrics) return summaryLine(metrics);
+  // On a phone, the view hides the console, so the reply is repeated here.
+  const reply =
+    document.body.classList.contains("looking") && isNarrow.matches && !world.app?.controls.includes(line)
+      ? world.replies.at(-1)?.text.slice(0, 60)
+      : "";
+  return [reply, world.events.slice(eventsBefore).at(-1)?.text ?? changes(found, before)].filter(Boolean).join(" · ");
+}
