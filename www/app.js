@@ -213,9 +213,8 @@ class App {
 
   #showStepView() {
     const { step } = this.play;
-    // The summary needs the editor's space.
-    const view = step ? step.view : this.view === "code" && "keys";
-    if (view) this.chooseView(view);
+    // The summary needs the editor's space. On a phone, choosing a view also gives the new task its full height.
+    this.chooseView(step?.view ?? (!step && this.view === "code" ? "keys" : this.view));
   }
 
   #focusStep() {

@@ -42,7 +42,7 @@ test("JavaScript at the prompt is offered, and a run survives a reload and is un
   await page.click("#tab-code");
   await page.locator(".cm-content", { hasText: "sleep(5)" }).press("Control+a");
   await page.keyboard.type("redis.zpopm");
-  await page.getByRole("option", { name: "zpopmin" }).waitFor();
+  await page.getByRole("option", { name: "zpopmin", exact: true }).waitFor();
 });
 
 test("a program that was blocked before a reload pops nothing after it", async (t) => {

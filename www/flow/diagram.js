@@ -8,7 +8,8 @@ import { loadAt } from "./playback.js";
 /** @typedef {import("./scene.js").SceneNode & { x: number, y: number, half: number }} Box `half` is half its width. */
 
 const WIDTH = 330;
-const ROW_HEIGHT = 46;
+const ROW_HEIGHT = 40;
+const MAX_LABELS = 3;
 /** More clients than this are drawn as one node. */
 const MAX_CLIENTS = 5;
 const QUEUE = { columns: 25, rows: 4, cell: 7 };
@@ -21,7 +22,7 @@ export function layOut({ nodes, messages }) {
       ? [{ id: `${clients.length} clients`, column: 0 }, ...nodes.filter(({ column }) => column > 0)]
       : nodes;
   const columns = [0, 1, 2].map((index) => drawn.filter(({ column }) => column === index));
-  const height = Math.max(2.5, ...columns.map(({ length }) => length)) * ROW_HEIGHT;
+  const height = Math.max(3, ...columns.map(({ length }) => length)) * ROW_HEIGHT;
   const isWide = columns[2].length === 0;
   const centers = isWide ? [48, 250] : [28, 155, 288];
   /** @type {Box[]} */
@@ -29,7 +30,7 @@ export function layOut({ nodes, messages }) {
     inColumn.map((node, row) => ({
       ...node,
       x: centers[column],
-      y: ((row + 0.5) * height) / inColumn.length,
+      y: ((row + 0.5) * height) / Math.max(inColumn.length, column === 2 ? columns[1].length : 0),
       half: isWide ? [46, 56][column] : [26, 40, 40][column],
     })),
   );
@@ -115,6 +116,7 @@ export function diagram(playback, { boxes, boxOf, routes, height }, position) {
   const labelled = [];
   for (const one of moving)
     if (
+      labelled.length < MAX_LABELS &&
       labelled.every(
         ({ x, y, label }) =>
           label !== one.label &&

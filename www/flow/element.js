@@ -64,9 +64,11 @@ export class RequestFlow extends HTMLElement {
     this.#size = size;
     const playback = (this.#playback = planPlayback(scene));
     this.#layout = layOut(playback);
-    if (!isSame) this.#isListOpen ||= this.hasAttribute("expanded");
-    if (!isSame) this.#position = playback.latest;
-    else if (!this.#isHeld) this.#position = Math.max(this.#position, playback.latest);
+    if (!isSame) {
+      this.#isListOpen ||= this.hasAttribute("expanded");
+      this.#isHeld = false;
+      this.#position = playback.latest;
+    } else if (!this.#isHeld) this.#position = Math.max(this.#position, playback.latest);
     if (reducedMotion.matches && !this.#isHeld) this.#position = playback.duration;
     this.#isPlaying = !this.#isHeld && playback.events.length > 0 && this.#position < playback.duration;
     this.#animate();
