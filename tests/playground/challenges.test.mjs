@@ -22,6 +22,7 @@ const CASES = {
     ["another key", ["product:", "p:"], /under the key/],
     ["a global variable", LOCAL_CACHE, /queried the database/],
     ["a guessed price", "const getPrice = (id) => id * 10", /costs/],
+    ["an endless script", 'const getPrice = () => redis.eval("while true do end", [])', /endless loop/],
     ["no function", "", /Define a function named getPrice/],
     ["a promise that never settles", "const getPrice = () => new Promise(() => {})", /still waiting/],
   ],

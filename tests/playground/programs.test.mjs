@@ -92,6 +92,15 @@ test("a program can catch the failure of a server that is down", async (t) => {
   assert.match((await run(play, 'connect("M").ping().catch(String)'))[0], /Connection refused/);
 });
 
+test("an endless Lua script lets the clock advance, and can be killed", async (t) => {
+  const source = `const script = redis.eval("while true do end", []).catch(String);
+    await sleep(60_000);
+    await connect().call("SCRIPT", "KILL");
+    await sleep(1);
+    console.log(await script);`;
+  assert.match((await run(open(t), source))[0], /killed/);
+});
+
 test("passwords and malformed entries are not saved", () => {
   assert.deepEqual(withoutSecrets([["code", "A/1", "PING\nAUTH secret"], ["end"]]), [["end"]]);
   assert.ok(isSecret('redis.auth("secret")'));

@@ -242,6 +242,7 @@ export class Simulation {
       this.#used.characters += line.length;
       this.#record(call.name, "Redis", this.time - HOP_MS, line, "request");
       this.#world.pipeline(name, [line]);
+      expect(!this.#world.isBusy, `${call.name} keeps Redis busy. Look for an endless loop in its Lua script.`);
     }
     if (queue.length > 0) this.schedule(0, () => this.#arrive(name, connection));
   }

@@ -35,6 +35,8 @@ export class Console {
   #completions = new Completions([]);
   /** For each log, the latest entry and the number of times that it was repeated. */
   #last = new Map();
+  /** For each log, the animation frame that will scroll it to its end. */
+  #scrollFrames = new Map();
   /** Lines that wait for the prompt to be empty. */
   #offered = [];
   /** The commands of the latest paste, unless it was cancelled. */
@@ -288,7 +290,12 @@ export class Console {
     entry.append(...content);
     log.append(entry);
     while (log.childElementCount > MAX_LOG_ENTRIES) log.firstElementChild.remove();
-    log.scrollTop = log.scrollHeight;
+    // Measuring the log after each of a program's thousands of entries would take many seconds.
+    cancelAnimationFrame(this.#scrollFrames.get(log));
+    this.#scrollFrames.set(
+      log,
+      requestAnimationFrame(() => (log.scrollTop = log.scrollHeight)),
+    );
   }
 
   /** Sets the text that is shown below the prompt while it has no command. */

@@ -11,6 +11,8 @@ import { Session } from "./session.js";
 const START_TIME = Date.UTC(2026, 0, 1, 12);
 /** The usual step of the clock between two runs of the engine's periodic tasks. */
 const STEP_MS = 1000;
+/** A long script gets about this many slices for each step of the clock. More would freeze the page. */
+const BUSY_ROUNDS = 3;
 /** Enough for the usual replies to the views. */
 const VIEW_REPLY_BYTES = 16_000;
 const decoder = new TextDecoder();
@@ -206,12 +208,18 @@ export class World extends Machine {
   #pass(ms, stride) {
     for (const until = this.now + ms; this.now < until;) {
       this.now = Math.min(this.now + stride, until);
-      this.#settle();
+      // Further steps would only give an endless script more time.
+      if (!this.#settle()) stride = ms;
     }
     this.#trackSnapshots();
   }
 
-  /** Runs the engine's periodic tasks until none is due. */
+  /** Whether a script is still running, so that the server answers no other command. */
+  get isBusy() {
+    return /^(?:BUSY|$)/.test(textOf(this.ask("PING")));
+  }
+
+  /** Runs the engine's periodic tasks until none is due. Returns false if a script keeps the server busy. */
   #settle() {
     const { instance } = this.db;
     for (let rounds = 0; rounds < 1000; rounds++) {
@@ -220,8 +228,10 @@ export class World extends Machine {
       // A snapshot is written in slices.
       if (instance.persistence && instance.door.storeAction(false) !== 0) continue;
       const next = instance.door.nextTick();
-      if (next < 0 || next > this.now) return;
+      if (next < 0 || next > this.now) break;
+      if (rounds === BUSY_ROUNDS && this.isBusy) return false;
     }
+    return true;
   }
 
   /** Simulates a crash of the process or a power failure, and restarts the server. */
