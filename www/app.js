@@ -275,7 +275,8 @@ class App {
 
   /** A program sends commands faster than they can be drawn and saved one by one. */
   #refreshSoon() {
-    this.#refreshTimer ??= setTimeout(() => {
+    if (this.#refreshTimer) return;
+    this.#refreshTimer = setTimeout(() => {
       this.#refreshTimer = undefined;
       this.#save();
       this.refresh();
