@@ -213,8 +213,9 @@ class App {
 
   #showStepView() {
     const { step } = this.play;
-    // The summary needs the editor's space. On a phone, choosing a view also gives the new task its full height.
-    this.chooseView(step?.view ?? (!step && this.view === "code" ? "keys" : this.view));
+    // The summary needs the editor's space. On a phone, choosing a workload's view again puts the task back in front.
+    const view = step ? (step.view ?? (this.play.world.app && this.view)) : this.view === "code" && "keys";
+    if (view) this.chooseView(view);
   }
 
   #focusStep() {

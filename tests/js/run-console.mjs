@@ -42,7 +42,7 @@ test("replies are printed as redis-cli prints them", async () => {
   assert.equal(await type("RPUSH list a b"), "(integer) 2");
   assert.equal(await type("LRANGE list 0 -1"), '1) "a"\n2) "b"');
   assert.match(await type("LPUSH greeting x"), /^\(error\) WRONGTYPE /);
-  assert.equal(await type('GET "open'), "(error) unbalanced quotes");
+  assert.equal(await type('GET "open'), "(error) unbalanced quotes\nA quote is missing. Every opening quote needs a closing one.");
 });
 
 test("what a script writes to the server's log stands before its reply", async () => {
