@@ -37,6 +37,8 @@ export class Console {
   #last = new Map();
   /** For each log, the animation frame that will scroll it to its end. */
   #scrollFrames = new Map();
+  /** A program's output waits for the next refresh, so that the browser does not paint after every command. */
+  #deferred = [];
   /** Lines that wait for the prompt to be empty. */
   #offered = [];
   /** The commands of the latest paste, unless it was cancelled. */
@@ -241,12 +243,14 @@ export class Console {
     $("log").replaceChildren();
     $("other-log")?.replaceChildren();
     this.#last.clear();
+    this.#deferred = [];
   }
 
   /** Appends new output, and marks the button of an inactive console that got a reply. */
   show(output) {
     if (output.console !== this.active && output.node) $(buttonOf(output.console)).classList.add("news");
-    this.#print(output);
+    if (this.play?.isProgramRunning) this.#deferred.push(output);
+    else for (const one of [...this.#deferred.splice(0), output]) this.#print(one);
   }
 
   #print({ console, sent, isControl, state, node, isText, fault }) {
@@ -324,6 +328,7 @@ export class Console {
 
   /** @param {{ db: number, tx: boolean }} state Shown in the prompt. */
   refresh(state) {
+    for (const output of this.#deferred.splice(0)) this.#print(output);
     $("mark").textContent = prompt(state);
   }
 
