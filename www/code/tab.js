@@ -2,6 +2,7 @@
 // The part of the Code tab that is in the main bundle. It holds each lesson's draft, and loads the editor on demand.
 import { html } from "lit-html";
 import { draftOf, keepDraft } from "../learn/kept.js";
+import { showNotice } from "../views/notice.js";
 
 /** @import { Assets, Host, Workbench } from "./workbench.js" */
 /**
@@ -75,9 +76,15 @@ export class CodeTab {
     try {
       const { Workbench, assets } = await this.#host.load();
       const { id, starter = STARTER } = this.#host.play().lesson;
+      let wasSaved = true;
       const onChange = (/** @type {string} */ source) => {
         this.#drafts.set(id, source);
-        if (this.#host.isPersistent) keepDraft(id, source);
+        const isSaved = !this.#host.isPersistent || keepDraft(id, source);
+        if (wasSaved && !isSaved)
+          showNotice(
+            "A reload will lose this code. It may contain a password, or the browser's storage is full or unavailable.",
+          );
+        wasSaved = isSaved;
       };
       this.workbench ??= new Workbench(this.#host, assets, { source: this.draft ?? starter, starter, onChange });
       this.#error = "";
