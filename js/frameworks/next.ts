@@ -5,6 +5,7 @@ import { checkOptions } from "../errors/options.js";
 import type { AsyncClient } from "../index.js";
 import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, type Value } from "./next/build.js";
 import { type Durations, Entries, type Start, tagsIn } from "./next/entries.js";
+import { SharedResults } from "./next/shared-results.js";
 import { type Database, NEXT_OPTIONS, type NextCacheOptions, Store } from "./next/store.js";
 
 export type { Duration } from "../errors/duration.js";
@@ -34,6 +35,7 @@ interface Lookup {
   start: Start | undefined;
   /** The path tags of the page that asked. */
   softTags: readonly string[];
+  sharedBefore: number;
 }
 
 /** A `lastModified` that makes fetched data stale, whatever its lifetime. */
@@ -47,6 +49,14 @@ const MAX_KEYS = 10_000;
 const MAX_LOOKUPS_PER_KEY = 16;
 
 const startAt = (position: string | undefined): Start => (position ? { position } : { time: Date.now() });
+
+const shared = new SharedResults<{ position: string }>();
+
+/** The earliest of `start` and the starts of the "use cache" calls that a render may have joined since its lookup. */
+function withJoined({ journal }: Entries, start: Start, lookup: Lookup | undefined): Start {
+  if (!lookup || "time" in start) return start;
+  return shared.since(lookup.sharedBefore).reduce((a, b) => (journal.precedes(b.position, a.position) ? b : a), start);
+}
 
 function remember<T>(lookups: Map<string, T>, key: string, value: T): void {
   lookups.delete(key);
@@ -140,7 +150,11 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
       });
       // The handler for images lives as long as the process, and images have no tags.
       if (context.kind !== "IMAGE")
-        remember(this.#lookups, key, { start: result && startAt(result.position), softTags: context.softTags ?? [] });
+        remember(this.#lookups, key, {
+          start: result && startAt(result.position),
+          softTags: context.softTags ?? [],
+          sharedBefore: shared.count,
+        });
       if (result?.isStale && (await needsMiss(context))) return null;
       if (result?.entry) return result.isStale ? asStale(result.entry) : result.entry;
       return fromBuild(key, context, result !== undefined).catch((error) => (store.report(error), null));
@@ -166,7 +180,10 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
         const own = build && kind !== "IMAGE" ? [build.ownTag(key)] : [];
         const tags = tagsOf(value, { softTags: [...(lookup?.softTags ?? [])] });
         // The page's own tag keeps a slow render from overwriting the result of `res.revalidate()`.
-        const stamp = tags.length + own.length > 0 ? await entries.stamp(db, start, tags, isForced ? [] : own) : {};
+        const stamp =
+          tags.length + own.length > 0
+            ? await entries.stamp(db, withJoined(entries, start, lookup), tags, isForced ? [] : own)
+            : {};
         if (isForced || (stamp && replacesOutput && !build!.isReplaced(key))) await entries.revalidate(db, own);
         if (!stamp) return isForced ? entries.delete(db, nameOf(key, kind)) : undefined;
         const { cacheControl } = context;
@@ -222,8 +239,12 @@ export function directiveHandler(database: Database, options: NextCacheOptions =
     const lookup = takeLookup(key, entry.timestamp);
     const start = lookup ? lookup.start : { time: entry.timestamp };
     if (!start || !(entry.expire > 0)) return;
+    if ("position" in start) shared.note(start);
     await store.attempt(async (db) => {
-      const stamp = await entries.stamp(db, start, [...entry.tags, ...(lookup?.softTags ?? [])]);
+      const stamp = await entries.stamp(db, withJoined(entries, start, lookup), [
+        ...entry.tags,
+        ...(lookup?.softTags ?? []),
+      ]);
       if (stamp) await entries.set(db, `data:${key}`, { ...entry, ...stamp }, entry.expire);
     });
   }
@@ -240,7 +261,7 @@ export function directiveHandler(database: Database, options: NextCacheOptions =
       const { entry, isStale } = result ?? {};
       const time = now();
       if (!entry || isStale || time > entry.timestamp + Math.min(entry.revalidate, entry.expire) * 1000) {
-        const lookup = { start: result && startAt(result.position), softTags, time };
+        const lookup = { start: result && startAt(result.position), softTags, time, sharedBefore: shared.count };
         remember(lookups, key, [...(lookups.get(key) ?? []), lookup].slice(-MAX_LOOKUPS_PER_KEY));
       }
       if (!entry) return undefined;

@@ -176,3 +176,19 @@ test("with 8 MB and allkeys-lru, none of 200 revalidated pages is served again",
     assert.deepEqual(errors, []);
   }
 });
+
+test('a page that joins an outdated "use cache" call of another request is not stored', async (t) => {
+  const db = await open();
+  t.after(() => db.close());
+  const site = instance(db, build());
+  await site.directive.get("part");
+  const result = entry("old");
+  await site.revalidate("a");
+  const joiner = site.request();
+  await joiner.get("/", PAGE);
+  await site.directive.set("part", result);
+  await joiner.set("/", page("old"), PAGE);
+  assert.equal(await site.show("/"), "miss");
+  await site.render("/", page("new"));
+  assert.equal(await site.show("/"), "new");
+});

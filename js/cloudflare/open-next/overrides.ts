@@ -1,11 +1,12 @@
 // The `incrementalCache` and `tagCache` of @opennextjs/cloudflare. OpenNext also loads this module in Node, to build.
 import { checkOptions, type OptionNames } from "../../errors/options.js";
+import { SharedResults } from "../../frameworks/next/shared-results.js";
 import { readCacheLimits } from "../read-cache/options.js";
-import { Answers } from "./answers.js";
+import { Answers, type Dated } from "./answers.js";
 import { Connection } from "./connection.js";
+import type { Answer } from "./protocol.js";
 import { RequestCache } from "./request-cache.js";
 import { ASSETS_CACHE_NAME, currentContext } from "./runtime.js";
-import { SharedResults } from "./shared-results.js";
 import type { OpenNextCache, OpenNextCacheOptions } from "./types.js";
 
 const OPTIONS: OptionNames<OpenNextCacheOptions> = {
@@ -34,7 +35,7 @@ export function openNextCache(options: OpenNextCacheOptions = {}): OpenNextCache
 export function createOverrides(identity: string, options: OpenNextCacheOptions): OpenNextCache {
   const connection = new Connection(options);
   const answers = new Answers(identity, readCacheLimits(options.readCache));
-  const shared = new SharedResults();
+  const shared = new SharedResults<Dated<Answer>>();
   const requests = new WeakMap<object, RequestCache>();
   const { report } = connection;
 

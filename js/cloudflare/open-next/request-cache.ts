@@ -2,14 +2,13 @@
 // which this class relates to each other.
 import { type Durations, tagsIn } from "../../frameworks/next/entries.js";
 import { type Freshness, worst } from "../../frameworks/next/journal.js";
+import type { SharedResults } from "../../frameworks/next/shared-results.js";
 import { text } from "../../frameworks/next/store.js";
 import { encode } from "../../resp/text.js";
-import { currentMoment } from "../sync-token.js";
 import type { Answers, Dated } from "./answers.js";
 import type { Connection } from "./connection.js";
 import type { Answer, Lookup } from "./protocol.js";
 import { buildId, buildTime, isRegeneration, readOutput } from "./runtime.js";
-import type { SharedResults } from "./shared-results.js";
 import type { CacheResult, CacheType, TagWrite } from "./types.js";
 
 /** The fields of OpenNext's values that Cachelet uses. */
@@ -41,6 +40,8 @@ function pageTags(key: string, value: Value | undefined): string[] {
   return tags.length > 0 ? tags : [ownTag(key)];
 }
 
+const older = (a: Dated<Answer> | undefined, b: Dated<Answer>) => (a && a.sent.order < b.sent.order ? a : b);
+
 function toRevalidation(write: TagWrite): [string, Durations] {
   if (typeof write === "string") return [write, { expire: 0 }];
   const { tag, stale, expire = Infinity } = write;
@@ -50,8 +51,8 @@ function toRevalidation(write: TagWrite): [string, Durations] {
 export class RequestCache {
   readonly #connection: Connection;
   readonly #answers: Answers;
-  readonly #shared: SharedResults;
-  readonly #began = currentMoment();
+  readonly #shared: SharedResults<Dated<Answer>>;
+  readonly #sharedBefore: number;
   /** This request's reads. Cache interception and the server both look a page up, and tags are checked twice. */
   readonly #reads = new Map<string, Promise<Answer | undefined>>();
   /** The entries whose tags OpenNext will check, by the `lastModified` that it passes back. */
@@ -63,10 +64,11 @@ export class RequestCache {
   /** After a failed read, a revalidation during the render cannot be detected, so nothing is stored. */
   #hasFailed = false;
 
-  constructor(connection: Connection, answers: Answers, shared: SharedResults) {
+  constructor(connection: Connection, answers: Answers, shared: SharedResults<Dated<Answer>>) {
     this.#connection = connection;
     this.#answers = answers;
     this.#shared = shared;
+    this.#sharedBefore = shared.count;
   }
 
   async get(key: string, type: CacheType): Promise<CacheResult | null> {
@@ -76,7 +78,7 @@ export class RequestCache {
     const { entry, body } = answer ?? {};
     if (!entry || !body) return type === "cache" ? fallbackPage(key) : null;
     this.#found.add(name);
-    if (type === "composable") this.#shared.note(answer);
+    if (type === "composable") this.#share(answer);
     // OpenNext names the tags of fetched data only when it checks them, and only that check can report staleness.
     const shouldBypassTagCache = type !== "fetch" && !entry.isStale;
     const value = parse(body);
@@ -91,9 +93,10 @@ export class RequestCache {
   /** Stores a value, or deletes the entry if there is none. */
   async set(key: string, value: Value | undefined, type: CacheType): Promise<void> {
     const name = nameOf(key, type);
-    const basis = this.#shared.oldest(this.#oldest, this.#began);
+    const joined = this.#shared.since(this.#sharedBefore).filter(({ position }) => position !== this.#oldest?.position);
+    const basis = joined.reduce(older, this.#oldest);
     const sharedAnswer = type === "composable" ? this.#oldest : undefined;
-    this.#shared.note(sharedAnswer);
+    this.#share(sharedAnswer);
     const tags = type === "cache" ? pageTags(key, value) : (value?.tags ?? []);
     const body = value && !this.#hasFailed ? this.#serialize(key, value, basis) : undefined;
     // A page may come from `res.revalidate()`, so its previous value is deleted even if it cannot be stored.
@@ -113,7 +116,7 @@ export class RequestCache {
       const replacesOutput = type === "cache" && (await readOutput(key, "HEAD").then(Boolean, () => true));
       await this.#connection.call("write", { ...write, replacesOutput });
     });
-    this.#shared.note(sharedAnswer);
+    this.#share(sharedAnswer);
     this.#reads.delete(name);
   }
 
@@ -143,6 +146,10 @@ export class RequestCache {
     await sending.finally(() => this.#reads.clear());
   }
 
+  #share(answer: Dated<Answer> | undefined): void {
+    if (answer) this.#shared.note({ position: answer.position, sent: answer.sent });
+  }
+
   /** Reports a failure, and then returns undefined. */
   #read<T extends Answer>(key: string, feedsRenders: boolean, load: () => Promise<T>): Promise<Dated<T> | undefined> {
     const read = async () => {
@@ -150,7 +157,7 @@ export class RequestCache {
       if (this.#hasFailed) return undefined;
       try {
         const answer = await this.#answers.get(key, feedsRenders, load);
-        if (!this.#oldest || answer.sent.order < this.#oldest.sent.order) this.#oldest = answer;
+        this.#oldest = older(this.#oldest, answer);
         return answer;
       } catch (error) {
         this.#hasFailed = true;

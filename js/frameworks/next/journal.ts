@@ -106,6 +106,11 @@ export class Journal {
     return effectOf(events.slice(from));
   }
 
+  /** Whether both positions are known, and the first is the earlier one. */
+  precedes(first: string, second: string): boolean {
+    return (this.#byId.get(first)?.index ?? Infinity) < (this.#byId.get(second)?.index ?? -1);
+  }
+
   /** The tags of the events after `position`. Undefined if there are more than `limit`, or some are unknown. */
   tagsAfter(position: string, limit: number): string[] | undefined {
     const start = this.#byId.get(position)?.index;
