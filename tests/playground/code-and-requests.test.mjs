@@ -118,3 +118,20 @@ for (const [width, colorScheme] of [
     await page.getByText("The partition lost 3").waitFor();
     await inspect("design");
   });
+
+test("code that was replaced can be restored after a reload, and unsaved code is announced", async (t) => {
+  const { page, type, press } = await visit(t, "01-counters");
+  await runCode(page, "// my work");
+  await type('redis.get("a")');
+  await press("Run as JavaScript");
+  await page.locator(".cm-content", { hasText: "redis.get" }).waitFor();
+  await press("Reset code");
+  await page.reload();
+  await page.click("#tab-code");
+  for (const source of ['redis.get("a")', "// my work"]) {
+    await press("Earlier code");
+    assert.equal(await page.textContent(".cm-content"), source);
+  }
+  await runCode(page, 'redis.auth("secret")');
+  await page.getByText("A reload will lose this code").waitFor();
+});

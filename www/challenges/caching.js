@@ -11,7 +11,7 @@ import { expect } from "./simulation.js";
 function openShop(simulation, queryMs = QUERY_MS) {
   const random = seededRandom(7);
   // Product 3 is free, which catches code that takes a cached 0 for a miss.
-  const prices = Array.from({ length: 11 }, (_, id) => (id === 3 ? 0 : 10 + Math.floor(90 * random())));
+  const prices = Array.from({ length: 11 }, (_, id) => (id === 3 ? 0 : 10.5 + Math.floor(90 * random())));
   simulation.provide({
     name: "queryPrice",
     node: "Database",
@@ -60,12 +60,12 @@ const hits = {
     const { queries } = await shop.read(
       Array.from({ length: 12 }, (_, index) => ({
         id: 1 + (index % 3),
-        after: 100 + 15_000 * Math.floor(index / 4) + Math.floor(3 * random()),
+        after: 100 + 29_000 * Math.floor(index / 4) + Math.floor(3 * random()),
       })),
     );
     expect(
       queries === 0,
-      `${queries} of 12 requests queried the database for a price that had been loaded within the last minute. Store each price in Redis, even a price of 0, and look there first.`,
+      `${queries} of 12 requests queried the database for a price that had been loaded within the last minute. Store each price in Redis for 60 seconds, even a price of 0, and look there first.`,
     );
   },
 };

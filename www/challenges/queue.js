@@ -45,6 +45,11 @@ function fillQueue(simulation, count) {
     const lost = jobs.filter((job) => !handled.includes(job));
     expect(lost.length === 0, `Never handled: ${lost.join(", ")}. ${advice}`);
     expect(simulation.ask("LLEN jobs") === "0", "Finished jobs are still in the list jobs.");
+    await run("recover", { after: 1000 });
+    expect(
+      simulation.ask("LLEN jobs") === "0",
+      "A finished job is queued again after recover(). Acknowledge each job when it is done, and move jobs instead of copying them.",
+    );
   }
   return { jobs, handled, run, recoverAndDrain };
 }
@@ -87,6 +92,14 @@ export const queue = {
         await recoverAndDrain(
           "Acknowledge only your own job, and only if it succeeded. recover() must requeue all the others.",
         );
+      },
+    },
+    {
+      name: "No job is lost when a worker crashes after a failure",
+      async run(simulation, point) {
+        const { run, recoverAndDrain } = fillQueue(simulation, 2);
+        await run("processNext", { serviceFails: true, crashAt: point });
+        await recoverAndDrain("Requeue a failed job atomically, and keep the jobs that are already waiting.");
       },
     },
     {

@@ -83,17 +83,31 @@ export const rateLimiter = {
             1 + Math.floor(2 * random()),
             random() < 0.6 ? "ann" : "bob",
           ]),
-          "Keep a separate window for each user.",
+          "Keep a separate window for each user, with times in milliseconds.",
         );
       },
     },
     {
+      name: "Keys last as long as their window",
+      run: (simulation) =>
+        send(
+          simulation,
+          Array.from({ length: 14 }, (_, index) => [9700 * index, 3]),
+          "A key must live for at least 10 seconds after each request that it records.",
+        ),
+    },
+    {
       name: "Idle users leave no keys behind",
-      async run(simulation) {
+      async run(simulation, point) {
         await send(simulation, [[0, 2]], "");
+        simulation.call("allow", ["bob"], { crashAt: point });
+        await simulation.settle();
         expect(simulation.ask("DBSIZE") !== "0", "Nothing is stored in Redis, so the servers cannot share the limit.");
         const [, keys, expiring] = /keys=(\d+),expires=(\d+)/.exec(simulation.ask("INFO keyspace")) ?? [];
-        expect(keys === expiring, "A key has no TTL, so it would stay in memory forever.");
+        expect(
+          keys === expiring,
+          "A key has no TTL, so it would stay in memory forever. Set it in the same atomic step as the write.",
+        );
       },
     },
   ],

@@ -1,7 +1,7 @@
 // @ts-check
 // The part of the Code tab that is in the main bundle. It holds each lesson's draft, and loads the editor on demand.
 import { html } from "lit-html";
-import { draftOf, keepDraft } from "../learn/kept.js";
+import { draftOf, keepDraft, keepReplacedDrafts, replacedDraftsOf } from "../learn/kept.js";
 import { showNotice } from "../views/notice.js";
 
 /** @import { Assets, Host, Workbench } from "./workbench.js" */
@@ -77,16 +77,22 @@ export class CodeTab {
       const { Workbench, assets } = await this.#host.load();
       const { id, starter = STARTER } = this.#host.play().lesson;
       let wasSaved = true;
-      const onChange = (/** @type {string} */ source) => {
+      const onChange = (/** @type {string} */ source, /** @type {string[]} */ replaced) => {
         this.#drafts.set(id, source);
-        const isSaved = !this.#host.isPersistent || keepDraft(id, source);
+        const isSaved = !this.#host.isPersistent || (keepReplacedDrafts(id, replaced) && keepDraft(id, source));
         if (wasSaved && !isSaved)
           showNotice(
             "A reload will lose this code. It may contain a password, or the browser's storage is full or unavailable.",
           );
         wasSaved = isSaved;
       };
-      this.workbench ??= new Workbench(this.#host, assets, { source: this.draft ?? starter, starter, onChange });
+      const replaced = this.#host.isPersistent ? replacedDraftsOf(id) : [];
+      this.workbench ??= new Workbench(this.#host, assets, {
+        source: this.draft ?? starter,
+        starter,
+        replaced,
+        onChange,
+      });
       this.#error = "";
     } catch (error) {
       this.#error = /** @type {Error} */ (error).message;

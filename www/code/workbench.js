@@ -19,6 +19,8 @@ import { Sandbox } from "./sandbox.js";
  * @typedef {{ worker: string, methods: import("@codemirror/autocomplete").Completion[] }} Assets
  */
 
+const MAX_REPLACED_DRAFTS = 20;
+
 /** @param {Verdict} verdict */
 const verdictItem = ({ name, failure }) =>
   html`<li class=${failure ? "failed" : "passed"}><b>${failure ? "Failed" : "Passed"}:</b> ${name}${failure ? html`<p>${failure}</p>` : nothing}</li>`;
@@ -38,23 +40,27 @@ export class Workbench {
   #editor;
   #challenge;
   #starter;
+  /** Code that was replaced rather than edited, most recent first. */
+  #replaced;
 
   /**
    * @param {Host} host
    * @param {Assets} assets
-   * @param {{ source: string, starter: string, onChange: (source: string) => void }} draft
+   * @param {{ source: string, starter: string, replaced: string[],
+   *   onChange: (source: string, replaced: string[]) => void }} draft
    */
-  constructor(host, { worker, methods }, { source, starter, onChange }) {
+  constructor(host, { worker, methods }, { source, starter, replaced, onChange }) {
     this.#host = host;
     this.#worker = worker;
     this.#starter = starter;
+    this.#replaced = replaced;
     const { challenge } = host.play().lesson;
     this.#challenge = challenge ? CHALLENGES[challenge] : undefined;
     this.#editor = createEditor(source, {
       methods,
       services: this.#challenge?.services ?? [],
       onRun: () => this.run(),
-      onChange,
+      onChange: (changed) => onChange(changed, this.#replaced),
     });
     this.#draw();
   }
@@ -64,11 +70,27 @@ export class Workbench {
   }
 
   /**
-   * Replaces the code. The editor's own undo restores the previous one.
+   * Replaces the code. The learner's own code stays available as Earlier code.
    * @param {string} source
    */
   setSource(source) {
+    this.#replace(source, [this.#editor.state.doc.toString(), ...this.#replaced]);
+  }
+
+  #showEarlier() {
+    this.#replace(this.#replaced[0], [...this.#replaced, this.#editor.state.doc.toString()]);
+    if (this.#replaced.length === 0) this.focus();
+  }
+
+  /**
+   * @param {string} source
+   * @param {string[]} others
+   */
+  #replace(source, others) {
+    const notWorthKeeping = ["", source, this.#starter, this.#host.play().lesson.code];
+    this.#replaced = [...new Set(others)].filter((one) => !notWorthKeeping.includes(one)).slice(0, MAX_REPLACED_DRAFTS);
     this.#editor.dispatch({ changes: { from: 0, to: this.#editor.state.doc.length, insert: source } });
+    this.#draw();
   }
 
   /** Focuses Run, which does not open a phone's keyboard. */
@@ -161,6 +183,7 @@ export class Workbench {
       html`<div class="toolbar">
           <button class="main" title="Ctrl+Enter" @click=${() => (this.isRunning ? this.stop() : this.run())}>${this.isRunning ? "Stop" : this.#challenge ? "Run tests" : "Run"}</button>
           <button @click=${() => this.setSource(this.#starter)}>Reset code</button>
+          ${this.#replaced.length > 0 ? html`<button @click=${() => this.#showEarlier()}>Earlier code</button>` : nothing}
           <span role="status" class=${this.#isError ? "stale" : ""}>${this.#status}</span>
         </div>
         ${this.#editor.dom}

@@ -5,6 +5,7 @@ import { isSecret, mayContainSecret } from "../console/secret.js";
 /** Followed by a lesson's ID, which is empty for the sandbox. */
 const JOURNAL = "cachelet-journal:";
 const DRAFT = "cachelet-code:";
+const REPLACED = "cachelet-replaced-code:";
 const LAST = "cachelet-last-lesson";
 /** Earlier versions stored a single `{ lesson, entries }` here. It is only read. */
 const SINGLE_JOURNAL = "cachelet-play";
@@ -87,6 +88,17 @@ export function draftOf(lesson) {
 }
 
 export const keepDraft = (lesson, source) => !mayContainSecret(source) && write(DRAFT + lesson, source);
+
+/** @type {(lesson: string) => string[]} The code that examples and links have replaced in a lesson's editor. */
+export const replacedDraftsOf = (lesson) =>
+  [read(REPLACED + lesson)].flat().filter((source) => typeof source === "string");
+
+/** @type {(lesson: string, sources: string[]) => boolean} */
+export const keepReplacedDrafts = (lesson, sources) =>
+  write(
+    REPLACED + lesson,
+    sources.filter((source) => !mayContainSecret(source)),
+  );
 
 const ids = (name) => new Set([read(name)].flat().filter((id) => typeof id === "string"));
 
