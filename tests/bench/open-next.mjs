@@ -1,6 +1,7 @@
 // A Next.js site with 5,000 pages of 100 KB and ten tags each, built by OpenNext. One workerd runs it with Cachelet, and with
 // the two set-ups that OpenNext's manual recommends. CACHELET_PAGES sets another number of pages.
 import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { buildSite, createSite } from "../projects/open-next-site.mjs";
 import { startWorker } from "../support/workerd.mjs";
@@ -9,6 +10,7 @@ import { median, table } from "./measure.mjs";
 
 const PAGES = Number(process.env.CACHELET_PAGES ?? 5_000);
 const ROUNDS = 7;
+const ROUNDS_PER_START = 10;
 const PAGES_PER_ROUND = 100;
 
 const SETUPS = {
@@ -97,9 +99,12 @@ const pathsOf = (round, idOf) =>
   Array.from({ length: PAGES_PER_ROUND }, (_, at) => `/posts/${idOf(round * PAGES_PER_ROUND + at) % PAGES}`);
 
 export async function run() {
-  const bundle = await buildSite(await createSite(), "benchmark", FILES);
+  const folder = await createSite();
+  const bundle = await buildSite(folder, "benchmark", FILES);
+  const storage = mkdtempSync(join(folder, ".storage-"));
   const names = Object.keys(SETUPS);
-  const workerd = startWorker(bundle, {
+  const options = {
+    defaultPersistRoot: storage,
     workers: names.map((name) => ({
       name,
       routes: [`${name}.localhost/*`],
@@ -109,10 +114,19 @@ export async function run() {
       d1Databases: ["D1"],
       durableObjects: { NEXT_CACHE: { className: "NextCacheObject", scriptName: "cachelet" }, TAGS: "Tags" },
     })),
-  });
-  try {
+  };
+  let workerd, pid;
+
+  /** Each render leaves memory behind in every set-up, and local workerd never replaces an isolate that has grown. */
+  async function restart() {
+    await workerd?.dispose();
+    workerd = startWorker(bundle, options);
     await workerd.ready;
-    const pid = findWorkerd();
+    pid = findWorkerd();
+  }
+
+  try {
+    await restart();
     const post = async (name, path, body) =>
       (
         await workerd.dispatchFetch(`http://${name}.localhost${path}`, { method: "POST", body: JSON.stringify(body) })
@@ -133,8 +147,10 @@ export async function run() {
     /** Requests pages from the set-ups in turns. Counts are means, and CPU time is the median of the rounds. */
     async function measure(label, setups, { rounds = ROUNDS, idOf = (at) => at, expectsHits = true } = {}) {
       const samples = new Map(setups.map((name) => [name, []]));
-      for (let round = 0; round < rounds; round++)
+      for (let round = 0; round < rounds; round++) {
         for (const name of setups) samples.get(name).push(await sample(name, pathsOf(round, idOf), expectsHits));
+        if (!expectsHits && (round + 1) % ROUNDS_PER_START === 0) await restart();
+      }
       for (const [name, all] of samples) {
         const mean = (field) =>
           all.flatMap(({ counts }) => counts).reduce((sum, counts) => sum + counts[field], 0) / rounds;
@@ -156,6 +172,6 @@ export async function run() {
     table(rows);
     return rows;
   } finally {
-    await workerd.dispose();
+    await workerd?.dispose();
   }
 }
