@@ -202,6 +202,16 @@ test("a failed revalidation is sent again, before the next lookup or in the back
   }
 });
 
+test("res.revalidate() during an outage applies once the object is back", async (t) => {
+  const site = await Deployment.start(t, { "/": page("built", []) });
+  const request = site.isolate();
+  assert.equal(await request().show("/"), "built");
+  site.intercept = unreachable;
+  await request().render("/", page("new", []));
+  site.intercept = () => {};
+  for (const one of [request, site.isolate()]) assert.equal(await one().show("/"), "miss");
+});
+
 test("a call is repeated after a restart, but not when the object is overloaded", async (t) => {
   const site = await Deployment.start(t, { "/": page("built") });
   for (const [overloaded, expected] of [

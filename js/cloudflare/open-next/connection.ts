@@ -52,14 +52,17 @@ export class Connection {
       for (; from < tags.length; from += TAGS_PER_CALL)
         await this.#breaker.force(() => this.#send("revalidate", { tags: tags.slice(from, from + TAGS_PER_CALL) }));
     } catch (error) {
-      for (const [tag, { expire = Infinity }] of tags.slice(from)) {
-        const earlier = this.#undelivered.get(tag)?.expire;
-        if (earlier !== undefined || this.#undelivered.size < MAX_UNDELIVERED)
-          this.#undelivered.set(tag, { expire: Math.min(expire, earlier ?? Infinity) });
-      }
+      for (const [tag, { expire = Infinity }] of tags.slice(from)) this.revalidateLater(tag, expire);
       currentContext().ctx.waitUntil(this.#keepRedelivering());
       throw error;
     }
+  }
+
+  /** Holds a revalidation until the next call. */
+  revalidateLater(tag: string, expire: number): void {
+    const earlier = this.#undelivered.get(tag)?.expire;
+    if (earlier !== undefined || this.#undelivered.size < MAX_UNDELIVERED)
+      this.#undelivered.set(tag, { expire: Math.min(expire, earlier ?? Infinity) });
   }
 
   async #keepRedelivering(): Promise<void> {

@@ -101,20 +101,24 @@ export class RequestCache {
     const body = value && !this.#hasFailed ? this.#serialize(key, value, basis) : undefined;
     // A page may come from `res.revalidate()`, so its previous value is deleted even if it cannot be stored.
     if (this.#hasFailed && type !== "cache") return;
+    const mayBeOnDemand = tags[0] === ownTag(key) && !isRegeneration();
     const write = {
       key: name,
       body,
       tags,
       position: basis?.position,
       // The request's headers are not available. Outside the queue, Next renders a cached page for `res.revalidate()`.
-      isOnDemand: tags[0] === ownTag(key) && this.#found.has(name) && !isRegeneration(),
+      isOnDemand: mayBeOnDemand && this.#found.has(name),
       startedAt: this.#lookedUpAt.get(name) ?? Date.now(),
       revalidate: value?.revalidate === false ? undefined : value?.revalidate,
       expire: value?.expire,
     };
     await this.#answers.during([name], async () => {
       const replacesOutput = type === "cache" && (await readOutput(key, "HEAD").then(Boolean, () => true));
-      await this.#connection.call("write", { ...write, replacesOutput });
+      await this.#connection.call("write", { ...write, replacesOutput }).catch((error) => {
+        if (mayBeOnDemand) this.#connection.revalidateLater(ownTag(key), 0);
+        throw error;
+      });
     });
     this.#share(sharedAnswer);
     this.#reads.delete(name);
