@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 
 const FENCE = /^( *)(`{3,}|~{3,})(.*)\n([^]*?)^ *\2$/gm;
 const RUNNABLE = /^([jt]sx?)(?: (worker|browser|deno))?$/;
+const OPEN_NEXT = /^[jt]s open-next$/;
 const JAVASCRIPT = /^\s*(?:[cm]?[jt]sx?|javascript|typescript)\b/i;
 const RESULT = /^(\s*)(\S.*?);\s*\/\/ => (.+)$/;
 const ARROW = /(?:\/\/|\/\*)\s*(?:=+>|-+>|[→⇒])/;
@@ -18,14 +19,20 @@ function showsResult(line) {
 /**
  * Returns the examples of a page, and the lines that look tested but would not be.
  * An example without an import continues the previous one.
+ * `openNextFiles` are the blocks that tests/projects/open-next.test.mjs builds, by the file name in their first line.
  */
 export function parseExamples(markdown) {
   const examples = [];
   const unchecked = [];
+  const openNextFiles = {};
   for (const match of markdown.matchAll(FENCE)) {
     const [, indent, , info, body] = match;
     const line = markdown.slice(0, match.index).split("\n").length;
     const lines = body.split("\n").map((text) => text.slice(indent.length));
+    if (OPEN_NEXT.test(info)) {
+      openNextFiles[lines[0].replace("// ", "")] = body;
+      continue;
+    }
     const [, language, runtime] = RUNNABLE.exec(info) ?? [];
     if (!language) {
       if (JAVASCRIPT.test(info) || ARROW.test(body)) unchecked.push(`line ${line}: a "${info}" block is not run`);
@@ -36,7 +43,7 @@ export function parseExamples(markdown) {
     const code = /^import /m.test(own) ? own : (examples.at(-1)?.code ?? "") + own;
     examples.push({ line, language, runtime: runtime ?? (language.endsWith("x") ? "browser" : "node"), code });
   }
-  return { examples, unchecked };
+  return { examples, unchecked, openNextFiles };
 }
 
 /** Runs inside the example. Values that JSON would confuse with others are tagged with their type. */

@@ -3,10 +3,11 @@
 // needs: recent-node
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { parseExamples } from "../packaging/doc-examples.mjs";
 import { sleep, until } from "../support/wait.mjs";
 import { startWorker } from "../support/workerd.mjs";
 import { buildSite, createSite } from "./open-next-site.mjs";
@@ -35,18 +36,20 @@ ${read}
 async function Data() { await connection(); return <p>{await read()}</p>; }
 export default () => <Suspense><Data /></Suspense>;`;
 
-const config = (options, enableCacheInterception) => `import { defineCloudflareConfig } from "@opennextjs/cloudflare";
-import queue from "@opennextjs/cloudflare/overrides/queue/memory-queue";
-import { openNextCache } from "cachelet/durable-object/client";
-export default defineCloudflareConfig({
-  ...openNextCache(${JSON.stringify({ timeout: "1m", ...options })}), queue, enableCacheInterception: ${enableCacheInterception},
-});`;
+const { openNextFiles: documented } = parseExamples(readFileSync("docs/open-next.md", "utf8"));
+
+/** The documented configuration, with a timeout for busy machines. */
+const CONFIG = documented["open-next.config.ts"].replace("openNextCache({", '$& timeout: "1m",');
+const INTERCEPTING_CONFIG = CONFIG.replace(/readCache: \{.*?\}/, "").replace(
+  "queue }",
+  "queue, enableCacheInterception: true }",
+);
 
 const FILES = {
   // With this file, Next checks the types of open-next.config.ts.
   "tsconfig.json": { compilerOptions: { strict: true, skipLibCheck: true }, include: ["open-next.config.ts"] },
-  "worker.js": `import site from "./.open-next/worker.js";
-import { NextCacheObject as Base } from "cachelet/durable-object";
+  "documented.js": documented["worker.js"],
+  "worker.js": `import site, { NextCacheObject as Base } from "./documented.js";
 export class NextCacheObject extends Base {
   calls = [];
   async cacheletNext(method, request) {
@@ -100,16 +103,16 @@ const DEPLOYS = [
     name: "interception",
     maxStale: 0,
     data: ["fetch", "function"],
-    files: { ...FILES, "next.config.mjs": "export default {};", "open-next.config.ts": config({}, true) },
+    files: { ...FILES, "next.config.mjs": "export default {};", "open-next.config.ts": INTERCEPTING_CONFIG },
   },
   {
     name: "directive",
-    maxStale: 300,
+    maxStale: 1000,
     data: ["fetch", "function", "directive"],
     files: {
       // With `cacheComponents`, renders hang in workerd, also without any cache.
       "next.config.mjs": "export default { experimental: { useCache: true } };",
-      "open-next.config.ts": config({ readCache: { maxStale: 300 } }, false),
+      "open-next.config.ts": CONFIG,
       "app/directive/page.js": dynamicPage(
         `async function read() { "use cache"; cacheTag("directive"); return load("directive"); }`,
       ),
