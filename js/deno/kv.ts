@@ -66,8 +66,6 @@ export class KvError extends StorageError {
   }
 }
 
-export const sleep = (milliseconds: number): Promise<void> => new Promise((wake) => after(milliseconds, wake));
-
 /** Runs KV calls, and repeats those that fail or do not respond. */
 export class Retrier {
   readonly #timeout: number;

@@ -7,6 +7,7 @@
 //   5. Delete the old objects.
 //
 // After a crash before step 4, the old store is intact. After a later one, the next `openShared()` repeats step 5.
+import { sleep } from "../client/core/watchdog.js";
 import type { Cachelet } from "../client/client.js";
 import { openStored } from "../client/open.js";
 import type { AsyncClient } from "../client/portable.js";
@@ -14,7 +15,7 @@ import { randomId } from "../engine/chance.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Store } from "../storage/adapter.js";
 import { denoKV, type KvLike } from "../storage/deno-kv.js";
-import { type Commit, DELETES_PER_COMMIT, type Key, retrying, sleep } from "./kv.js";
+import { type Commit, DELETES_PER_COMMIT, type Key, retrying } from "./kv.js";
 import { CLEANUP_PENDING, type Entry, type Layout, type Location, type Metadata } from "./layout.js";
 
 export interface MigrationTools {

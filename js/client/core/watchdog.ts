@@ -11,6 +11,8 @@ export function after(milliseconds: number, work: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
+export const sleep = (milliseconds: number): Promise<void> => new Promise((wake) => after(milliseconds, wake));
+
 /** Browsers throttle a hidden tab's timers much more from the fifth in a chain. */
 const TICKS_PER_DEADLINE = 4;
 

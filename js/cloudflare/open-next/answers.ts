@@ -1,5 +1,6 @@
 // Keeps the answers of a NextCacheObject in the isolate's read cache.
 import { sizeOf } from "../../client/core/cacheable.js";
+import { sleep } from "../../client/core/watchdog.js";
 import {
   entries,
   type Entry,
@@ -12,7 +13,6 @@ import {
 } from "../read-cache/entries.js";
 import type { ReadCacheLimits } from "../read-cache/options.js";
 import { currentMoment, type Moment } from "../sync-token.js";
-import { pause } from "./connection.js";
 import type { Answer } from "./protocol.js";
 
 /** An answer, and when its call was sent. */
@@ -49,7 +49,7 @@ export class Answers {
       entry && !entry.replies && !entry.hasFailed && waited < MAX_WAIT_MS;
       waited += MAX_POLL_INTERVAL_MS
     ) {
-      await pause(MAX_POLL_INTERVAL_MS);
+      await sleep(MAX_POLL_INTERVAL_MS);
       if (isOverdue(entry)) entry = findFresh(id, limits.maxStale);
     }
     const cached = entry?.replies && answerOf<T>(entry);

@@ -1,5 +1,6 @@
 // An isolate's calls to a NextCacheObject, with timeouts and retries. All requests share it, so it holds no promises.
 import { Breaker, timeoutOf } from "../../cache/breaker.js";
+import { sleep } from "../../client/core/watchdog.js";
 import type { Durations } from "../../frameworks/next/entries.js";
 import { type Report, reporter } from "../../frameworks/next/store.js";
 import type { ObjectNamespace } from "../cluster/member.js";
@@ -21,8 +22,6 @@ const REDELIVERY_PAUSES_MS = [500, 2_000, 5_000, 10_000];
 
 const TAGS_PER_CALL = 200;
 const MAX_UNDELIVERED = 10_000;
-
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export class Connection {
   readonly report: Report;
@@ -67,7 +66,7 @@ export class Connection {
 
   async #keepRedelivering(): Promise<void> {
     for (const ms of REDELIVERY_PAUSES_MS) {
-      await pause(ms);
+      await sleep(ms);
       await this.#breaker.force(() => this.#redeliver()).catch(this.report);
       if (this.#undelivered.size === 0) return;
     }
@@ -87,7 +86,7 @@ export class Connection {
         return await this.#stub().cacheletNext(method, request);
       } catch (error) {
         if (attempt === RETRY_PAUSES_MS.length || !isTransient(error as Error)) throw error;
-        await pause(RETRY_PAUSES_MS[attempt]!);
+        await sleep(RETRY_PAUSES_MS[attempt]!);
       }
     }
   }

@@ -6,7 +6,7 @@ import type { Args } from "../../client/core/endpoint.js";
 import { onlyReply } from "../../client/core/executor.js";
 import { copyOf, sizeOf } from "../../client/core/cacheable.js";
 import { isRepeatable, isStateful } from "../../client/core/traits.js";
-import { after } from "../../client/core/watchdog.js";
+import { sleep } from "../../client/core/watchdog.js";
 import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
@@ -203,7 +203,7 @@ export class CachingExecutor implements SessionBackend {
         if (!entry.replies) {
           // Another request's promise would never settle if that request were cancelled, so its entry is polled.
           const pause = Math.min(waited + 1, MAX_POLL_INTERVAL_MS);
-          await (this.#calls.get(entry) ?? new Promise<void>((resolve) => after(pause, resolve)));
+          await (this.#calls.get(entry) ?? sleep(pause));
           waited += pause;
         }
         if (read.sent) return (await read.sent)!;

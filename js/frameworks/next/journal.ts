@@ -92,7 +92,7 @@ export class Journal {
   }
 
   async append(db: AsyncClient, ...events: Omit<JournalEvent, "id" | "time">[]): Promise<void> {
-    const replies = await send(db, [...events.flatMap((event) => this.#push(event)), this.tail()]);
+    const replies = await send(db, [...this.#push(events), this.tail()]);
     await this.update(db, replies.at(-1)!);
   }
 
@@ -147,10 +147,10 @@ export class Journal {
     db.persist(this.#key).catch(() => {});
   }
 
-  #push(event: Omit<JournalEvent, "id" | "time">): Command[] {
+  #push(events: Omit<JournalEvent, "id" | "time">[]): Command[] {
     // The list has no TTL. Its size is bounded, and it must outlive idle periods of any length.
     return [
-      ["RPUSH", this.#key, JSON.stringify({ id: randomId(), time: Date.now(), ...event })],
+      ["RPUSH", this.#key, ...events.map((event) => JSON.stringify({ id: randomId(), time: Date.now(), ...event }))],
       ["LTRIM", this.#key, -MAX_EVENTS, -1],
     ];
   }
@@ -161,7 +161,7 @@ export class Journal {
     let events = parse((await send(db, [all]))[0]!);
     if (events.length === 0) {
       const isOrigin = !(await this.#wasUsed(db));
-      events = parse((await send(db, [...this.#push({ isOrigin }), all])).at(-1)!);
+      events = parse((await send(db, [...this.#push([{ isOrigin }]), all])).at(-1)!);
     }
     if (this.#extend(events)) return;
     const ids = new Set(events.map(({ id }) => id));
