@@ -113,6 +113,15 @@ test("res.revalidate() also applies to a pending deploy", async (t) => {
   assert.deepEqual(await showAll(), ["miss", "miss", "built"]);
 });
 
+test("evicting tag records neither invalidates a page nor revives one", async (t) => {
+  const site = await Deployment.start(t);
+  const request = site.isolate();
+  for (const tag of ["kept", "gone"]) await request().render(`/${tag}`, page("text", ["layout", tag]));
+  await request().revalidate("gone");
+  assert.equal(site.db.del(...site.db.keys("next:tag:*")), 3);
+  assert.deepEqual([await request().show("/kept"), await request().show("/gone")], ["text", "miss"]);
+});
+
 test("a slow render does not replace the result of a later one", async (t) => {
   const request = (await Deployment.start(t)).isolate();
   const slow = request();

@@ -35,7 +35,7 @@ export class Site implements SiteCalls {
   constructor(db: Cachelet, ttl: Duration, isFirstUse: () => boolean) {
     this.#sync = db;
     this.#db = db.asyncClient();
-    this.#entries = new Entries(new Store(this.#db, { ttl }), codec);
+    this.#entries = new Entries(new Store(this.#db, { ttl }), codec, { trustsJournal: true });
     this.#times = new TagTimes(db, `${this.#entries.store.prefix}times`, isFirstUse);
   }
 

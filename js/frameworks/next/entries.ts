@@ -80,8 +80,14 @@ export class Entries {
   readonly store: Store;
   readonly journal: Journal;
   readonly #codec: Codec;
+  readonly #trustsJournal: boolean;
 
-  constructor(store: Store, codec: Codec) {
+  /**
+   * With `trustsJournal`, tag records decide only for entries that are older than the journal. That requires every
+   * revalidation to be in the journal, which those of release 05911d7 are not.
+   */
+  constructor(store: Store, codec: Codec, { trustsJournal = false } = {}) {
+    this.#trustsJournal = trustsJournal;
     this.store = store;
     this.#codec = codec;
     this.journal = new Journal(`${store.prefix}journal`, (db) => this.#wasUsed(db));
@@ -136,6 +142,7 @@ export class Entries {
     if (position === undefined)
       return journal.reaches(time) ? worst([journal.since(time, tag), byClock(record, time)]) : "expired";
     const logged = journal.after(position, tag);
+    if (logged && this.#trustsJournal) return logged;
     const version = versions?.get(tag);
     if (version === undefined) return worst([logged ?? "expired", byClock(record, time)]);
     if (version === record.version) return logged ?? "fresh";
