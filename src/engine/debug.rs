@@ -76,6 +76,7 @@ fn evictions(engine: &Engine, call: &mut Call) {
             Order::LeastRecent => "lru",
             Order::LeastModified => "lrm",
             Order::LeastFrequent => "lfu",
+            Order::Auto => "auto",
             Order::Soonest => "ttl",
             Order::Random => "random",
         });

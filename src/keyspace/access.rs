@@ -1,15 +1,16 @@
-//! Access data for eviction: 24 bits in each entry, with one of two layouts.
+//! Access data for eviction: 24 bits in each entry, with a layout that depends on the policy.
 //!
 //! ```text
 //! LRU   | seconds since 1970, modulo 2^24: 194 days                  |
 //! LFU   | minutes since 1970, modulo 2^16 | logarithmic counter, 8 bits |
 //! ```
 //!
-//! LRM has the layout of LRU, but only a change to the key sets the time.
+//! LRM has the layout of LRU, but only a change to the key sets the time. [`super::auto`] has the third layout.
 //!
 //! The eviction policy selects the layout. As in Redis, entries are not rewritten when the policy changes, so a key's
 //! access data is misread until the key is used again.
 
+use super::auto::{self, Auto};
 use super::entry::{Entry, ACCESS_MASK};
 use super::Keys;
 use crate::bytes::Rng;
@@ -20,9 +21,9 @@ const INITIAL_LFU_COUNTER: u32 = 5;
 /// The decoded access data of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Used {
-    /// Seconds since the last use. `None` under LFU.
+    /// Seconds since the last use. `None` under LFU and `auto`.
     pub idle: Option<u32>,
-    /// The logarithmic access counter, from 0 to 255. `None` unless the policy is LFU.
+    /// The logarithmic access counter, from 0 to 255, or the level under `auto`. `None` under other policies.
     pub frequency: Option<u32>,
 }
 
@@ -33,6 +34,9 @@ pub(crate) struct Access {
     pub(super) by_frequency: bool,
     /// Only changes count as a use (LRM).
     pub(super) by_modification: bool,
+    /// The policy is `allkeys-auto` or `volatile-auto`.
+    pub(super) is_auto: bool,
+    pub(super) auto: Auto,
     /// `lfu-log-factor`: the higher it is, the more accesses it takes to increment a counter.
     pub(super) log_factor: i64,
     /// `lfu-decay-time`: idle minutes after which a counter is decremented. 0 disables decay.
@@ -48,6 +52,8 @@ impl Access {
         Access {
             by_frequency: false,
             by_modification: false,
+            is_auto: false,
+            auto: Auto::default(),
             log_factor: 10,
             decay_minutes: 1,
             seconds: 0,
@@ -72,15 +78,26 @@ impl Access {
     pub(super) fn fresh(&self) -> u32 {
         if self.by_frequency {
             self.minutes << 8 | INITIAL_LFU_COUNTER
+        } else if self.is_auto {
+            self.auto.access(0, self.seconds)
         } else {
             self.seconds
         }
     }
 
+    /// Gives a new key the level that it had before its eviction, under `auto`.
+    #[inline(never)]
+    pub(super) fn admit(&mut self, db: usize, key: &[u8], entry: &mut Entry) {
+        let level = self.auto.admit(db, key);
+        entry.set_access(self.auto.access(level, self.seconds));
+    }
+
     /// Marks an entry as used now. Under LRM, [`Keys::mark_modified`] does that instead.
     #[inline(always)]
-    pub(super) fn mark(&mut self, entry: &mut Entry) {
-        if self.by_frequency {
+    pub(super) fn mark(&mut self, entry: &mut Entry, is_read: bool) {
+        if self.is_auto {
+            entry.set_access(self.auto.after_use(entry.access(), is_read, self.seconds));
+        } else if self.by_frequency {
             entry.set_access(self.count_use(entry.access()));
         } else if !self.by_modification {
             entry.set_access(self.seconds);
@@ -111,16 +128,20 @@ impl Access {
         self.seconds.wrapping_sub(access) & ACCESS_MASK
     }
 
-    /// The same under any policy. LFU records only minutes.
+    /// The same under any policy. LFU records only minutes, and `auto` only the last two.
     pub(super) fn idle_seconds(&self, access: u32) -> u32 {
         match self.by_frequency {
             true => 60 * (self.minutes.wrapping_sub(access >> 8) & 0xFFFF),
+            false if self.is_auto => auto::idle_seconds(access, self.seconds),
             false => self.idle(access),
         }
     }
 
     /// Decodes a key's access data.
     pub(super) fn used(&self, access: u32) -> Used {
+        if self.is_auto {
+            return Used { idle: None, frequency: Some(auto::level(access)) };
+        }
         Used {
             idle: (!self.by_frequency).then(|| self.idle(access)),
             frequency: self.by_frequency.then(|| self.frequency(access)),
@@ -132,6 +153,8 @@ impl Access {
     pub(super) fn imported(&self, idle: Option<u64>, frequency: Option<u8>) -> Option<u32> {
         if self.by_frequency {
             frequency.map(|counter| self.minutes << 8 | counter as u32)
+        } else if self.is_auto {
+            frequency.map(|level| self.auto.access(level.into(), self.seconds))
         } else {
             idle.map(|idle| self.seconds.wrapping_sub(idle.min(ACCESS_MASK as u64) as u32))
         }

@@ -23,6 +23,14 @@ const POOL_SIZE: usize = 16;
 /// Rounds of sampling that may find only spared keys, before all keys are searched.
 const SPARED_ROUNDS: usize = 32;
 
+/// Only a small share of the keys is on probation under `auto`, so it needs about twice the samples. It takes them in runs
+/// of neighbouring keys, which are cheaper to find. A run ends after this many keys or segments.
+const RUN_KEYS: usize = 6;
+const RUN_SEGMENTS: usize = 64;
+
+/// The most rounds of sampling that `auto` adds to find a key on probation.
+const EXTRA_ROUNDS: usize = 8;
+
 /// An eviction policy: which keys may be evicted, and in which order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
@@ -45,6 +53,8 @@ pub enum Order {
     Random,
     /// The keys with the shortest remaining TTL.
     Soonest,
+    /// By age, frequency and size, adapted to the workload. See [`super::auto`].
+    Auto,
 }
 
 /// A key in the eviction pool. It is identified by segment and hash, so a colliding key may be evicted instead.
@@ -106,6 +116,10 @@ impl Keyspace {
         self.will_write_all();
         self.access.by_frequency = policy.order == Some(Order::LeastFrequent);
         self.access.by_modification = policy.order == Some(Order::LeastModified);
+        if self.access.is_auto != (policy.order == Some(Order::Auto)) {
+            self.access.is_auto = !self.access.is_auto;
+            self.restart_policy(self.now);
+        }
     }
 
     /// The eviction policy.
@@ -151,8 +165,13 @@ impl Keyspace {
                 };
                 // The key may have lost its TTL or been used since it entered the pool.
                 let fits = (!volatile_only || entry.deadline() != NEVER) && !self.eviction.spares(place.hash);
-                if !fits || score(&self.access, entry, order, self.now, u64::MAX) < offered {
+                let drift = if order == Order::Auto { super::auto::SCORE_DRIFT.min(offered / 16) } else { 0 };
+                if !fits || score(&self.access, entry, order, self.now, u64::MAX) < offered - drift {
                     continue;
+                }
+                if order == Order::Auto && round < EXTRA_ROUNDS && self.access.auto.doubts(entry) {
+                    self.eviction.pool.push(Candidate { score: offered, db, place });
+                    break;
                 }
                 if !copier.admits(entry.key()) {
                     has_skipped = true;
@@ -192,7 +211,10 @@ impl Keyspace {
         if is_due {
             keys.expire_now(key);
         } else if let Some(entry) = keys.remove(key) {
-            keys.discard(entry);
+            if self.access.is_auto {
+                self.access.auto.note_eviction(db, &entry);
+            }
+            self.keys(db).discard(entry);
             self.stats.evicted += 1;
             self.changes.evicted(db, key);
         }
@@ -310,16 +332,24 @@ impl Keyspace {
         let (database, now, random_score) = (&mut self.databases[db], self.now, self.rng.next_u64());
         let (mut examined, mut offered) = (0, 0);
         let (access, eviction) = (&self.access, &mut self.eviction);
-        let samples = eviction.samples;
-        let mut offer = |segment: usize, hash: u64, entry: &Entry| {
+        let (samples, seed) = (eviction.samples, self.seed);
+        let mut offer = |segment: usize, entry: &Entry| {
             examined += 1;
             if !volatile || entry.deadline() != NEVER {
                 offered += 1;
                 if eviction.log.is_on() {
                     eviction.log.add_sample(Ranked::of(entry, access, order, now));
                 }
-                let score = score(access, entry, order, now, hash.wrapping_mul(random_score | 1) >> 1);
-                eviction.offer(Candidate { score, db, place: Place { segment, hash } });
+                let floor = if eviction.pool.len() < POOL_SIZE { 0 } else { eviction.pool[0].score };
+                let hash = || hash_bytes(seed, entry.key());
+                let score = match order {
+                    Order::Auto if entry.deadline() > now => access.auto.score_above(entry, floor).into(),
+                    Order::Random => score(access, entry, order, now, hash().wrapping_mul(random_score | 1) >> 1),
+                    _ => score(access, entry, order, now, 0),
+                };
+                if score > floor || eviction.pool.len() < POOL_SIZE {
+                    eviction.offer(Candidate { score, db, place: Place { segment, hash: hash() } });
+                }
             }
             offered
         };
@@ -327,25 +357,31 @@ impl Keyspace {
         if database.weight(volatile) <= samples {
             for (number, segment) in database.segments.iter().enumerate().filter(|(_, one)| one.weight(volatile) > 0) {
                 segment.entries.scan(0, usize::MAX, &mut |entry| {
-                    offer(number, segment.entries.hash_of(entry.key()), entry);
+                    offer(number, entry);
                 });
             }
             return examined;
         }
         let mut seen = 0;
+        if order == Order::Auto {
+            // During a scan, nearly every sample has a key on probation.
+            for _ in 0..samples.div_ceil(if access.auto.is_scan() { RUN_KEYS } else { RUN_KEYS / 2 }) {
+                database.sample_run(volatile, &mut self.rng, &mut |number, entry| seen = offer(number, entry));
+            }
+        }
         while seen < samples {
             let Some(number) = database.draw_segment(volatile, &mut self.rng) else { break };
             let Segment { entries, .. } = &database.segments[number];
             if volatile && database.segments[number].is_sparse() {
                 // Offer all volatile keys, since finding one at random would take as long.
-                entries.scan(0, usize::MAX, &mut |entry| seen = offer(number, entries.hash_of(entry.key()), entry));
+                entries.scan(0, usize::MAX, &mut |entry| seen = offer(number, entry));
                 continue;
             }
             // Retry until the key is evictable, so that its probability does not depend on the other keys of its
             // segment.
             let before = seen;
             while let Some(entry) = entries.random(&mut self.rng).filter(|_| seen == before) {
-                seen = offer(number, entries.hash_of(entry.key()), entry);
+                seen = offer(number, entry);
             }
         }
         examined
@@ -353,7 +389,7 @@ impl Keyspace {
 }
 
 /// The eviction score of an entry. Higher scores are evicted first, and expired entries have the highest. A score falls
-/// when the entry is used, and does not change with time, except that it rises under LFU. `random_score` is the score under a
+/// when the entry is used, and does not change with time, except that it rises under LFU and `auto`. `random_score` is the score under a
 /// random policy.
 fn score(access: &Access, entry: &Entry, order: Order, now: i64, random_score: u64) -> u64 {
     if entry.deadline() <= now {
@@ -364,6 +400,7 @@ fn score(access: &Access, entry: &Entry, order: Order, now: i64, random_score: u
         Order::LeastFrequent => 255 - access.frequency(entry.access()) as u64,
         Order::LeastRecent | Order::LeastModified => i64::MAX.abs_diff(now / 1000 - access.idle(entry.access()) as i64),
         Order::Random => random_score,
+        Order::Auto => access.auto.score(entry).into(),
     }
 }
 
@@ -400,6 +437,33 @@ impl Database {
     pub(super) fn random(&mut self, rng: &mut Rng) -> Option<&Entry> {
         let segment = self.draw_segment(false, rng)?;
         self.segments[segment].entries.random(rng)
+    }
+
+    /// Visits a run of neighbouring entries, each with its segment.
+    fn sample_run(&mut self, volatile: bool, rng: &mut Rng, visit: &mut dyn FnMut(usize, &Entry)) {
+        let Some(first) = self.draw_segment(volatile, rng) else { return };
+        let (mut run, mut length, mut next) = ([None; RUN_KEYS], 0, first);
+        while length < RUN_KEYS && next < first + RUN_SEGMENTS {
+            let number = next % SEGMENTS;
+            if self.segments[number].weight(volatile) > 0 {
+                self.segments[number].entries.sample(rng, RUN_KEYS - length, |entry| {
+                    run[length] = Some((number, entry));
+                    length += 1;
+                });
+            }
+            next += 1;
+        }
+        // As in `Segment::prefetch`, a short loop overlaps the cache misses.
+        let mut heads = 0;
+        for found in &run {
+            let Some((_, entry)) = found else { break };
+            heads ^= entry.access();
+        }
+        std::hint::black_box(heads);
+        for found in &run {
+            let Some((number, entry)) = *found else { break };
+            visit(number, entry);
+        }
     }
 
     /// A random segment, with a probability proportional to its number of evictable keys.

@@ -15,7 +15,7 @@ const MAX_SAMPLED: usize = 64;
 pub struct Ranked {
     key: [u8; MAX_KEY],
     length: u8,
-    /// The LFU counter or the remaining TTL in milliseconds if the policy uses that, and otherwise the idle seconds.
+    /// The LFU counter, the `auto` score or the TTL in milliseconds if the policy uses that, and otherwise the idle seconds.
     pub value: i64,
 }
 
@@ -25,6 +25,7 @@ impl Ranked {
         key[..length].copy_from_slice(&entry.key()[..length]);
         let value = match order {
             Order::LeastFrequent => access.frequency(entry.access()).into(),
+            Order::Auto => access.auto.score(entry).into(),
             Order::Soonest => entry.deadline() - now,
             Order::LeastRecent | Order::LeastModified | Order::Random => access.idle(entry.access()).into(),
         };

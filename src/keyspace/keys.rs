@@ -154,7 +154,7 @@ impl Keys<'_> {
             Some(entry) => {
                 space.stats.hits += 1;
                 if space.touches {
-                    space.access.mark(entry);
+                    space.access.mark(entry, true);
                 }
                 Some(entry)
             }
@@ -179,8 +179,9 @@ impl Keys<'_> {
     pub(super) fn write_at(&mut self, place: Place, key: &[u8]) -> Option<&mut Entry> {
         self.will_write(place, key);
         let space = &mut *self.space;
+        space.note_write(false);
         let entry = space.databases[self.db].find_mut(place, key)?;
-        space.access.mark(entry);
+        space.access.mark(entry, false);
         Some(entry)
     }
 
@@ -287,7 +288,9 @@ impl Keys<'_> {
             if !entry.overwrite(body, deadline) {
                 old = entry.set(body, deadline);
             }
-            space.access.mark(entry);
+            space.access.mark(entry, false);
+        } else if space.access.is_auto {
+            space.access.admit(self.db, key, entry);
         }
         if was != deadline {
             // Renewing a TTL leaves the segment's lower bound valid.
@@ -296,6 +299,7 @@ impl Keys<'_> {
             }
             self.schedule_locally(key, deadline);
         }
+        self.space.note_write(new);
         if new {
             self.space.changes.notify(Class::NEW, "new", key, self.db);
         }

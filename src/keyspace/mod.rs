@@ -3,6 +3,7 @@
 //! depends on sessions or on the protocol.
 
 mod access;
+mod auto;
 mod changes;
 mod database;
 mod entry;
@@ -360,6 +361,7 @@ impl Keyspace {
     /// slices.
     pub fn flush(&mut self, index: usize, lazily: bool) -> usize {
         self.flushes += 1;
+        self.access.auto.forget_ghosts();
         self.touch_all_keys(index);
         self.save_readings(index, None);
         self.will_write_all();
@@ -407,6 +409,7 @@ impl Keyspace {
             self.stored.request_sweep();
         }
         self.backlog |= other.backlog;
+        self.access.auto = other.access.auto;
         self.limits.sorted_set.seed = other.limits.sorted_set.seed;
     }
 
@@ -611,6 +614,7 @@ impl Relocate for Keyspace {
         self.tracker.relocate(mover);
         self.stored.relocate(mover);
         self.eviction.relocate(mover);
+        self.access.auto.relocate(mover);
         mover.vector(&mut self.garbage);
         mover.vector(&mut self.sets_to_purge);
         mover.vector(&mut self.flushed);

@@ -209,7 +209,9 @@ impl Keyspace {
         [self.replays, self.suspends_expiry, self.hides_expired, self.defers_expiry] = [true, true, false, false];
         self.touches = true;
         let bulk = self.limits.lift_bulk();
+        let was_frozen = std::mem::replace(&mut self.access.auto.is_frozen, true);
         let result = load(self);
+        self.access.auto.is_frozen = was_frozen;
         self.limits.bulk = bulk;
         [self.replays, self.suspends_expiry, self.hides_expired, self.defers_expiry] = modes;
         (self.tracker.meter, self.changes, self.stats, self.touches) = (meter, changes, stats, touches);

@@ -102,6 +102,10 @@ pub(super) struct Manifest {
     /// The replication ID and offset, unless a log follows. It is stored like a library that starts with a zero byte.
     #[serde(skip)]
     pub position: Option<Vec<u8>>,
+    /// The state of the eviction policy, only while the manifest is written or read. It is stored before the position, and
+    /// starts with two zero bytes. Releases without it take it for a position, so another always follows, if only an empty one.
+    #[serde(skip)]
+    pub policy: Vec<u8>,
     /// The totals of the stored values, if the snapshot may refer to any.
     #[serde(skip)]
     pub ledger: Option<Ledger>,
@@ -162,8 +166,14 @@ impl Manifest {
                 }
                 frame::put_ledger(&mut out, start, self.ledger);
                 let texts = self.libraries.iter().map(|code| code.len()).chain(self.position.as_ref().map(Vec::len));
-                reserve_urgently(&mut out, texts.map(|length| length + size_of::<u64>()).sum()).then_some(())?;
+                let policy_bytes = if self.policy.is_empty() { 0 } else { self.policy.len() + size_of::<u64>() };
+                reserve_urgently(&mut out, texts.fold(policy_bytes, |sum, length| sum + length + size_of::<u64>()))
+                    .then_some(())?;
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
+                if !self.policy.is_empty() {
+                    frame::put_bytes(&mut out, &[b"\0\0", &self.policy[..]].concat());
+                    frame::put_bytes(&mut out, b"\0");
+                }
                 self.position.iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
             }
             frame::seal(&mut out, start);
@@ -211,16 +221,18 @@ impl Manifest {
             }
             manifest.ledger = frame::take_ledger(&mut body, version).ok_or(FrameError::Corrupt)?;
         }
-        let (mut libraries, mut position) = (Vec::new(), None);
+        let (mut libraries, mut position, mut policy) = (Vec::new(), None, Vec::new());
         while !body.is_empty() {
             let text: &[u8] = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             match text.strip_prefix(b"\0") {
+                Some([]) => {}
+                Some([0, state @ ..]) => policy = state.to_vec(),
                 Some(place) => position = Some(place.to_vec()),
                 None => libraries.push(text.into()),
             }
         }
         match root {
-            Some(Root::Whole(manifest)) => Ok(Found::Manifest(Manifest { libraries, position, ..manifest })),
+            Some(Root::Whole(manifest)) => Ok(Found::Manifest(Manifest { libraries, position, policy, ..manifest })),
             Some(Root::Elsewhere { snapshot, parts }) => Ok(Found::Parts(Self::part_names(snapshot, parts))),
             None => Err(FrameError::Corrupt),
         }
@@ -232,6 +244,7 @@ impl crate::memory::Relocate for Manifest {
         mover.vector(&mut self.chunks);
         mover.vector(&mut self.leaving);
         mover.vector(&mut self.libraries);
+        mover.vector(&mut self.policy);
         self.position.iter_mut().for_each(|position| mover.vector(position));
     }
 }

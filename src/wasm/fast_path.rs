@@ -142,8 +142,7 @@ impl Inner {
         self.reply.len() as i32
     }
 
-    /// The database of the value that `session` has just read, if JavaScript may cache it. The key must not expire
-    /// before the end of the current second.
+    /// The database of the value that `session` has just read, if JavaScript may cache it.
     fn source(&mut self, session: SessionId) -> Option<usize> {
         let epoch = *self.engine.sessions.epoch();
         if (self.fast_path.reader.0, self.fast_path.reader.1) != (session, epoch) {
@@ -151,9 +150,7 @@ impl Inner {
         }
         let db = self.fast_path.reader.2?;
         let key = Args::new(&self.request, &self.spans).at(1);
-        let keyspace = &mut self.engine.keyspace;
-        let end = (keyspace.now().div_euclid(1000) + 1) * 1000;
-        keyspace.keys(db).expiry(key)?.is_none_or(|at| at >= end).then_some(db)
+        self.engine.keyspace.allow_caching(db, key).then_some(db)
     }
 
     /// Adds the reads that JavaScript served from its cache to the statistics.

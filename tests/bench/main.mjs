@@ -22,6 +22,7 @@ const sections = {
   pauses: () => import("./pauses.mjs"),
   stores: () => import("./stores.mjs"),
   eviction: () => import("./eviction.mjs"),
+  policies: () => import("./policies.mjs"),
   traces: () => import("./sizes.mjs"),
   growth: () => import("./growth.mjs"),
   neighbours: () => import("./neighbours.mjs"),

@@ -253,7 +253,7 @@ test("large values do not lengthen the log", async () => {
   assert.ok(place.bytes < 12 * MB, `read ${place.bytes} bytes`);
 });
 
-for (const policy of ["allkeys-lru", "allkeys-lfu"]) {
+for (const policy of ["allkeys-lru", "allkeys-lfu", "allkeys-auto"]) {
   test(`${policy}: keys that were read before a restart survive eviction after it`, async () => {
     const place = await new Place({ config: { "maxmemory-policy": policy } }).fill(KEYS);
     const hot = Array.from({ length: 500 }, (_, index) => `key:${index * 7}`);

@@ -74,11 +74,11 @@ for (const [width, height, colorScheme] of [
       await inspect("eviction");
     });
 
-    await t.test("LRU and LFU are compared on request", async () => {
+    await t.test("policies are compared on request", async () => {
       assert.equal(await view.locator(".comparison table").count(), 0);
-      await view.getByText("Compare LRU and LFU").press("Enter");
+      await view.getByText("Compare policies").press("Enter");
       const crawl = await view.locator(".comparison tbody", { hasText: "crawler" }).innerText();
-      assert.match(crawl, /\b0 of 20 popular[^]*20 of 20 popular/);
+      assert.match(crawl, /\b0 of 20 popular[^]*20 of 20 popular[^]*20 of 20 popular/);
       await inspect("comparison");
     });
 

@@ -112,6 +112,7 @@ function settingsOf(seed, random, featured) {
       policy: random.pick(POLICIES.filter((name) => name.startsWith("allkeys"))),
     }),
   };
+  if (seed % 2 === 1) settings.policy = settings.policy.replace(/lr[um]|random/, "auto");
   return settings.replicaLimit === null || isShared ? settings : { ...settings, replicaHasStore: seed % 4 < 2 };
 }
 

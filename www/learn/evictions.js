@@ -4,9 +4,9 @@
 
 /** @import { Cachelet } from "cachelet" */
 /**
- * @typedef {"lru" | "lrm" | "lfu" | "ttl" | "random"} Order
+ * @typedef {"lru" | "lrm" | "lfu" | "ttl" | "random" | "auto"} Order
  * @typedef {[key: string, value: number]} Candidate The value is the LFU counter, the TTL in milliseconds, or else
- *   the idle time in seconds.
+ *   the idle time in seconds. Under `auto`, it is a score without a unit.
  * @typedef {object} Eviction
  * @property {number} number
  * @property {Order} order

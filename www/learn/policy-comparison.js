@@ -1,5 +1,5 @@
 // @ts-check
-// Runs one cache-aside workload on two engines that differ only in their eviction policy.
+// Runs one cache-aside workload on three engines that differ only in their eviction policy.
 
 /** @import { Cachelet } from "cachelet" */
 /**
@@ -72,11 +72,12 @@ function run(open, policy, phases) {
 /** @param {Open} open Opens a database synchronously. */
 export function comparePolicies(open) {
   const phases = workload();
-  const [lru, lfu] = ["allkeys-lru", "allkeys-lfu"].map((policy) => run(open, policy, phases));
+  const [lru, lfu, auto] = ["allkeys-lru", "allkeys-lfu", "allkeys-auto"].map((policy) => run(open, policy, phases));
   return phases.map(({ title, requests }, index) => ({
     title,
     requests: requests.length,
     lru: lru[index],
     lfu: lfu[index],
+    auto: auto[index],
   }));
 }

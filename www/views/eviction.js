@@ -10,11 +10,19 @@ import { duration, plural, truncate } from "./format.js";
 /** The number of keys shown at each end of the ranking. */
 const RANKING_END = 4;
 
-const MEASURES = { lru: "Idle time", lrm: "Unmodified for", random: "Idle time", lfu: "Frequency", ttl: "TTL" };
+const MEASURES = {
+  lru: "Idle time",
+  lrm: "Unmodified for",
+  random: "Idle time",
+  lfu: "Frequency",
+  ttl: "TTL",
+  auto: "Score",
+};
 const RANKINGS = {
   lru: "longest idle first",
   lrm: "longest unmodified first",
   random: "",
+  auto: "",
   lfu: "lowest frequency first",
   ttl: "shortest TTL first",
 };
@@ -24,7 +32,7 @@ const RANKINGS = {
  * @param {number} value
  */
 const formatValue = (order, value) =>
-  order === "lfu" ? String(value) : duration(order === "ttl" ? value : value * 1000);
+  order === "lfu" || order === "auto" ? String(value) : duration(order === "ttl" ? value : value * 1000);
 
 /**
  * @param {Candidate} candidate

@@ -1,5 +1,5 @@
 // @ts-check
-// LRU beside LFU. The two engines start only when the learner asks for the comparison.
+// LRU beside LFU and auto. The engines start only when the learner asks for the comparison.
 import { html, render } from "lit-html";
 import { CAPACITY, comparePolicies } from "../learn/policy-comparison.js";
 
@@ -18,13 +18,13 @@ const outcomeCell = ({ hits, evicted, cached }, requests) => html`<td>
 /** @param {Open} open */
 function results(open) {
   try {
-    return html`<p class="about">Two separate servers, each with room for about ${CAPACITY} pages, get the same requests. A miss stores the page. Your own keys are not affected.</p>
+    return html`<p class="about">Three separate servers, each with room for about ${CAPACITY} pages, get the same requests. A miss stores the page. Your own keys are not affected. <code>allkeys-auto</code> weighs both recency and frequency. It exists only in Cachelet, not in Redis.</p>
       <table>
-        <thead><tr><th scope="col">allkeys-lru</th><th scope="col">allkeys-lfu</th></tr></thead>
+        <thead><tr><th scope="col">allkeys-lru</th><th scope="col">allkeys-lfu</th><th scope="col">allkeys-auto</th></tr></thead>
         ${comparePolicies(open).map(
-          ({ title, requests, lru, lfu }, index) => html`<tbody>
-            <tr><th scope="rowgroup" colspan="2">${index + 1}. ${title} <small>${requests.toLocaleString("en")} requests</small></th></tr>
-            <tr>${outcomeCell(lru, requests)}${outcomeCell(lfu, requests)}</tr>
+          ({ title, requests, lru, lfu, auto }, index) => html`<tbody>
+            <tr><th scope="rowgroup" colspan="3">${index + 1}. ${title} <small>${requests.toLocaleString("en")} requests</small></th></tr>
+            <tr>${[lru, lfu, auto].map((outcome) => outcomeCell(outcome, requests))}</tr>
           </tbody>`,
         )}
       </table>`;
@@ -41,5 +41,5 @@ export function policyComparison(open) {
     render(results(open), /** @type {HTMLElement} */ (target.lastElementChild));
     target.scrollIntoView({ block: "nearest" });
   };
-  return html`<details class="comparison" @toggle=${onToggle}><summary>Compare LRU and LFU</summary><div></div></details>`;
+  return html`<details class="comparison" @toggle=${onToggle}><summary>Compare policies</summary><div></div></details>`;
 }

@@ -43,6 +43,10 @@ pub(super) fn object_refcount(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn object_idletime(ctx: &mut Context, args: Args) -> Handled {
     let idle = ctx.keys.used(args.at(2)).idle;
+    if ctx.keys.is_auto() {
+        const REFUSAL: &str = "ERR An auto maxmemory policy is selected, idle time not tracked. Use OBJECT FREQ";
+        return inspect(ctx, args, |_, _| Err(Fault::made(REFUSAL.to_string())));
+    }
     inspect_access(ctx, args, idle, "is selected, idle time")
 }
 

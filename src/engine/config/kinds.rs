@@ -139,7 +139,11 @@ impl Kind {
 /// The index of `text` in `names`, ignoring case.
 fn choose(names: &[&str], text: &[u8]) -> Result<usize, Cow<'static, str>> {
     let found = names.iter().position(|name| text.eq_ignore_ascii_case(name.as_bytes()));
-    found.ok_or_else(|| format!("argument(s) must be one of the following: {}", names.join(", ")).into())
+    found.ok_or_else(|| {
+        // The error is the same as in Redis, which lacks the `auto` eviction policies.
+        let listed: Vec<&str> = names.iter().copied().filter(|name| !name.ends_with("-auto")).collect();
+        format!("argument(s) must be one of the following: {}", listed.join(", ")).into()
+    })
 }
 
 fn words(text: &[u8]) -> Vec<&[u8]> {

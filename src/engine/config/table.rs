@@ -369,10 +369,12 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             "volatile-random",
             "volatile-ttl",
             "volatile-lrm",
+            "volatile-auto",
             "allkeys-lru",
             "allkeys-lfu",
             "allkeys-random",
             "allkeys-lrm",
+            "allkeys-auto",
             "noeviction",
         ]),
         "noeviction",
@@ -384,13 +386,15 @@ pub(super) static PARAMETERS: &[Parameter] = &[
                 Random,
                 Soonest,
                 LeastModified,
+                Auto,
                 LeastRecent,
                 LeastFrequent,
                 Random,
                 LeastModified,
+                Auto,
             ];
             let chosen = value.size();
-            engine.keyspace.set_policy(Policy { volatile_only: chosen < 5, order: orders.get(chosen).copied() });
+            engine.keyspace.set_policy(Policy { volatile_only: chosen < 6, order: orders.get(chosen).copied() });
         },
     ),
     parameter("maxmemory-samples", Kind::Int(1, 64), "5", |engine, value| {

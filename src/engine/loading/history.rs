@@ -1,4 +1,4 @@
-//! Logs which keys were read, so that LRU and LFU eviction work across restarts of a database that loads on demand.
+//! Logs which keys were read, so that eviction works across restarts of a database that loads on demand.
 //!
 //! Each read key becomes a [`Note`]: a log record that is bookkeeping rather than a command. To save writes, notes are
 //! added to the next write of the log, and are written on their own only after a delay. So are the notes that update
@@ -72,10 +72,14 @@ impl Loading {
                 persist.add_note(&Note::Used { key, access }, db, keyspace);
             }
         }
+        if let Some(changes) = keyspace.take_policy_changes() {
+            persist.add_note(&Note::Policy(&changes), 0, keyspace);
+        }
         persist.flush_notes(keyspace.now());
     }
 
-    /// Collects the keys that a command is about to read. Replaying a write restores its key's history by itself.
+    /// Collects the keys that a command is about to read. Replaying a write restores its key's history by itself,
+    /// except under `auto`, whose clock is not the time of the log.
     pub(in crate::engine) fn collect_reads(
         &mut self,
         keyspace: &mut Keyspace,
@@ -84,8 +88,13 @@ impl Loading {
         command: Command,
         args: Args,
     ) {
-        let has_history = matches!(keyspace.policy().order, Some(Order::LeastRecent | Order::LeastFrequent));
-        if !has_history || !command.spec.has(flags::READONLY) || !keyspace.touches || !persist.log.is_working() {
+        let is_read = command.spec.has(flags::READONLY);
+        let has_history = match keyspace.policy().order {
+            Some(Order::Auto) if !is_read => command.spec.has(flags::WRITE) && !keyspace.replays,
+            Some(Order::Auto | Order::LeastRecent | Order::LeastFrequent) => is_read && keyspace.touches,
+            _ => false,
+        };
+        if !has_history || !persist.log.is_working() {
             return;
         }
         if self.history.keys.as_ref().is_some_and(|keys| keys.len() >= MAX_KEYS) {
@@ -93,13 +102,16 @@ impl Loading {
         }
         let (history, space) = (&mut self.history, keyspace);
         if history.period == 0 {
-            history.period = (space.mean_idle() / IDLE_SHARE).max(1);
+            history.period = if space.is_auto() { 1 } else { (space.mean_idle() / IDLE_SHARE).max(1) };
         }
         let into_period = (space.now() / 1000) as u32 % history.period;
         command.spec.visit_keys(args, &mut |index, _| {
             let Some(key) = args.get(index).filter(|key| key.len() <= MAX_KEY_LENGTH) else { return };
-            let Some(entry) = space.find(db, key) else { return };
-            if space.used(entry).idle.is_none_or(|idle| idle > into_period) {
+            let is_news = space.find(db, key).map_or(!is_read, |entry| match space.is_auto() {
+                true => space.would_count_use(entry, is_read),
+                false => space.used(entry).idle.is_none_or(|idle| idle > into_period),
+            });
+            if is_news {
                 let keys = history.keys.get_or_insert_with(|| Dict::new(space.seed));
                 if keys.len() < 2 * MAX_KEYS && crate::memory::is_room_for(crate::memory::RESERVE / 2) {
                     keys.insert([&(db as u32).to_le_bytes(), key].concat().into());

@@ -120,7 +120,7 @@ impl Target for Engine {
         let indexing = self.persist.on_demand.as_ref().and_then(|state| state.indexing());
         if Note::is_note(args) {
             let note = Note::decode(args).ok_or_else(|| Failure::Corrupt("invalid log record".into()))?;
-            match self.persist.on_demand.as_mut().filter(|_| indexing.is_some()) {
+            match self.persist.on_demand.as_mut().filter(|_| indexing.is_some() && !matches!(note, Note::Policy(_))) {
                 Some(state) => state.apply_note(&note, time, db, &mut self.keyspace),
                 None => note.restore(db, &mut self.keyspace),
             }

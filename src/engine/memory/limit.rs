@@ -122,6 +122,8 @@ pub struct Memory {
     pub(in crate::engine) just_loaded: usize,
     /// When a search last found no cold value to move out.
     pub(super) search_failed_at: i64,
+    /// The lowest size of the data since then.
+    pub(super) bytes_at_search: usize,
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
@@ -185,6 +187,7 @@ impl Default for Memory {
             largest_value: None,
             just_loaded: 0,
             search_failed_at: i64::MIN,
+            bytes_at_search: 0,
             last_missed: 0,
             proven_piece: 0,
             receiving: (0, 0),

@@ -10,7 +10,7 @@ use crate::engine::effects::LOG;
 use crate::engine::{Config, EffectStream, Engine, Table};
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words};
 use crate::memory::{copy_sparing, largest_stored, lower_largest_stored, push_sparing, UNCHECKED};
-use crate::persist::Persistence;
+use crate::persist::{Note, Persistence};
 use crate::rdb::{reference_payload, store_value, StoredError};
 use crate::resp::Args;
 
@@ -34,6 +34,9 @@ const SHORT_SEARCH: usize = 512;
 
 /// Milliseconds without such a search, after one has failed. Otherwise every command would repeat it until a value is cold.
 const SEARCH_PAUSE_MS: i64 = 100;
+
+/// In a burst of writes, that pause ends once the data has grown by this much.
+const SEARCH_PAUSE_BYTES: usize = 16 << 10;
 
 /// A chunk whose keys take this many bytes on average probably has large resident values.
 const LARGE_MEAN: u64 = 512;
@@ -243,10 +246,14 @@ impl Offloader<'_> {
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
             let (failed_at, now) = (self.memory.search_failed_at, self.keyspace.now());
-            let is_paused = !is_burst && (failed_at..failed_at.saturating_add(SEARCH_PAUSE_MS)).contains(&now);
+            self.memory.bytes_at_search = self.memory.bytes_at_search.min(self.memory.data_bytes());
+            let has_grown = is_burst && self.memory.data_bytes() > self.memory.bytes_at_search + SEARCH_PAUSE_BYTES;
+            let is_paused = !has_grown && (failed_at..failed_at.saturating_add(SEARCH_PAUSE_MS)).contains(&now);
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
             if !self.shed_one(max_visits, &accepts) && (is_paused || !self.load_residents(LARGE_MEAN)) {
-                self.memory.search_failed_at = if is_paused { failed_at } else { now };
+                if !is_paused {
+                    (self.memory.search_failed_at, self.memory.bytes_at_search) = (now, self.memory.data_bytes());
+                }
                 self.memory.working_set.is_admitting |= incoming > 0;
                 return;
             }
@@ -337,7 +344,12 @@ impl Offloader<'_> {
         let number = used.idle.or(used.frequency).unwrap_or(0).to_string();
         let words = [b"RESTORE", key, expire_at.as_bytes(), &payload, b"REPLACE", b"ABSTTL", option, number.as_bytes()];
         if self.persist.on_demand.is_some() {
+            let access = entry.access();
             self.persist.file_changes(self.keyspace, self.table, db, Some(Words::Borrowed(&words)), false);
+            // FREQ restores only the level, so the key would count as used whenever its chunk is loaded.
+            if self.keyspace.is_auto() {
+                self.persist.add_note(&Note::Used { key, access }, db, self.keyspace);
+            }
         }
         self.effects.record_for_log(self.persist, self.keyspace.now(), db, Words::Borrowed(&words));
     }

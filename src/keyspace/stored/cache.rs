@@ -2,6 +2,7 @@
 //!
 //! Cached values wait in a queue. The oldest is dropped first, unless it has been used again, which sends it to the back
 //! once. A value that a bulk command such as DUMP has loaded is dropped at once, so that an export displaces no hot values.
+//! An `auto` policy also keeps the values that it ranks above one of the next few in the queue.
 
 use super::reference::{FRESH, REUSED};
 use super::{Reference, MIN_STORED};
@@ -13,6 +14,9 @@ use std::collections::VecDeque;
 
 /// The queue is first searched for outdated items at this length, and then whenever it has doubled.
 const MIN_COMPACTED: usize = 64;
+
+/// The number of cached values among which an `auto` policy chooses.
+const SAMPLES: usize = 16;
 
 /// Identifies a key without a copy of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +219,10 @@ impl Keyspace {
         entry.set_cached(Some(value));
         entry.update_reference(|one| one.set(FRESH, true));
         self.stats.storage_hits += 1;
+        if self.is_auto() && !is_bulk && !self.replays {
+            self.access.auto.note_replacement();
+            self.note_write(true);
+        }
         self.enqueue(key, reference, is_bulk);
     }
 
@@ -266,7 +274,8 @@ impl Keyspace {
 
     /// The same, but it skips each key that `is_kept`.
     pub fn drop_cached_except(&mut self, is_kept: &dyn Fn(Handle) -> bool) -> bool {
-        for _ in 0..2 * self.stored.cache.queue.len() {
+        let skipped = if self.is_auto() { self.coldest_cached() } else { 0 };
+        for turn in 0..2 * self.stored.cache.queue.len() {
             let Some(item) = self.stored.cache.queue.pop_front() else { break };
             let is_in_use = self.stored.cache.is_in_use(item.key);
             if self.stored.cache.is_opened(item) {
@@ -275,7 +284,11 @@ impl Keyspace {
             }
             let mut dropped = None;
             if let Some(entry) = self.entry_of_mut(item.key, &|entry| item.is_of(entry)) {
-                if is_in_use || is_kept(item.key) || entry.reference().is_some_and(|one| one.has(REUSED)) {
+                if turn < skipped
+                    || is_in_use
+                    || is_kept(item.key)
+                    || entry.reference().is_some_and(|one| one.has(REUSED))
+                {
                     entry.update_reference(|one| one.set(REUSED, false));
                     self.stored.cache.queue.push_back(item);
                     continue;
@@ -291,6 +304,17 @@ impl Keyspace {
             self.stored.cache.queue = VecDeque::new();
         }
         false
+    }
+
+    /// The position of the coldest among the first few values that have not been used again.
+    fn coldest_cached(&self) -> usize {
+        let score = |item: &Cached| match self.entry_of(item.key, |entry| item.is_of(entry)) {
+            Some(entry) if entry.reference().is_some_and(|one| one.has(REUSED)) => 0,
+            Some(entry) => self.access.auto.score(entry),
+            None => u32::MAX,
+        };
+        let sample = self.stored.cache.queue.iter().take(SAMPLES).enumerate();
+        sample.min_by_key(|(_, item)| u32::MAX - score(item)).map_or(0, |(position, _)| position)
     }
 
     /// Follows SWAPDB.

@@ -91,7 +91,8 @@ impl Keyspace {
                         is_blocked = true;
                     } else {
                         samples += 1;
-                        best = best.filter(|&(longest, _)| longest >= idle).or(Some((idle, key)));
+                        let score = if self.is_auto() { self.access.auto.score(entry) } else { idle };
+                        best = best.filter(|&(highest, _)| highest >= score).or(Some((score, key)));
                     }
                 })
             });

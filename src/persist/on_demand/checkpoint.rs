@@ -100,7 +100,7 @@ impl Progress {
                 self.running.iter_mut().for_each(|running| running.add(change));
             }
             // If the running snapshot's summary is outdated too, it gets a note of its own later.
-            Note::NextExpiry { .. } => {}
+            Note::NextExpiry { .. } | Note::Policy(_) => {}
             Note::Used { key, .. } => return self.log_cost += key.len() as u64 + 24,
         }
         self.log_cost += 16;

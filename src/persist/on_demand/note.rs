@@ -33,7 +33,12 @@ pub enum Note<'a> {
         /// Its LRU or LFU field.
         access: u32,
     },
+    /// The state of the eviction policy has changed. It is stored after [`NO_EFFECT`], where earlier releases ignore it.
+    #[serde(skip)]
+    Policy(&'a [u8]),
 }
+
+const NO_EFFECT: Note = Note::NextExpiry { from: 0, to: 0, at: None };
 
 impl<'a> Note<'a> {
     /// Whether an entry of the log is a note.
@@ -43,19 +48,25 @@ impl<'a> Note<'a> {
 
     /// Reads a note from an entry of the log.
     pub fn decode(args: Args<'a>) -> Option<Self> {
-        frame::take(&mut args.get(1)?)
+        let mut bytes = args.get(1)?;
+        frame::take(&mut bytes).map(|note| if note == NO_EFFECT { Note::Policy(bytes) } else { note })
     }
 
     pub(in crate::persist) fn encode(&self) -> Vec<u8> {
+        if let Note::Policy(state) = *self {
+            return [&NO_EFFECT.encode(), state].concat();
+        }
         let mut bytes = Vec::new();
         frame::put(&mut bytes, self);
         bytes
     }
 
-    /// Applies what the note says about a loaded key.
+    /// Applies what the note says about a loaded key or the eviction policy.
     pub fn restore(&self, db: usize, space: &mut Keyspace) {
-        if let Note::Used { key, access } = *self {
-            space.keys(db).restore_access(key, access);
+        match *self {
+            Note::Used { key, access } => space.keys(db).restore_access(key, access),
+            Note::Policy(state) => space.restore_policy(state),
+            Note::Changed(_) | Note::NextExpiry { .. } => {}
         }
     }
 
@@ -73,7 +84,7 @@ impl<'a> Note<'a> {
                 let inside = chunks.iter_mut().filter(|chunk| from <= chunk.from && chunk.to <= to);
                 inside.filter_map(|chunk| chunk.summary.as_mut()).for_each(|summary| summary.next_expiry = at);
             }
-            Note::Used { .. } => {}
+            Note::Used { .. } | Note::Policy(_) => {}
         }
     }
 }

@@ -479,6 +479,8 @@ impl Recovery {
         }
         take_ledger(manifest.ledger, MANIFEST, target)?;
         target.space().set_libraries(manifest.libraries.clone());
+        target.space().restart_policy(manifest.at);
+        target.space().restore_policy(&manifest.policy);
         (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
         (self.lacks_manifest, self.sequence) = (false, manifest.sequence);
         self.chunks =
@@ -495,7 +497,7 @@ impl Recovery {
         if manifest.log {
             self.find_logs(manifest.log_from);
         }
-        self.manifest = manifest;
+        self.manifest = Manifest { policy: Vec::new(), ..manifest };
         Ok(true)
     }
 

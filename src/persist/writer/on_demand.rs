@@ -13,7 +13,7 @@ impl Persistence {
     /// Adds a note to the end of the log's current or next unit.
     pub(crate) fn add_note(&mut self, note: &Note, db: usize, space: &mut Keyspace) {
         let (Some(state), Some(log)) = (self.on_demand.as_mut(), &mut self.log.buffer) else { return };
-        let is_optional = matches!(note, Note::Used { .. });
+        let is_optional = matches!(note, Note::Used { .. } | Note::Policy(_));
         if log.add_note(db, &note.encode(), is_optional) {
             state.apply_note(note, space.now(), db, space);
         }

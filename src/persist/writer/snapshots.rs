@@ -119,6 +119,7 @@ impl Persistence {
             memory: Some(self.memory_used().unwrap_or(0) as u64),
             libraries: space.libraries.clone(),
             position: self.position.take().filter(|_| !log),
+            policy: space.policy_state(),
             ledger: space.stored.ledger(),
             ..Manifest::default()
         };

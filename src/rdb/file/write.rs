@@ -91,7 +91,7 @@ impl KeyHeaders {
                 writer.byte(ops::IDLE);
                 writer.length(idle as u64);
             }
-            (Some(Order::LeastFrequent), _, Some(frequency)) => {
+            (Some(Order::LeastFrequent | Order::Auto), _, Some(frequency)) => {
                 writer.byte(ops::FREQUENCY);
                 writer.byte(frequency as u8);
             }
