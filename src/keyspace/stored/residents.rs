@@ -2,6 +2,7 @@
 //!
 //! They may be a few among millions of keys, so each segment has a flag that says whether it may contain one. A search
 //! continues through the flagged segments, takes a small sample, and clears the flag of a segment that has none.
+//! A few values that must stay are listed instead of flagged, or every command in a full database would scan their segments.
 
 use super::{Handle, Reference, IS_BUILT};
 use crate::keyspace::database::Place;
@@ -10,10 +11,14 @@ use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 /// The number of values among which the coldest is chosen.
 const SAMPLES: usize = 5;
 
+const MAX_LISTED: usize = 16;
+
 #[derive(Default)]
 pub(super) struct Search {
     /// One bit for each segment number, whatever its database.
     flags: [u64; SEGMENTS / 64],
+    /// Values that a search has rejected, and that therefore need no flag.
+    listed: [Option<Handle>; MAX_LISTED],
     /// The segment, database and scan cursor at which the search continues.
     at: (usize, usize, u64),
     /// The last search passed over a value only because a cut has yet to read it.
@@ -29,6 +34,16 @@ impl Search {
     fn has(&self, segment: usize) -> bool {
         self.flags[segment / 64] >> (segment % 64) & 1 != 0
     }
+
+    /// Lists a value. Returns false if the list is full.
+    fn list(&mut self, key: Handle) -> bool {
+        self.listed.contains(&Some(key))
+            || self.listed.iter_mut().find(|slot| slot.is_none()).map(|slot| *slot = Some(key)).is_some()
+    }
+}
+
+fn is_large_resident(entry: &Entry) -> bool {
+    entry.reference().is_none() && entry.is_storable()
 }
 
 impl Keyspace {
@@ -42,9 +57,11 @@ impl Keyspace {
 
     /// Looks at a key that a command has written.
     pub fn note_written(&mut self, db: usize, key: &[u8]) {
-        let Handle { place, .. } = self.handle(db, key);
-        let is_large = |entry: &Entry| entry.reference().is_none() && entry.is_storable();
-        if !self.stored.residents.has(place.segment) && self.databases[db].find(place, key).is_some_and(is_large) {
+        let handle @ Handle { place, .. } = self.handle(db, key);
+        let search = &self.stored.residents;
+        let is_unflagged =
+            !search.has(place.segment) && self.databases[db].find(place, key).is_some_and(is_large_resident);
+        if is_unflagged && !search.listed.contains(&Some(handle)) {
             self.note_resident(place);
         }
     }
@@ -62,6 +79,22 @@ impl Keyspace {
         accepts: &dyn Fn(Handle, &Entry, u32) -> bool,
     ) -> Option<Handle> {
         let (mut best, mut samples, mut is_blocked): (Option<(u32, Handle)>, _, _) = (None, 0, false);
+        // A reading or a cut would copy the value, so moving it out would free nothing.
+        let is_rejected = |key: Handle, entry: &Entry| {
+            self.stored.cache.is_in_use(key)
+                || self.tracker.readings.is_reading(key.db, entry.key(), self.now)
+                || !accepts(key, entry, self.access.idle_seconds(entry.access()))
+        };
+        for index in 0..MAX_LISTED {
+            let Some(key) = self.stored.residents.listed[index] else { continue };
+            if !self.databases[key.db]
+                .all_at(key.place)
+                .any(|entry| is_large_resident(entry) && is_rejected(key, entry))
+            {
+                self.stored.residents.listed[index] = None;
+                self.stored.residents.set(key.place.segment, true);
+            }
+        }
         // The search may begin in the middle of a segment, which it then visits twice.
         let mut segments_left = if self.stored.residents.flags == [0; SEGMENTS / 64] { 0 } else { SEGMENTS + 1 };
         while segments_left > 0 && samples < SAMPLES && max_visits > 0 {
@@ -75,23 +108,24 @@ impl Keyspace {
             cursor = table.map_or(0, |table| {
                 table.entries.scan(cursor, 64, &mut |entry| {
                     max_visits = max_visits.saturating_sub(1);
-                    if entry.reference().is_some() || !entry.is_storable() {
+                    if !is_large_resident(entry) {
+                        return;
+                    }
+                    let key = Handle { db, place: Place { segment, hash: table.entries.hash_of(entry.key()) } };
+                    if is_rejected(key, entry) {
+                        has_large |= !self.stored.residents.list(key);
                         return;
                     }
                     has_large = true;
-                    let key = Handle { db, place: Place { segment, hash: table.entries.hash_of(entry.key()) } };
-                    let idle = self.access.idle_seconds(entry.access());
-                    // A reading or a cut would copy the value, so moving it out would free nothing.
-                    let is_used =
-                        self.stored.cache.is_in_use(key) || self.tracker.readings.is_reading(db, entry.key(), self.now);
-                    if is_used || !accepts(key, entry, idle) {
-                        return;
-                    }
                     if self.tracker.would_copy(db, key.place) {
                         is_blocked = true;
                     } else {
                         samples += 1;
-                        let score = if self.is_auto() { self.access.auto.score(entry) } else { idle };
+                        let score = if self.access.is_auto {
+                            self.access.auto.score(entry)
+                        } else {
+                            self.access.idle_seconds(entry.access())
+                        };
                         best = best.filter(|&(highest, _)| highest >= score).or(Some((score, key)));
                     }
                 })
