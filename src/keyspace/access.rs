@@ -85,6 +85,14 @@ impl Access {
         }
     }
 
+    /// Tells an `auto` policy that a read has found no key.
+    #[inline(always)]
+    pub(super) fn note_miss(&mut self, db: usize, key: &[u8]) {
+        if self.is_auto {
+            self.auto.note_miss(db, key, false);
+        }
+    }
+
     /// Gives a new key the level that it had before its eviction, under `auto`.
     #[inline(never)]
     pub(super) fn admit(&mut self, db: usize, key: &[u8], entry: &mut Entry) {

@@ -160,6 +160,7 @@ impl Keys<'_> {
             }
             None => {
                 space.stats.misses += 1;
+                space.access.note_miss(self.db, key);
                 space.changes.notify(Class::KEY_MISS, "keymiss", key, self.db);
                 None
             }
@@ -209,6 +210,7 @@ impl Keys<'_> {
             Some(_) => space.stats.hits += 1,
             None => {
                 space.stats.misses += 1;
+                space.access.note_miss(self.db, key);
                 space.changes.notify(Class::KEY_MISS, "keymiss", key, self.db);
             }
         }

@@ -44,6 +44,18 @@ test("the request rate has no effect, although it changes which reads the read c
   assert.equal(new Set(ratios).size, 1, String(ratios));
 });
 
+test("the policy adapts to a feed whose misses are not written back", (t) => {
+  for (const distance of [() => HELD / 2, (index) => (index * 7919) % (0.6 * HELD)]) {
+    const db = cache(t);
+    const hits = range(10 * HELD).map((index) => {
+      db.set(`item:${index}`, text(0, 200));
+      return db.get(`item:${index - distance(index)}`) !== null;
+    });
+    const count = hits.slice(5 * HELD).filter(Boolean).length;
+    assert.ok(count > 0.97 * 5 * HELD, `${count} hits`);
+  }
+});
+
 const WRITERS = {
   SET: (db, key) => db.set(key, text(0, 200)),
   "SET and GET": (db, key) => [db.set(key, text(0, 200)), db.get(key)],

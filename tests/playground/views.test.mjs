@@ -78,7 +78,7 @@ for (const [width, height, colorScheme] of [
       assert.equal(await view.locator(".comparison table").count(), 0);
       await view.getByText("Compare policies").press("Enter");
       const crawl = await view.locator(".comparison tbody", { hasText: "crawler" }).innerText();
-      assert.match(crawl, /\b0 of 20 popular[^]*20 of 20 popular[^]*20 of 20 popular/);
+      assert.match(crawl, /\b0 of 20 popular[^]*20 of 20 popular[^]*(1[89]|20) of 20 popular/);
       await inspect("comparison");
     });
 

@@ -1,14 +1,17 @@
-//! Ghosts: fingerprints of recently evicted keys, each with the level that its key had.
+//! Ghosts: fingerprints of recently evicted keys, each with the number of protected levels that its key had.
 //!
 //! A key's hash selects a bucket, which is a queue of four ghosts in one `u64`, the newest in the low bits. Buckets are
 //! allocated a page at a time, with memory that evictions have freed. A lost or mistaken ghost only affects a key's rank.
 //!
 //! ```text
-//! ghost     | fingerprint, 12 bits, never 0 | level, 4 bits |
+//! ghost     | fingerprint, 12 bits, never 0 | requested, 1 bit | uses, 3 bits |
 //! encoded   | number of buckets | for each page: index, mask, the buckets in the mask |    all u64, little-endian
 //! ```
 
 use crate::memory::{room_for, Mover, Relocate};
+
+const MAX_USES: u32 = 7;
+const REQUESTED: u64 = 8;
 
 const PAGE_BUCKETS: usize = 64;
 const BUCKET_BYTES: usize = size_of::<u64>();
@@ -32,9 +35,9 @@ pub(super) struct Ghosts {
 }
 
 pub(super) struct Ghost {
-    pub level: u32,
-    /// It was in the newer half of its queue.
-    pub is_recent: bool,
+    pub uses: u32,
+    /// This is the first request for it, and it is still in the newer half of its queue.
+    pub is_early_return: bool,
 }
 
 fn fingerprint(hash: u64) -> u64 {
@@ -83,24 +86,25 @@ impl Ghosts {
     }
 
     /// Adds the ghost of a key whose eviction has `freed` so many bytes.
-    pub(super) fn add(&mut self, hash: u64, level: u32, freed: usize) {
+    pub(super) fn add(&mut self, hash: u64, uses: u32, freed: usize) {
         self.credit = self.credit.saturating_add(freed / 8).min(PAGE_BUCKETS * BUCKET_BYTES);
         let (page, at) = self.locate(hash);
         if let Some(buckets) = self.open(page) {
-            buckets[at] = buckets[at] << 16 | fingerprint(hash) << 4 | u64::from(level);
+            buckets[at] = buckets[at] << 16 | fingerprint(hash) << 4 | u64::from(uses.min(MAX_USES));
             self.note_change(page, at);
         }
     }
 
-    /// Removes the ghost of a key. Its place stays empty, so that a position in the queue still indicates an age.
-    pub(super) fn take(&mut self, hash: u64) -> Option<Ghost> {
+    /// Finds the ghost of a key, and removes it if the key `is_back`. Its place then stays empty, so that a position in
+    /// the queue still indicates an age.
+    pub(super) fn request(&mut self, hash: u64, is_back: bool) -> Option<Ghost> {
         let (page, at) = self.locate(hash);
         let bucket = self.pages.get_mut(page)?.get_mut(at)?;
         let position = (0..4).find(|position| *bucket >> (16 * position + 4) & 0xFFF == fingerprint(hash))?;
-        let level = (*bucket >> (16 * position)) as u32 & 0xF;
-        *bucket &= !(0xFFFF << (16 * position));
+        let (ghost, shift) = (*bucket >> (16 * position), 16 * position);
+        *bucket = if is_back { *bucket & !(0xFFFF << shift) } else { *bucket | REQUESTED << shift };
         self.note_change(page, at);
-        Some(Ghost { level, is_recent: position < 2 })
+        Some(Ghost { uses: ghost as u32 & MAX_USES, is_early_return: position < 2 && ghost & REQUESTED == 0 })
     }
 
     /// Appends the stored pages, or only their buckets that have changed since the last call with `only_changes`.

@@ -217,22 +217,27 @@ impl Auto {
         (base + (log_size(entry) - self.mean_log_size).min(max_effect).max(-max_effect)) as u32
     }
 
-    /// The level of a key that has just been created.
-    pub(super) fn admit(&mut self, db: usize, key: &[u8]) -> u32 {
+    /// Learns from a request for a missing key, and returns the level that its ghost has earned. Reads count too, because
+    /// not every application writes a key again after a miss.
+    #[inline(never)]
+    pub(super) fn note_miss(&mut self, db: usize, key: &[u8], is_created: bool) -> Option<u32> {
         if self.is_frozen || self.ghosts.bytes() == 0 {
-            return 0;
+            return None;
         }
-        let Some(ghost) = self.ghosts.take(ghost_hash(db, key)) else { return 0 };
+        let ghost = self.ghosts.request(ghost_hash(db, key), is_created)?;
         self.scan_length = self.scan_length.saturating_sub(SCAN_RATIO);
-        if ghost.is_recent {
-            let returned = &mut self.returned[usize::from(ghost.level >= PROTECTED)];
+        if ghost.is_early_return {
+            let returned = &mut self.returned[usize::from(ghost.uses > 0)];
             *returned = returned.saturating_add(ONE);
         }
+        self.is_unlogged = true;
+        Some(PROTECTED + ghost.uses)
+    }
+
+    /// The level of a key that has just been created.
+    pub(super) fn admit(&mut self, db: usize, key: &[u8]) -> u32 {
         // In a loop over too many keys, all of them return. Protecting them all would evict each before its next use.
-        match self.protected_share > ONE / 3 {
-            true => 0,
-            false => (ghost.level + 1).max(PROTECTED),
-        }
+        self.note_miss(db, key, true).filter(|_| self.protected_share <= ONE / 3).unwrap_or(0)
     }
 
     pub(super) fn note_eviction(&mut self, db: usize, entry: &Entry) {
@@ -243,7 +248,7 @@ impl Auto {
         self.mean_log_size += (size - self.mean_log_size) / if self.mean_log_size == 0 { 1 } else { 64 };
         self.scan_length = self.scan_length.saturating_add(1).min(self.step.saturating_mul(TURNOVER / 2));
         self.note_replacement();
-        self.ghosts.add(ghost_hash(db, entry.key()), level, entry.block_bytes());
+        self.ghosts.add(ghost_hash(db, entry.key()), (level + 1).saturating_sub(PROTECTED), entry.block_bytes());
     }
 
     /// Counts a key that is evicted, or a stored value that takes the place of another in memory.
