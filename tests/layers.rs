@@ -61,7 +61,12 @@ fn only_the_wasm_module_depends_on_the_target() {
         let mut files = Vec::new();
         sources(&Path::new("src").join(layer), &mut files);
         for (name, text) in files {
-            assert!(!text.contains("target_arch"), "{name}: native tests must cover the code that runs in wasm");
+            // Each SIMD instruction in vector.rs has a portable equivalent beside it.
+            let uses_simd = text.contains("target_feature") && !name.ends_with("vector.rs");
+            assert!(
+                !text.contains("target_arch") && !uses_simd,
+                "{name}: native tests must cover the code that runs in wasm"
+            );
         }
     }
 }

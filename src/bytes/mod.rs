@@ -16,6 +16,7 @@ pub mod sha1;
 pub mod sha256;
 pub mod short;
 mod slots;
+pub mod vector;
 pub mod xxh3;
 
 pub use c_text::c_text;

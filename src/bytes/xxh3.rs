@@ -3,6 +3,7 @@
 
 mod wide;
 
+use super::vector::{unrolled, Vector};
 pub use wide::xxh3_128;
 
 const PRIME32_1: u64 = 0x9E37_79B1;
@@ -119,13 +120,30 @@ pub fn xxh3(bytes: &[u8]) -> u64 {
     }
 }
 
-fn accumulate(lanes: &mut [u64; 8], stripe: &[u8], secret: usize) {
-    for lane in 0..8 {
-        let data = read8(stripe, 8 * lane);
-        let key = data ^ read8(&SECRET, secret + 8 * lane);
-        lanes[lane ^ 1] = lanes[lane ^ 1].wrapping_add(data);
-        lanes[lane] = lanes[lane].wrapping_add((key as u32 as u64).wrapping_mul(key >> 32));
+/// Adds the complete stripes of `bytes` to the lanes.
+fn accumulate(lanes: &mut [u64; 8], mut bytes: &[u8], mut secret: usize) {
+    let (mut products, mut sums) = ([Vector::repeat(0); 4], [Vector::repeat(0); 4]);
+    while let Some((stripe, rest)) = bytes.split_first_chunk::<STRIPE>() {
+        let keys = SECRET[secret..].first_chunk::<STRIPE>().expect("at most one block");
+        unrolled(
+            #[inline(always)]
+            |at| {
+                let data = Vector::load(stripe, at);
+                products[at / 16] = products[at / 16].add_u64(data.xor(Vector::load(keys, at)).multiply_halves());
+                sums[at / 16] = sums[at / 16].add_u64(data);
+            },
+        );
+        (bytes, secret) = (rest, secret + SECRET_STEP);
     }
+    unrolled(
+        #[inline(always)]
+        |at| {
+            // Each lane gets its own products, and its neighbour's data.
+            let (product, sum) = (products[at / 16].to_u64s(), sums[at / 16].to_u64s());
+            lanes[at / 8] = lanes[at / 8].wrapping_add(product[0]).wrapping_add(sum[1]);
+            lanes[at / 8 + 1] = lanes[at / 8 + 1].wrapping_add(product[1]).wrapping_add(sum[0]);
+        },
+    );
 }
 
 fn lanes(bytes: &[u8]) -> [u64; 8] {
@@ -133,9 +151,7 @@ fn lanes(bytes: &[u8]) -> [u64; 8] {
     // The last byte always belongs to the last stripe, which may overlap the one before.
     let last = bytes.len() - 1;
     for block in bytes[..last].chunks(BLOCK) {
-        for (number, stripe) in block.chunks_exact(STRIPE).enumerate() {
-            accumulate(&mut lanes, stripe, SECRET_STEP * number);
-        }
+        accumulate(&mut lanes, block, 0);
         if block.len() == BLOCK {
             for (lane, state) in lanes.iter_mut().enumerate() {
                 *state ^= *state >> 47 ^ read8(&SECRET, SECRET.len() - STRIPE + 8 * lane);

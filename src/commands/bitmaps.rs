@@ -13,6 +13,7 @@ mod tests;
 use super::strings::grow;
 use super::{Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::{parse_i64, I64_TEXT};
+use crate::bytes::vector::pad_with_zeros;
 use crate::commands::Room;
 use crate::keyspace::{Class, Keys, Str, Value};
 use crate::resp::{Args, Fault};
@@ -104,13 +105,13 @@ fn with_padded_string<T>(
         let short = bytes.len() < length;
         if short {
             grow(bytes, length, room, is_logged)?;
-            bytes.resize(length, 0);
+            pad_with_zeros(bytes, length);
         }
         return Ok(work(bytes, short));
     }
     let mut bytes = Vec::new();
     grow(&mut bytes, length, room, is_logged)?;
-    bytes.resize(length, 0);
+    pad_with_zeros(&mut bytes, length);
     let done = work(&mut bytes, true);
     keys.put(key, Value::Str(Str::Growing(bytes)));
     Ok(done)

@@ -24,6 +24,7 @@ pub mod sparse;
 #[cfg(test)]
 mod tests;
 
+use crate::bytes::vector::{run_length, Vector};
 use crate::bytes::Rng;
 use estimate::Histogram;
 use hash::murmur64a;
@@ -146,11 +147,36 @@ fn four(bytes: &[u8]) -> [u8; 4] {
     [0, 6, 12, 18].map(|shift| (all >> shift) as u8 & 63)
 }
 
+/// The number of groups of 16 registers. A group takes 12 bytes in a dense value.
+const GROUPS: usize = REGISTERS / 16;
+
+/// Unpacks a group of a dense value into one register per byte.
+#[inline(always)]
+fn unpack(bytes: &[u8], group: usize) -> Vector {
+    // The load starts four bytes early, so that the last one stays within the value.
+    let packed = Vector::load(bytes, HEADER - 4 + 12 * group);
+    let fours = packed.pick(&[4, 5, 6, 6, 7, 8, 9, 9, 10, 11, 12, 12, 13, 14, 15, 15]);
+    let twos = fours.and(Vector::repeat(0xFFF)).or(fours.shl_u32(4).and(Vector::repeat(0x0FFF_0000)));
+    twos.and(Vector::repeat(0x003F_003F)).or(twos.shl_u32(2).and(Vector::repeat(0x3F00_3F00)))
+}
+
+/// The inverse of [`unpack`].
+#[inline(always)]
+fn pack(bytes: &mut [u8], group: usize, ones: Vector) {
+    let twos = ones.and(Vector::repeat(0x003F_003F)).or(ones.and(Vector::repeat(0x3F00_3F00)).shr_u32(2));
+    let fours = twos.and(Vector::repeat(0xFFF)).or(twos.and(Vector::repeat(0x0FFF_0000)).shr_u32(4));
+    let mut packed = [0; 16];
+    fours.pick(&[0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, 0, 0, 0, 0]).write(&mut packed);
+    *bytes[HEADER + 12 * group..].first_chunk_mut::<12>().expect("a group") = *packed.first_chunk().expect("a group");
+}
+
 /// The estimated cardinality of a valid value. O(registers).
 pub fn count(bytes: &[u8]) -> Result<u64, Corrupted> {
     let mut histogram = Histogram::default();
     if is_dense(bytes) {
-        bytes[HEADER..].chunks_exact(3).flat_map(four).for_each(|value| histogram.add(value, 1));
+        for group in 0..GROUPS {
+            histogram.add_group(unpack(bytes, group));
+        }
     } else {
         sparse::walk(bytes, |_, run, value| histogram.add(value, run as u32))?;
     }
@@ -160,20 +186,33 @@ pub fn count(bytes: &[u8]) -> Result<u64, Corrupted> {
 /// The estimated cardinality of unpacked registers. O(registers).
 pub fn count_registers(registers: &Registers) -> u64 {
     let mut histogram = Histogram::default();
-    registers.iter().for_each(|&value| histogram.add(value, 1));
+    let mut at = 0;
+    while at < REGISTERS {
+        let group = Vector::load(registers, at);
+        if group.is_zero() {
+            let zeros = run_length(&registers[at..], 0) / 16 * 16;
+            histogram.add(0, zeros as u32);
+            at += zeros;
+        } else {
+            histogram.add_group(group);
+            at += 16;
+        }
+    }
     histogram.estimate()
 }
 
 /// Merges a valid value into `registers`, which then represent the union. O(registers).
 pub fn merge(bytes: &[u8], registers: &mut Registers) -> Result<(), Corrupted> {
     if is_dense(bytes) {
-        for (target, source) in registers.chunks_exact_mut(4).zip(bytes[HEADER..].chunks_exact(3)) {
-            target.iter_mut().zip(four(source)).for_each(|(target, value)| *target = value.max(*target));
+        for group in 0..GROUPS {
+            unpack(bytes, group).max_u8(Vector::load(registers, 16 * group)).store(registers, 16 * group);
         }
         return Ok(());
     }
     sparse::walk(bytes, |first, run, value| {
-        registers[first..first + run].iter_mut().for_each(|target| *target = value.max(*target));
+        if value > 0 {
+            registers[first..first + run].iter_mut().for_each(|target| *target = value.max(*target));
+        }
     })
 }
 
@@ -181,12 +220,16 @@ pub fn merge(bytes: &[u8], registers: &mut Registers) -> Result<(), Corrupted> {
 /// runs are split. O(registers + length).
 pub fn absorb(bytes: &mut Vec<u8>, registers: &Registers, max_sparse_bytes: usize) -> Result<(), Corrupted> {
     let mut cursor = sparse::Cursor::default();
-    for (index, &value) in registers.iter().enumerate().filter(|(_, &value)| value > 0) {
-        if is_dense(bytes) {
-            raise(&mut bytes[HEADER..], index, value);
-        } else {
-            sparse::raise(bytes, index, value, max_sparse_bytes, &mut cursor)?;
-        }
+    let mut index = 0;
+    while !is_dense(bytes) {
+        index += run_length(&registers[index..], 0);
+        let Some(&value) = registers.get(index) else { return Ok(()) };
+        sparse::raise(bytes, index, value, max_sparse_bytes, &mut cursor)?;
+        index += 1;
+    }
+    for group in index / 16..GROUPS {
+        let merged = unpack(bytes, group).max_u8(Vector::load(registers, 16 * group));
+        pack(bytes, group, merged);
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
+use crate::bytes::vector::{combine, pad_with_zeros, Vector};
 use crate::commands::Size;
 use crate::keyspace::{Class, Str, StrRef, Value, ValueRef};
 use crate::memory::{room_for, Need};
@@ -41,17 +42,18 @@ impl Operator {
         matches!(self, Operator::Diff | Operator::Diff1 | Operator::AndOr)
     }
 
-    /// Combines `other` into `bytes`, which must be at least as long. The compiler vectorizes these loops.
+    /// Combines `other` into `bytes`, which must be at least as long.
+    #[inline(never)]
     fn combine(self, bytes: &mut [u8], other: &[u8]) {
         let (shared, rest) = bytes.split_at_mut(other.len());
-        let pairs = shared.iter_mut().zip(other);
         match self {
-            Operator::And | Operator::AndOr => pairs.for_each(|(byte, other)| *byte &= other),
-            Operator::Or => pairs.for_each(|(byte, other)| *byte |= other),
-            Operator::Xor | Operator::One => pairs.for_each(|(byte, other)| *byte ^= other),
-            Operator::Not => pairs.for_each(|(byte, other)| *byte = !other),
-            Operator::Diff => pairs.for_each(|(byte, other)| *byte = other & !*byte),
-            Operator::Diff1 => pairs.for_each(|(byte, other)| *byte &= !other),
+            Operator::And | Operator::AndOr => combine(shared, other, Vector::and),
+            Operator::Or => combine(shared, other, Vector::or),
+            Operator::Xor | Operator::One => combine(shared, other, Vector::xor),
+            // NOT has one source, which `bytes` is a copy of.
+            Operator::Not => combine(shared, other, |own, _| own.xor(Vector::repeat(!0))),
+            Operator::Diff => combine(shared, other, |own, other| other.and_not(own)),
+            Operator::Diff1 => combine(shared, other, Vector::and_not),
         }
         if matches!(self, Operator::And | Operator::AndOr | Operator::Diff) {
             rest.fill(0);
@@ -61,7 +63,7 @@ impl Operator {
 
 fn zeros(length: usize) -> Result<Vec<u8>, Fault> {
     let mut bytes = room_for(length).ok_or(Fault::NO_MEMORY)?;
-    bytes.resize(length, 0);
+    pad_with_zeros(&mut bytes, length);
     Ok(bytes)
 }
 
@@ -96,7 +98,7 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
         ctx.room.add_effects(&mut need, Size { count: 3, bytes: longest + destination.len(), longest });
     }
     ctx.room.reserve(&need)?;
-    let mut result = zeros(longest)?;
+    let mut result = room_for(longest).ok_or(Fault::NO_MEMORY)?;
     // For ONE: the bits that are set in any source so far.
     let mut seen = if operator == Operator::One { zeros(longest)? } else { Vec::new() };
     // The first source comes last, when the others have been combined.
@@ -107,14 +109,20 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
             _ => &[],
         };
         let is_first = index + 4 == args.len();
+        if index == 0 {
+            result.extend_from_slice(bytes);
+            pad_with_zeros(&mut result, longest);
+        }
         match operator {
             Operator::One => {
-                for ((once, seen), byte) in result.iter_mut().zip(&mut seen).zip(bytes) {
-                    *once = (*once & !byte) | (byte & !*seen);
-                    *seen |= byte;
-                }
+                // Clear the source's bits, then set those that it adds to `seen`.
+                let seen = &mut seen[..bytes.len()];
+                Operator::Diff1.combine(&mut result, bytes);
+                Operator::Xor.combine(&mut result, seen);
+                Operator::Or.combine(seen, bytes);
+                Operator::Xor.combine(&mut result, seen);
             }
-            Operator::And if index == 0 => result[..bytes.len()].copy_from_slice(bytes),
+            _ if index == 0 && operator != Operator::Not => {}
             _ if operator.singles_out_first() && !is_first => Operator::Or.combine(&mut result, bytes),
             _ => operator.combine(&mut result, bytes),
         }

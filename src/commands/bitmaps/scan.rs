@@ -1,4 +1,6 @@
-//! Counts and finds bits, 64 at a time.
+//! Counts and finds bits, many at a time.
+
+use crate::bytes::vector::run_length;
 
 /// Counts the set bits. O(n).
 pub(super) fn count(bytes: &[u8]) -> u64 {
@@ -28,19 +30,8 @@ pub(super) fn find(bytes: &[u8], first: u64, last: u64, bit: bool) -> Option<u64
     if head != 0 {
         return at(start, head);
     }
-    let tail = at(end, (bytes[end] ^ flip) & upto(last));
-    let inside = &bytes[start + 1..end];
-    let none = if bit { 0 } else { !0u64 };
-    let mut words = inside.chunks_exact(8);
-    let skipped = words.position(|word| u64::from_ne_bytes(eight(word)) != none).unwrap_or(inside.len() / 8) * 8;
-    let rest = inside[skipped..].iter().position(|byte| byte ^ flip != 0);
-    match rest {
-        Some(further) => {
-            let index = start + 1 + skipped + further;
-            at(index, bytes[index] ^ flip)
-        }
-        None => tail,
-    }
+    let index = start + 1 + run_length(&bytes[start + 1..end], flip);
+    at(index, (bytes[index] ^ flip) & if index == end { upto(last) } else { 0xff })
 }
 
 /// A mask for the bit at `position` and all later bits of its byte.

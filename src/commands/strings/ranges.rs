@@ -2,6 +2,7 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
+use crate::bytes::vector::pad_with_zeros;
 use crate::commands::{int, Room};
 use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
 use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, RESERVE};
@@ -130,7 +131,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
         }
     };
     if bytes.len() < end {
-        bytes.resize(end, 0);
+        pad_with_zeros(bytes, end);
     }
     bytes[end - part.len()..end].copy_from_slice(part);
     let length = bytes.len();

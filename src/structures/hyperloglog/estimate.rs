@@ -3,6 +3,7 @@
 //! and multiplications are in Redis' order, so that the same registers give the same number.
 
 use super::{REGISTERS, ZERO_BITS};
+use crate::bytes::vector::{unrolled, Vector};
 
 /// 1 / (2 ln 2).
 const ALPHA: f64 = 0.721_347_520_444_481_7;
@@ -18,9 +19,24 @@ impl Default for Histogram {
 
 impl Histogram {
     /// Adds `registers` to the count for `value`, which must be below 64.
-    #[inline]
+    #[inline(always)]
     pub(super) fn add(&mut self, value: u8, registers: u32) {
         self.0[value as usize & 63] += registers;
+    }
+
+    /// Counts 16 registers, one in each byte.
+    #[inline(always)]
+    pub(super) fn add_group(&mut self, group: Vector) {
+        let [low, high] = group.to_u64s();
+        unrolled(
+            #[inline(always)]
+            |shift| {
+                self.add((low >> shift) as u8, 1);
+                self.add((low >> (shift + 8)) as u8, 1);
+                self.add((high >> shift) as u8, 1);
+                self.add((high >> (shift + 8)) as u8, 1);
+            },
+        );
     }
 
     /// The estimated cardinality. Ignores register values higher than any hash can produce, which only crafted input
