@@ -12,7 +12,8 @@ use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::ordered::{OrderedMap, OrderedSet};
+use crate::structures::ordered::OrderedSet;
+use crate::structures::paged_map::{PagedMap, PagedSet};
 use std::collections::VecDeque;
 
 /// A session that is blocked in WAIT or WAITAOF.
@@ -37,8 +38,8 @@ pub(super) struct StoreWait {
 /// The blocked sessions, indexed by the event that unblocks them.
 #[derive(Default)]
 pub struct Waits {
-    queues: OrderedMap<(usize, Box<[u8]>), VecDeque<SessionId>>,
-    deadlines: OrderedSet<(i64, SessionId)>,
+    queues: PagedMap<(usize, Box<[u8]>), VecDeque<SessionId>>,
+    deadlines: PagedSet<(i64, SessionId)>,
     /// Written keys that have blocked clients, in the order of their writes.
     ready: VecDeque<(usize, Box<[u8]>)>,
     /// Written keys whose blocked clients could not be served because of a pause, or of `has_yielded`.
@@ -133,7 +134,8 @@ impl Waits {
         };
         for key in &wait.keys {
             let queue = self.queues.or_default((session.db, key.clone()));
-            if !queue.contains(&id) {
+            // A command may name a key twice.
+            if queue.back() != Some(&id) {
                 queue.push_back(id);
             }
         }
@@ -182,7 +184,12 @@ impl Waits {
         for key in &blocked.wait.keys {
             let name = (blocked.db, key.clone());
             if let Some(queue) = self.queues.get_mut(&name) {
-                queue.retain(|&waiting| waiting != id);
+                // Clients are usually served, and time out, from the front.
+                if queue.front() == Some(&id) {
+                    queue.pop_front();
+                } else {
+                    queue.retain(|&waiting| waiting != id);
+                }
                 if queue.is_empty() {
                     self.queues.remove(&name);
                 }

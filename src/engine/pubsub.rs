@@ -15,7 +15,7 @@ use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Event};
 use crate::memory::{Need, Usage};
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::ordered::{OrderedMap, OrderedSet};
+use crate::structures::paged_map::{PagedMap, PagedSet};
 
 crate::commands! {
     /// The publish and subscribe commands.
@@ -142,7 +142,7 @@ crate::commands! {
     }
 }
 
-type Subscribers = OrderedMap<Box<[u8]>, OrderedSet<SessionId>>;
+type Subscribers = PagedMap<Box<[u8]>, PagedSet<SessionId>>;
 
 /// The subscribers of each channel, pattern and shard channel.
 #[derive(Default)]
@@ -208,7 +208,7 @@ impl Subscriptions {
     fn receivers(&self, kind: Kind, channel: &[u8]) -> usize {
         let patterns = self.patterns.iter().filter(|_| kind == Kind::Channel);
         let matching = patterns.filter(|(pattern, _)| glob::matches(pattern, channel, false));
-        self.of(kind).get(channel).map_or(0, OrderedSet::len) + matching.map(|(_, ids)| ids.len()).sum::<usize>()
+        self.of(kind).get(channel).map_or(0, PagedSet::len) + matching.map(|(_, ids)| ids.len()).sum::<usize>()
     }
 
     /// Removes a subscriber, and the channel or pattern too if that was its last one.
@@ -255,8 +255,8 @@ impl Subscriptions {
     pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
         session.subscribed_bytes = 0;
         for kind in Kind::ALL {
-            for name in std::mem::take(kind.of(session)) {
-                self.remove(kind, &name, id);
+            for name in std::mem::take(kind.of(session)).iter() {
+                self.remove(kind, name, id);
             }
         }
     }
@@ -281,7 +281,7 @@ impl Kind {
         }
     }
 
-    fn of(self, session: &mut Session) -> &mut OrderedSet<Box<[u8]>> {
+    fn of(self, session: &mut Session) -> &mut PagedSet<Box<[u8]>> {
         match self {
             Kind::Channel => &mut session.channels,
             Kind::Pattern => &mut session.patterns,
@@ -449,7 +449,7 @@ fn count(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     reply.array(names.len() * 2);
     for name in names {
         reply.bulk(name);
-        reply.count(engine.subscriptions.of(kind).get(name).map_or(0, OrderedSet::len));
+        reply.count(engine.subscriptions.of(kind).get(name).map_or(0, PagedSet::len));
     }
     Ok(Outcome::Done)
 }

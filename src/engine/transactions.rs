@@ -12,7 +12,7 @@ use crate::keyspace::Keyspace;
 use crate::memory::{is_room_for, Mover, Relocate};
 use crate::resp::Fault;
 use crate::structures::dict::{Dict, Keyed};
-use crate::structures::ordered::OrderedMap;
+use crate::structures::paged_map::PagedMap;
 
 crate::commands! {
     /// The transaction commands.
@@ -158,7 +158,7 @@ struct WatchedKey {
     name: Box<[u8]>,
     /// For each database and session, whether the key had expired at WATCH but could not be deleted, during a pause or
     /// on a replica.
-    watchers: Vec<(usize, OrderedMap<SessionId, bool>)>,
+    watchers: Vec<(usize, PagedMap<SessionId, bool>)>,
 }
 
 impl Keyed for WatchedKey {
@@ -208,7 +208,7 @@ impl Watches {
         self.len == 0
     }
 
-    fn watchers(&self, db: usize, key: &[u8]) -> Option<&OrderedMap<SessionId, bool>> {
+    fn watchers(&self, db: usize, key: &[u8]) -> Option<&PagedMap<SessionId, bool>> {
         let keys = self.keys.as_ref().filter(|keys| !keys.is_empty())?;
         Some(&keys.get(key)?.watchers.iter().find(|each| each.0 == db)?.1)
     }
@@ -232,7 +232,7 @@ impl Watches {
         let (entry, _) =
             keys.get_or_insert_with(&key, || WatchedKey { name: key.clone(), watchers: Vec::with_capacity(1) });
         let at = entry.watchers.iter().position(|each| each.0 == db).unwrap_or_else(|| {
-            entry.watchers.push((db, OrderedMap::new()));
+            entry.watchers.push((db, PagedMap::default()));
             self.len += 1;
             entry.watchers.len() - 1
         });

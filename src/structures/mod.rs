@@ -15,6 +15,13 @@ pub mod list;
 pub mod listpack;
 pub mod order;
 pub mod ordered;
+#[cfg(feature = "fast-paths")]
+pub mod paged_map;
+/// Without the `fast-paths` feature, every map has a single page.
+#[cfg(not(feature = "fast-paths"))]
+pub mod paged_map {
+    pub use super::ordered::{OrderedMap as PagedMap, OrderedSet as PagedSet};
+}
 pub mod pair;
 pub mod partial_sort;
 pub mod sample;

@@ -5,7 +5,7 @@
 //! the wasm. These add a few hundred bytes each.
 //!
 //! Lookups are O(log n). Insertions and removals are O(n), but only copy memory: a few microseconds at ten thousand
-//! entries. For user data, or anything that may reach millions of entries, use [`super::dict`].
+//! entries. For larger registries use [`super::paged_map`], and for user data [`super::dict`].
 
 use crate::memory::{allocated, list_growth, Mover};
 use std::borrow::Borrow;
@@ -64,7 +64,8 @@ impl<K: Ord, V> OrderedMap<K, V> {
         list_growth(&self.entries, more)
     }
 
-    fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
+    /// The position of `key` in the order, or else the position at which it would be inserted.
+    pub fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
     {
@@ -143,6 +144,11 @@ impl<K: Ord, V> OrderedMap<K, V> {
     /// Removes and returns the first entry.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         (!self.entries.is_empty()).then(|| self.entries.remove(0))
+    }
+
+    /// Removes and returns the entries from a position on.
+    pub fn split_off(&mut self, at: usize) -> Self {
+        OrderedMap { entries: self.entries.split_off(at) }
     }
 
     /// The first entry.

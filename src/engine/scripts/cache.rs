@@ -7,7 +7,7 @@ use super::recent::RecentBodies;
 use crate::bytes::sha1_hex;
 use crate::lua::{Machine, Pin, Value};
 use crate::resp::Fault;
-use crate::structures::ordered::OrderedMap;
+use crate::structures::paged_map::PagedMap;
 use std::rc::Rc;
 
 /// The maximum number of cached scripts from EVAL.
@@ -75,7 +75,7 @@ impl Key {
 /// The cached scripts of one Lua machine.
 #[derive(Default)]
 pub(super) struct Cache {
-    scripts: OrderedMap<Key, CachedScript>,
+    scripts: PagedMap<Key, CachedScript>,
     recent: RecentBodies,
     uses: u64,
     evals: usize,
@@ -143,7 +143,7 @@ impl Cache {
 
     /// The number of scripts, and the total bytes of their sources.
     pub fn size(&self) -> (usize, usize) {
-        (self.scripts.len(), self.scripts.values().map(|cached| cached.size).sum())
+        (self.scripts.len(), self.scripts.iter().map(|(_, cached)| cached.size).sum())
     }
 
     /// Returns the script with this source, and compiles it unless it is cached. For `is_request`, see [`shebang`].
@@ -172,10 +172,7 @@ impl Cache {
         let (function, compiled) = loop {
             let before = machine.used();
             let loaded = machine.load(&source[start..], b"@user_script");
-            // The index doubles when it is full.
-            let count = self.scripts.len();
-            let index_size = if count.is_power_of_two() { 2 * count * size_of::<(Key, CachedScript)>() } else { 0 };
-            let has_slot = machine.reserve_pin() && crate::memory::is_room_for(2 * index_size);
+            let has_slot = machine.reserve_pin() && crate::memory::is_room_for(2 * self.scripts.growth(1));
             match if has_slot { loaded } else { Err(Value::NIL) } {
                 Ok(function) => break (function, machine.used().saturating_sub(before).max(source.len())),
                 Err(Value::NIL) if self.evals > 0 => {
@@ -200,7 +197,7 @@ impl Cache {
 
     /// Removes all scripts and frees their memory.
     pub fn clear(&mut self, machine: &mut Machine) {
-        self.scripts.values().for_each(|cached| machine.release(cached.script.function));
+        self.scripts.iter().for_each(|(_, cached)| machine.release(cached.script.function));
         *self = Cache::default();
         machine.collect_garbage();
     }
@@ -219,9 +216,8 @@ impl Cache {
 
 impl crate::memory::Relocate for Cache {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        self.scripts.relocate_entries(mover);
         let mut names = crate::memory::Forwarding::default();
-        self.scripts.iter_mut().for_each(|(_, cached)| names.bytes(&mut cached.script.name, mover));
+        self.scripts.relocate_with(mover, |_, cached, mover| names.bytes(&mut cached.script.name, mover));
         self.recent.relocate(mover);
     }
 }

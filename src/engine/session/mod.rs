@@ -23,7 +23,7 @@ pub(super) use state::{Blocked, ClientRef, ClusterFlags, OwnedArgs, Tracks, Tran
 use super::table::Command;
 use crate::commands::spec::flags::LOADING;
 use crate::resp::Parser;
-use crate::structures::ordered::OrderedSet;
+use crate::structures::paged_map::PagedSet;
 use memory::HostBuffer;
 
 /// Identifies a session within one engine. It is reused after the session is closed.
@@ -114,9 +114,9 @@ pub struct Session {
     /// Its share of [`Sessions::buffer_bytes`].
     noted_buffer_bytes: usize,
     /// Subscribed channels, patterns, shard channels.
-    pub(crate) channels: OrderedSet<Box<[u8]>>,
-    pub(crate) patterns: OrderedSet<Box<[u8]>>,
-    pub(crate) shard_channels: OrderedSet<Box<[u8]>>,
+    pub(crate) channels: PagedSet<Box<[u8]>>,
+    pub(crate) patterns: PagedSet<Box<[u8]>>,
+    pub(crate) shard_channels: PagedSet<Box<[u8]>>,
     /// The blocking command that is waiting, if any.
     pub(crate) blocked: Option<Blocked>,
     /// Set if the session is a link to another server.
@@ -204,9 +204,9 @@ impl Session {
             subscribed_bytes: 0,
             counted_bytes: 0,
             noted_buffer_bytes: 0,
-            channels: OrderedSet::new(),
-            patterns: OrderedSet::new(),
-            shard_channels: OrderedSet::new(),
+            channels: PagedSet::default(),
+            patterns: PagedSet::default(),
+            shard_channels: PagedSet::default(),
             blocked: None,
             link: None,
             follower: None,
