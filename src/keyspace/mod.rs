@@ -179,6 +179,9 @@ pub struct Keyspace {
     prefetched: prefetch::Prefetched,
     /// The source code of the function libraries, which belong to no database.
     pub libraries: Vec<Rc<[u8]>>,
+    /// Whether `libraries` is known to be sorted by name. Those from a file or a master may be in any order.
+    pub has_sorted_libraries: bool,
+    library_bytes: usize,
     /// Nothing expires. Set while a log or a master's stream is applied, which has an explicit deletion for each
     /// expiration.
     pub suspends_expiry: bool,
@@ -249,6 +252,8 @@ impl Keyspace {
             tracker: Tracker::default(),
             stored: StoredValues::default(),
             libraries: Vec::new(),
+            has_sorted_libraries: false,
+            library_bytes: 0,
             suspends_expiry: false,
             replays: false,
             hides_expired: false,
@@ -630,13 +635,26 @@ impl Keyspace {
     /// The length of all function libraries. They are saved and loaded in one piece, so for memory they count as one
     /// long key name.
     pub fn library_bytes(&self) -> usize {
-        self.libraries.iter().map(|code| code.len()).sum()
+        self.library_bytes
     }
 
     /// Replaces the function libraries.
     pub fn set_libraries(&mut self, libraries: Vec<Rc<[u8]>>) {
-        self.libraries = libraries;
-        crate::memory::note_name(self.library_bytes());
+        self.library_bytes = libraries.iter().map(|code| code.len()).sum();
+        (self.libraries, self.has_sorted_libraries) = (libraries, false);
+        crate::memory::note_name(self.library_bytes);
+    }
+
+    /// Inserts a function library at a position.
+    pub fn insert_library(&mut self, at: usize, code: Rc<[u8]>) {
+        self.library_bytes += code.len();
+        self.libraries.insert(at, code);
+        crate::memory::note_name(self.library_bytes);
+    }
+
+    /// Removes the function library at a position.
+    pub fn remove_library(&mut self, at: usize) {
+        self.library_bytes -= self.libraries.remove(at).len();
     }
 }
 

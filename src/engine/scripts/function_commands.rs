@@ -11,6 +11,7 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler};
 use crate::rdb::{dump_libraries, open, read_libraries};
 use crate::resp::{Fault, Reply};
+use std::rc::Rc;
 
 crate::commands! {
     /// The commands of functions that the server keeps.
@@ -116,26 +117,25 @@ crate::commands! {
 
 impl Engine {
     /// Runs `act` with the interpreter. If it `changes` the libraries and succeeds, copies their code to the keyspace.
-    fn with_functions<T>(
+    /// `act` returns the name of a library if it has changed only that one.
+    fn with_functions(
         &mut self,
         changes: bool,
-        act: impl FnOnce(&mut Engine, &mut Interpreter) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
+        act: impl FnOnce(&mut Engine, &mut Interpreter) -> Result<Option<Rc<[u8]>>, Fault>,
+    ) -> Result<Option<Rc<[u8]>>, Fault> {
         let mut scripts = self.scripts.take(&mut self.keyspace, &self.memory);
         let done = act(self, &mut scripts);
         for (level, text) in std::mem::take(&mut scripts.functions.lines) {
             self.config.log(level, &text);
         }
-        if changes && done.is_ok() {
-            let libraries = scripts.functions.libraries.iter();
-            self.keyspace.set_libraries(libraries.map(|(_, library)| library.code.clone()).collect());
+        if let (true, Ok(name)) = (changes, &done) {
+            scripts.functions.copy_to(&mut self.keyspace, name.as_deref());
             // With a shared log, savepoints and snapshots copy only keys, and cannot restore the earlier libraries.
             // Counting this like the replacement of a whole database invalidates them.
             self.keyspace.tracker.database_replacements =
                 self.keyspace.tracker.database_replacements.wrapping_add(self.shared.is_enabled() as u32);
             self.keyspace.changes.dirty += 1;
-            scripts.machine.collect_garbage();
-            scripts.functions.baseline = scripts.machine.used();
+            scripts.functions.clean_up(&mut scripts.machine);
         }
         self.scripts.put(scripts);
         done
@@ -143,7 +143,7 @@ impl Engine {
 
     /// Loads a library from an imported file.
     pub(in crate::engine) fn load_library(&mut self, code: &[u8], replaces: bool) -> Result<(), Fault> {
-        self.with_functions(true, |_, scripts| scripts.load_function(code, replaces).map(drop))?;
+        self.with_functions(true, |_, scripts| scripts.load_function(code, replaces).map(Some))?;
         self.keyspace.changes.effect(0, &[b"FUNCTION", b"LOAD", b"REPLACE", code]);
         Ok(())
     }
@@ -156,16 +156,16 @@ fn load(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let code = call.args.at(last);
     let name = engine.with_functions(true, |engine, scripts| {
-        engine.compiling(scripts, code.len(), |scripts| scripts.load_function(code, last > 2))
+        engine.compiling(scripts, code.len(), |scripts| scripts.load_function(code, last > 2)).map(Some)
     })?;
-    call.reply().bulk(&name);
+    call.reply().bulk(name.as_deref().unwrap_or_default());
     Ok(Outcome::Done)
 }
 
 fn delete(engine: &mut Engine, mut call: Call) -> Handled {
     engine.with_functions(true, |_, scripts| {
         match scripts.functions.remove(&mut scripts.machine, call.args.at(2)) {
-            true => Ok(()),
+            true => Ok(Some(call.args.at(2).into())),
             false => Err(Fault::Text("ERR Library not found")),
         }
     })?;
@@ -183,7 +183,7 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
     }
     engine.with_functions(true, |_, scripts| {
         scripts.functions.clear(&mut scripts.machine);
-        Ok(())
+        Ok(None)
     })?;
     call.reply().ok();
     Ok(Outcome::Done)
@@ -225,7 +225,7 @@ fn restore(engine: &mut Engine, mut call: Call) -> Handled {
         if policy == b"flush" {
             scripts.functions.clear(&mut scripts.machine);
         }
-        scripts.functions.join(&mut scripts.machine, restored, policy == b"replace")
+        scripts.functions.join(&mut scripts.machine, restored, policy == b"replace").map(|()| None)
     })?;
     call.reply().ok();
     Ok(Outcome::Done)
@@ -263,7 +263,7 @@ fn list(engine: &mut Engine, mut call: Call) -> Handled {
                 reply.bulk(&library.code);
             }
         }
-        Ok(())
+        Ok(None)
     })?;
     Ok(Outcome::Done)
 }

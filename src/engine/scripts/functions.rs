@@ -1,13 +1,12 @@
 //! Function libraries: runs the code given to FUNCTION LOAD, and holds the functions that it registers. The source code
 //! is data, and is stored in [`Keyspace::libraries`].
-//!
-//! [`Keyspace::libraries`]: crate::keyspace::Keyspace::libraries
 
 use super::cache::{compile_error, FLAGS};
 use super::convert::error;
 use super::library::{argument_size, log_line, register_constants, set_api, Line, FUNCTIONS, LOG_LEVELS, NO_MEMORY};
 use super::outcome::failure_text;
 use super::{Script, COMMAND};
+use crate::keyspace::Keyspace;
 use crate::lua::{Machine, Outcome, Pin, Value};
 use crate::memory::{Forwarding, Mover, Relocate};
 use crate::resp::{split_inline, Fault};
@@ -19,6 +18,11 @@ const STEPS: u64 = 10_000_000;
 
 /// Growth of the Lua heap since the last library was loaded beyond which a function is assumed to have filled it.
 const LARGE_STATE: usize = 256 << 10;
+
+/// A garbage collection visits every library, so changes share one until they amount to this fraction of the libraries.
+const COLLECTION_SHARE: usize = 8;
+
+const MAX_COPIED_NAME: usize = 256;
 
 const BAD_NAME: &str =
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
@@ -45,7 +49,9 @@ pub(super) struct Functions {
     /// The messages that libraries passed to `redis.log` while they were loading.
     pub lines: Vec<Line>,
     /// The size of the Lua heap after the last library was loaded.
-    pub baseline: usize,
+    baseline: usize,
+    /// The number of changes to libraries since one of them collected garbage.
+    uncollected: usize,
 }
 
 /// The globals of functions. While a library loads, it sees a restricted set with little more than
@@ -326,6 +332,8 @@ impl Functions {
         }
         // Copy the code first, because running it may use up the memory.
         let mut need = crate::memory::Need::default();
+        // The keyspace's list of libraries may double too.
+        need.piece(2 * self.libraries.len() * size_of::<Rc<[u8]>>());
         if !need.blocks(code.len(), code.len()).piece(self.names.growth(1)).piece(self.libraries.growth(1)).fits() {
             return Err(Fault::NO_MEMORY);
         }
@@ -405,8 +413,47 @@ impl Functions {
     pub fn remove(&mut self, machine: &mut Machine, name: &[u8]) -> bool {
         let Some(library) = self.libraries.remove(name) else { return false };
         release(machine, &library.functions);
-        self.names.retain(|_, (_, library)| **library != *name);
+        for function in &library.functions {
+            // Removal must work when there is no memory for the copy of a long name.
+            if function.script.name.len() > MAX_COPIED_NAME {
+                self.names.retain(|_, (_, owner)| **owner != *name);
+                break;
+            }
+            let lower = function.script.name.to_ascii_lowercase();
+            if self.names.get(&lower).is_some_and(|(_, owner)| **owner == *name) {
+                self.names.remove(&lower);
+            }
+        }
         true
+    }
+
+    /// Copies the code to the keyspace after a change to the library `name`, or to any number of libraries.
+    pub fn copy_to(&self, keyspace: &mut Keyspace, name: Option<&[u8]>) {
+        let Some(name) = name.filter(|_| keyspace.has_sorted_libraries) else {
+            keyspace.set_libraries(self.libraries.values().map(|library| library.code.clone()).collect());
+            keyspace.has_sorted_libraries = true;
+            return;
+        };
+        let (Ok(at) | Err(at)) = self.libraries.position(name);
+        let is_new = self.libraries.len() > keyspace.libraries.len();
+        if !is_new {
+            keyspace.remove_library(at);
+        }
+        if let Some(library) = self.libraries.get(name) {
+            keyspace.insert_library(at, library.code.clone());
+        }
+    }
+
+    /// Frees the garbage of a change to the libraries, now or with a later change.
+    pub fn clean_up(&mut self, machine: &mut Machine) {
+        self.uncollected += 1;
+        if self.uncollected >= self.libraries.len() / COLLECTION_SHARE {
+            self.uncollected = 0;
+            machine.collect_garbage();
+        } else {
+            machine.clean_up();
+        }
+        self.baseline = machine.used();
     }
 
     /// Removes all libraries.

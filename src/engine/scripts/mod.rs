@@ -209,7 +209,7 @@ impl Scripts {
     pub(super) fn function_figures(&self, keyspace: &Keyspace) -> (usize, usize, usize) {
         let libraries = &keyspace.libraries;
         let functions = self.interpreter.as_ref().map_or(0, |scripts| scripts.functions.count());
-        (libraries.len(), functions, libraries.iter().map(|code| code.len()).sum())
+        (libraries.len(), functions, keyspace.library_bytes())
     }
 
     /// Takes the interpreter out, so that a script can run commands on the engine. Creates it on first use.
