@@ -194,6 +194,14 @@ impl fmt::Display for Fixed {
         if value.is_infinite() {
             return formatter.write_str("inf");
         }
+        if cfg!(feature = "fast-paths") && places == 2 {
+            // The product's error is far below 0.01, so it can only affect the rounding near a tie.
+            let scaled = value.abs() * 100.0;
+            let rounded = scaled.round_ties_even();
+            if scaled < 1e9 && (scaled - rounded).abs() < 0.49 {
+                return write!(formatter, "{}.{:02}", rounded as u32 / 100, rounded as u32 % 100);
+            }
+        }
         let (mut decimal, mut text) = (Decimal::new(value), Vec::new());
         decimal.round(decimal.point + places);
         decimal.push_fixed(&mut text, places);

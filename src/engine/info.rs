@@ -6,11 +6,11 @@
 use super::metrics::{CommandStats, Section};
 use super::{Acl, Call, Engine, Host, Metrics, Replication, Session, REDIS_VERSION};
 use crate::bytes::decimal::Fixed;
-use crate::bytes::{hash_bytes, Rng};
+use crate::bytes::vector::length_before;
+use crate::bytes::{hash_bytes, same, Rng};
 use crate::commands::{Handled, Outcome};
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::Keyspace;
 use crate::persist::Reason;
-use std::fmt::Write;
 
 /// The maximum number of expiring keys in the sample of one database, and of keys that are visited to find them.
 const SAMPLE: usize = 500;
@@ -81,12 +81,12 @@ impl Engine {
         for (name, title, _, write) in SECTIONS {
             if chosen(name) {
                 if !text.0.is_empty() {
-                    text.0.push_str("\r\n");
+                    text.push("\r\n");
                 }
-                let _ = write!(text.0, "# {title}\r\n");
+                ["# ", title, "\r\n"].into_iter().for_each(|part| text.push(part));
                 let start = text.0.len();
                 write(self, &mut text);
-                add_missing_fields(self.config.host(), name, start, &mut text.0);
+                add_missing_fields(self.config.host(), name, start, &mut text);
             }
         }
         text.0
@@ -245,7 +245,9 @@ fn stats(engine: &Engine, text: &mut Section) {
     }
     text.line("expired_subkeys", space.expired_fields);
     text.line("expired_keys", space.expired);
-    let samples = (0..engine.keyspace.databases()).map(|db| sample_expiries(&engine.keyspace, db));
+    let databases = 0..engine.keyspace.databases();
+    let may_be_stale = databases.clone().any(|db| engine.keyspace.database(db).soonest() <= engine.keyspace.now());
+    let samples = databases.filter(|_| may_be_stale).map(|db| sample_expiries(&engine.keyspace, db));
     let (stale, all) = samples.fold((0, 0), |(stale, all), one| (stale + one.stale, all + one.stale + one.alive));
     text.line("expired_stale_perc", percent(stale, all));
     text.line("expired_time_cap_reached_count", stats.capped_expiries);
@@ -271,8 +273,9 @@ fn stats(engine: &Engine, text: &mut Section) {
     text.line("unexpected_error_replies", stats.unexpected_errors);
     // Every RESTORE payload is validated.
     let restored = engine.table.commands().iter().zip(engine.metrics.commands());
-    let restored =
-        restored.filter(|(command, _)| command.spec.name.starts_with("restore")).map(|(_, stats)| stats.calls);
+    let restored = restored
+        .filter(|(command, stats)| stats.calls > 0 && command.spec.name.starts_with("restore"))
+        .map(|(_, stats)| stats.calls);
     text.line("dump_payload_sanitizations", restored.sum::<u64>());
     text.line("evicted_scripts", stats.evicted_scripts);
     text.line(
@@ -306,7 +309,12 @@ fn commandstats(engine: &Engine, text: &mut Section) {
 fn errorstats(engine: &Engine, text: &mut Section) {
     for (kind, count) in engine.metrics.errors().iter() {
         // A script chooses the code, and clients split each line at its first colon.
-        let kind: String = kind.chars().map(|letter| if matches!(letter, '#' | ':') { '_' } else { letter }).collect();
+        let escape = |letter| match letter {
+            '#' | ':' => '_',
+            '\r' | '\n' => ' ',
+            _ => letter,
+        };
+        let kind: String = kind.chars().map(escape).collect();
         text.line(&format!("errorstat_{kind}"), format!("count={count}"));
     }
 }
@@ -336,14 +344,21 @@ fn sample_expiries(keyspace: &Keyspace, db: usize) -> ExpirySample {
         return sample;
     }
     // Skipping segments without expiring keys finds those keys even if they are rare.
-    let segments = (0..SEGMENTS).filter(|&segment| database.segment_due(segment, i64::MAX - 1));
-    let entries = segments.flat_map(|segment| database.segment(segment)).take(MAX_VISITS);
-    for expire_at in entries.filter_map(|entry| entry.expire_at()).take(SAMPLE) {
-        if expire_at <= now {
-            sample.stale += 1;
-        } else {
-            sample.alive += 1;
-            sample.ttl_sum += (expire_at - now) as u128;
+    let mut visits = 0;
+    for table in database.expiring_tables() {
+        for entry in table.iter() {
+            match entry.expire_at() {
+                Some(at) if at <= now => sample.stale += 1,
+                Some(at) => {
+                    sample.alive += 1;
+                    sample.ttl_sum += (at - now) as u128;
+                }
+                None => {}
+            }
+            visits += 1;
+            if visits == MAX_VISITS || sample.stale + sample.alive == SAMPLE {
+                return sample;
+            }
         }
     }
     sample
@@ -365,18 +380,33 @@ fn keyspace(engine: &Engine, text: &mut Section) {
 
 /// Appends the host's fields and then the placeholders to the section that begins at `start`, skipping fields that it
 /// already has.
-fn add_missing_fields(host: &dyn Host, section: &str, start: usize, text: &mut String) {
+fn add_missing_fields(host: &dyn Host, section: &str, start: usize, text: &mut Section) {
     let Some((_, fields)) = PLACEHOLDERS.iter().find(|(name, _)| *name == section) else { return };
     let from_host = host.info(section);
-    // Many clients send INFO when they connect, so each line is parsed only once.
-    let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
-    let mut known: Vec<String> = text[start..].lines().map(name).collect();
-    for line in from_host.iter().map(String::as_str).chain(fields.split(' ')) {
-        let name = name(line);
-        if !known.contains(&name) {
-            let _ = write!(text, "{line}\r\n");
-            known.push(name);
+    // The offset and length of each name in the section.
+    let mut names = Vec::with_capacity(80);
+    let mut at = start;
+    while let Some(rest @ [_, ..]) = text.0.as_bytes().get(at..) {
+        names.push((at, length_before(rest, b':')));
+        at += length_before(rest, b'\n') + 1;
+    }
+    let mut add = |line: &str| {
+        let name = &line.as_bytes()[..length_before(line.as_bytes(), b':')];
+        for &(at, length) in &names {
+            if length == name.len() && same(&text.0.as_bytes()[at..at + length], name) {
+                return;
+            }
         }
+        names.push((text.0.len(), name.len()));
+        text.push(line);
+        text.push("\r\n");
+    };
+    from_host.iter().for_each(|line| add(line));
+    let mut rest = *fields;
+    while !rest.is_empty() {
+        let (line, others) = rest.split_at(length_before(rest.as_bytes(), b' '));
+        add(line);
+        rest = others.trim_ascii_start();
     }
 }
 

@@ -152,9 +152,14 @@ impl Database {
         segments.flat_map(|segment| segment.entries.iter())
     }
 
+    /// The tables of the segments in which something may expire.
+    pub fn expiring_tables(&self) -> impl Iterator<Item = &Dict<Entry>> {
+        self.segments.iter().filter(|segment| segment.soonest != NEVER).map(|segment| &segment.entries)
+    }
+
     /// All entries, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.segments.iter().flat_map(|segment| segment.entries.iter())
+        self.segments.iter().filter(|segment| !segment.entries.is_empty()).flat_map(|segment| segment.entries.iter())
     }
 
     #[inline(always)]
@@ -368,7 +373,7 @@ impl Database {
         &self,
         cursor: u64,
         count: usize,
-        is_unloaded: &dyn Fn(usize) -> bool,
+        is_unloaded: &impl Fn(usize) -> bool,
         visit: &mut dyn FnMut(&Entry),
     ) -> u64 {
         self.scan_segments(Dict::scan_tagged, cursor, count, is_unloaded, visit)
@@ -394,7 +399,7 @@ impl Database {
         scan: ScanTable<'a>,
         cursor: u64,
         count: usize,
-        is_unloaded: &dyn Fn(usize) -> bool,
+        is_unloaded: &impl Fn(usize) -> bool,
         visit: &mut dyn FnMut(&Entry),
     ) -> u64 {
         let (mut segment, mut inside) = (cursor >> CURSOR_BITS, cursor & ((1 << CURSOR_BITS) - 1));

@@ -68,10 +68,11 @@ export function serverFiles(host: HostContext): (what: string, text: Uint8Array)
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(decoder.decode(text)) * 1000 || 0);
       return new Uint8Array();
     }
-    if (what === "info")
-      return encode(
-        [...processInfo(decoder.decode(text), host), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
-      );
+    if (what === "info") {
+      const section = decoder.decode(text);
+      const lines = section === "stats" ? turns() : processInfo(section, host);
+      return lines.length > 0 ? Buffer.from(lines.join("\n")) : undefined;
+    }
     if (what === "tls") return reconfigureTls(host.tls, decoder.decode(text).split("\0"));
     if (what === "role") return void host.onRole(decoder.decode(text) as Role);
     if (what === "store claim") return host.claimStore() ?? new Uint8Array();
@@ -118,9 +119,13 @@ function processInfo(section: string, { config, supervisor, settings }: HostCont
     ];
   if (section !== "cpu") return [];
   const { system, user } = process.cpuUsage();
-  return Object.entries({ sys: system, user }).flatMap(([name, micros]) =>
-    ["", "_main_thread"].map((part) => `used_cpu_${name}${part}:${(micros / 1e6).toFixed(6)}`),
-  );
+  const [sys, own] = [(system / 1e6).toFixed(6), (user / 1e6).toFixed(6)];
+  return [
+    `used_cpu_sys:${sys}`,
+    `used_cpu_sys_main_thread:${sys}`,
+    `used_cpu_user:${own}`,
+    `used_cpu_user_main_thread:${own}`,
+  ];
 }
 
 /** The `listenerN` lines of INFO. As in Redis, N identifies the kind of listener. */

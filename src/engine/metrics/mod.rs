@@ -6,12 +6,13 @@ pub(super) mod slowlog;
 pub use slowlog::Stopwatch;
 
 use super::table::Command;
+use crate::bytes::append;
 use crate::bytes::decimal::Fixed;
 use crate::structures::ordered::OrderedMap;
 use latency::Latency;
 use slowlog::Slowlog;
 use std::cell::Cell;
-use std::fmt::Display;
+use std::fmt::{Display, Write};
 
 /// The maximum number of distinct error codes to count. Clients can invent codes, for example with DEBUG ERROR.
 const MAX_ERROR_KINDS: usize = 128;
@@ -180,6 +181,7 @@ impl Metrics {
 pub(super) struct Section(pub String);
 
 impl Section {
+    /// Appends a field. Its name must not contain a line break.
     pub(super) fn line(&mut self, name: &str, value: impl Display) {
         self.write_line(name, &value);
     }
@@ -187,10 +189,32 @@ impl Section {
     /// Not generic, so that the formatting is compiled once.
     #[inline(never)]
     fn write_line(&mut self, name: &str, value: &dyn Display) {
-        // Some values come from clients or from other servers, and must not start a line of their own.
-        let line = format!("{name}:{value}");
-        self.0.extend(line.chars().map(|letter| if matches!(letter, '\r' | '\n') { ' ' } else { letter }));
-        self.0.push_str("\r\n");
+        self.push(name);
+        self.push(":");
+        let _ = std::fmt::write(self, format_args!("{value}"));
+        self.push("\r\n");
+    }
+
+    /// Appends text as it is. For short text, this is several times faster than `push_str`.
+    #[inline(never)]
+    pub(super) fn push(&mut self, text: &str) {
+        // SAFETY: appending UTF-8 to UTF-8 leaves it valid.
+        append(unsafe { self.0.as_mut_vec() }, text.as_bytes());
+    }
+}
+
+/// Replaces line breaks with spaces. Some values come from clients or other servers, and must not start a line.
+impl Write for Section {
+    fn write_str(&mut self, text: &str) -> std::fmt::Result {
+        let start = self.0.len();
+        self.push(text);
+        // SAFETY: only ASCII is replaced, and with ASCII.
+        for byte in unsafe { &mut self.0.as_bytes_mut()[start..] } {
+            if *byte <= b'\r' && matches!(byte, b'\r' | b'\n') {
+                *byte = b' ';
+            }
+        }
+        Ok(())
     }
 }
 
