@@ -78,32 +78,22 @@ pub struct Edges {
 
 /// Spreads 32 bits over the even bits.
 fn spread(number: u32) -> u64 {
-    let mut bits = number as u64;
-    for (shift, mask) in [
-        (16, 0x0000_ffff_0000_ffff),
-        (8, 0x00ff_00ff_00ff_00ff),
-        (4, 0x0f0f_0f0f_0f0f_0f0f),
-        (2, 0x3333_3333_3333_3333),
-        (1, 0x5555_5555_5555_5555),
-    ] {
-        bits = (bits | bits << shift) & mask;
-    }
-    bits
+    let step = |bits: u64, shift: u32, mask: u64| (bits | bits << shift) & mask;
+    let bits = step(number.into(), 16, 0x0000_ffff_0000_ffff);
+    let bits = step(bits, 8, 0x00ff_00ff_00ff_00ff);
+    let bits = step(bits, 4, 0x0f0f_0f0f_0f0f_0f0f);
+    let bits = step(bits, 2, 0x3333_3333_3333_3333);
+    step(bits, 1, 0x5555_5555_5555_5555)
 }
 
 /// Gathers the even bits.
 fn gather(bits: u64) -> u32 {
-    let mut bits = bits & 0x5555_5555_5555_5555;
-    for (shift, mask) in [
-        (1, 0x3333_3333_3333_3333),
-        (2, 0x0f0f_0f0f_0f0f_0f0f),
-        (4, 0x00ff_00ff_00ff_00ff),
-        (8, 0x0000_ffff_0000_ffff),
-        (16, 0x0000_0000_ffff_ffff),
-    ] {
-        bits = (bits | bits >> shift) & mask;
-    }
-    bits as u32
+    let step = |bits: u64, shift: u32, mask: u64| (bits | bits >> shift) & mask;
+    let bits = step(bits & 0x5555_5555_5555_5555, 1, 0x3333_3333_3333_3333);
+    let bits = step(bits, 2, 0x0f0f_0f0f_0f0f_0f0f);
+    let bits = step(bits, 4, 0x00ff_00ff_00ff_00ff);
+    let bits = step(bits, 8, 0x0000_ffff_0000_ffff);
+    step(bits, 16, 0x0000_0000_ffff_ffff) as u32
 }
 
 impl Cell {
@@ -202,6 +192,18 @@ pub fn text(point: Point) -> [u8; 11] {
 /// The distance between two latitudes along a meridian, in meters.
 pub(crate) fn latitude_distance(a: f64, b: f64) -> f64 {
     EARTH_RADIUS * (b * DEGREE - a * DEGREE).abs()
+}
+
+/// A cheap lower bound for [`distance`], which rules out most candidates of a search. It is 0 for distant points.
+fn min_distance(a: Point, b: Point) -> f64 {
+    let (from, to) = (a.latitude * DEGREE, b.latitude * DEGREE);
+    let (north, east) = (to - from, b.longitude * DEGREE - a.longitude * DEGREE);
+    if north.abs() > 0.1 || east.abs() > 0.1 {
+        return 0.0;
+    }
+    // This series is below the cosine. The sine of half of either difference is at least 0.999 times that half.
+    let min_cos = |square: f64| 1.0 - square * (0.5 - square * (1.0 / 24.0 - square * (1.0 / 720.0)));
+    0.999 * EARTH_RADIUS * (north * north + min_cos(from * from) * min_cos(to * to) * east * east).sqrt()
 }
 
 /// The great-circle distance between two points in meters, by the haversine formula.

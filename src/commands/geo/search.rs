@@ -337,6 +337,9 @@ fn score_as_integer(score: f64) -> i64 {
     }
 }
 
+/// Up to this many matches are sorted before they are stored, because appending to a listpack needs no search.
+const MAX_PRESORTED: usize = 128;
+
 fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let limits = ctx.keys.space().limits.sorted_set;
     let source = if form.storing == Storing::Always { 2 } else { 1 };
@@ -349,7 +352,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         Some(key) => need_to_store(&*ctx.room, key, size, Some(SCORE_TEXT)),
         None => reply_need(size, extra),
     };
-    let (found, unit) = match (set, &search.polygon, search.center.zip(search.shape)) {
+    let (mut found, unit) = match (set, &search.polygon, search.center.zip(search.shape)) {
         (Some(set), Some(polygon), _) => {
             let cells: Vec<Cell> = polygon.cells().collect();
             (search.find_matches(set, &cells, &|point| polygon.distance_inside(point), &need)?, 1.0)
@@ -368,6 +371,9 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let size: Size = found.iter().map(|found| found.member.len()).collect();
     let need = need(size);
     ctx.room.reserve(&need)?;
+    if found.len() <= MAX_PRESORTED && !search.store_distance {
+        sort_by(&mut found, |a, b| a.score.total_cmp(&b.score));
+    }
     let mut stored = SortedSet::sized(size.count, size.longest, &limits);
     for Match { member, score, distance } in &found {
         let score = if search.store_distance { distance / unit } else { *score };

@@ -1,7 +1,7 @@
 //! Searches by radius or box: chooses up to nine cells that cover the area, and tests whether a candidate point from
 //! those cells is inside it.
 
-use super::{cos, distance, latitude_distance, Cell, Edges, Point, DEGREE, EARTH_RADIUS, STEPS};
+use super::{cos, distance, latitude_distance, min_distance, Cell, Edges, Point, DEGREE, EARTH_RADIUS, STEPS};
 
 /// The shape of a search area. Lengths are in the caller's unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -53,6 +53,7 @@ impl Area {
     /// The distance of `point` from the center in meters, if it is inside the area.
     pub fn distance_inside(&self, point: Point) -> Option<f64> {
         match self.shape {
+            Shape::Circle { radius } if min_distance(self.center, point) > radius * self.unit => None,
             Shape::Circle { radius } => {
                 let distance = distance(self.center, point);
                 // With this comparison, a NaN distance counts as inside.
@@ -66,7 +67,8 @@ impl Area {
                     return None;
                 }
                 let beside = Point { longitude: self.center.longitude, latitude: point.latitude };
-                if distance(point, beside) > width * self.unit / 2.0 {
+                let reach = width * self.unit / 2.0;
+                if min_distance(point, beside) > reach || distance(point, beside) > reach {
                     return None;
                 }
                 Some(distance(self.center, point))

@@ -148,3 +148,16 @@ fn round_angles_have_the_known_values() {
     assert!(asin(1.0 + f64::EPSILON).is_nan() && sin(f64::NAN).is_nan() && cos(f64::INFINITY).is_nan());
     assert_eq!([sin(10.0), cos(-10.0)], [10f64.sin(), 10f64.cos()]);
 }
+
+#[test]
+fn the_lower_bound_never_exceeds_the_distance() {
+    let mut rng = crate::bytes::Rng::new(7);
+    for step in 0..50_000 {
+        let mut within = |limit: f64| (rng.below(2_000_001) as f64 / 1e6 - 1.0) * limit;
+        let a = Point { longitude: within(LONGITUDE), latitude: within(LATITUDE) };
+        let reach = 8.0 / 4f64.powi(step % 16);
+        let latitude = (a.latitude + within(reach)).clamp(-LATITUDE, LATITUDE);
+        let b = Point { longitude: a.longitude + within(reach), latitude };
+        assert!(min_distance(a, b) <= distance(a, b), "{a:?} {b:?}");
+    }
+}

@@ -96,16 +96,24 @@ const QUARTER: DoubleDouble = DoubleDouble { high: std::f64::consts::FRAC_PI_2, 
 /// π, a half turn. Larger angles occur only in searches that extend past a pole, and use the standard library.
 const HALF: f64 = std::f64::consts::PI;
 
+/// Below this, the nearest table entry is that of 0, and the series alone gives the same result.
+const TINY: f64 = 0.015;
+
+/// `f64::round` for a number that is not negative. wasm has no instruction for that.
+fn round(number: f64) -> f64 {
+    (number + (0.5 - f64::EPSILON / 4.0)).trunc()
+}
+
 /// Splits an angle from 0 to [`HALF`] into quarter turns and a remainder of at most ±π/4.
 fn reduced(angle: f64) -> (usize, DoubleDouble) {
-    let quarters = (angle / QUARTER.high).round();
+    let quarters = round(angle / QUARTER.high);
     let DoubleDouble { high, low } = sum(angle, -quarters * QUARTER.high);
     (quarters as usize, sum(high, low - quarters * QUARTER.low))
 }
 
 /// The index of the nearest table entry, and the high and low parts of the remainder.
 fn rest(angle: DoubleDouble) -> (usize, f64, f64) {
-    let at = (angle.high * STEPS as f64).round();
+    let at = round(angle.high * STEPS as f64);
     (at as usize, angle.high - at / STEPS as f64, angle.low)
 }
 
@@ -150,6 +158,9 @@ pub(super) fn sin(angle: f64) -> f64 {
     if angle.is_sign_negative() {
         return -sin(-angle);
     }
+    if angle < TINY {
+        return angle + series(angle).0;
+    }
     if angle.is_nan() || angle > HALF {
         return angle.sin();
     }
@@ -178,6 +189,9 @@ pub(super) fn asin(sine: f64) -> f64 {
     if !(0.0..=1.0).contains(&sine) {
         return f64::NAN;
     }
+    if sine < TINY {
+        return sine + arc_series(sine);
+    }
     // Accurate to four digits (Abramowitz and Stegun, 4.4.45), which is enough to choose the table entry.
     let near = 1.5707288 + sine * (-0.2121144 + sine * (0.0742610 - sine * 0.0187293));
     let at = ((QUARTER.high - (1.0 - sine).sqrt() * near) * STEPS as f64).round().clamp(0.0, 50.0);
@@ -195,12 +209,15 @@ pub(super) fn asin(sine: f64) -> f64 {
     };
     // The sine of the difference between the result and the table's angle.
     let turned = DoubleDouble { high: sine, low: 0.0 }.times(table_cosine).plus(cosine.times(table_sine).negative());
-    let t = turned.high;
+    let whole = sum(at / STEPS as f64, turned.high);
+    sum(whole.high, whole.low + turned.low + arc_series(turned.high)).nearest()
+}
+
+/// asin(`t`) - `t`, for a small `t`.
+fn arc_series(t: f64) -> f64 {
     let square = t * t;
-    let more = square
+    square
         * t
         * (1.0 / 6.0
-            + square * (3.0 / 40.0 + square * (15.0 / 336.0 + square * (105.0 / 3456.0 + square * (945.0 / 42240.0)))));
-    let whole = sum(at / STEPS as f64, t);
-    sum(whole.high, whole.low + turned.low + more).nearest()
+            + square * (3.0 / 40.0 + square * (15.0 / 336.0 + square * (105.0 / 3456.0 + square * (945.0 / 42240.0)))))
 }

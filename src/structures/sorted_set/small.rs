@@ -94,6 +94,10 @@ impl Small {
 
     /// Position of the first entry that sorts after (score, member).
     fn place_of(&self, score: f64, member: &[u8]) -> Option<usize> {
+        // Timestamps, and the results of the STORE commands, arrive in ascending order.
+        if cfg!(feature = "fast-paths") && read_score(self.pack.get(self.pack.last()?)) < score {
+            return None;
+        }
         let mut entries = self.pack.iter();
         while let Some(here) = entries.skip_one() {
             let other = read_score(entries.take_one()?);
