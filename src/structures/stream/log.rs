@@ -159,8 +159,7 @@ impl Log {
         let from = self.nodes.floor(start).map_or(start, |(base, _)| base);
         self.nodes
             .iter_from(from)
-            .flat_map(|(base, pack)| node::Forward::new(base, pack))
-            .skip_while(move |entry| entry.id < start)
+            .flat_map(move |(base, pack)| node::Forward::starting_at(base, pack, start))
             .take_while(move |entry| entry.id <= end)
     }
 
@@ -188,30 +187,20 @@ impl Log {
         let Some((base, pack)) = self.nodes.floor(id) else { return false };
         let (live, _) = node::counts(pack);
         let Some(pack) = self.nodes.get_mut(base) else { return false };
-        let mut marked = 0;
-        if node::Forward::new(base, pack).take_while(|entry| entry.id <= id).any(|entry| entry.id == id) {
-            marked = 1;
-            if live > 1 {
-                node::mark(base, pack, |found, deleted| match found.cmp(&id) {
-                    _ if deleted => Mark::Keep,
-                    std::cmp::Ordering::Less => Mark::Keep,
-                    std::cmp::Ordering::Equal => Mark::Delete,
-                    std::cmp::Ordering::Greater => Mark::Stop,
-                });
-            } else {
-                self.nodes.remove(base);
-            }
+        let Some(at) = node::position(base, pack, id) else { return false };
+        if live > 1 {
+            node::delete(pack, at);
+        } else {
+            self.nodes.remove(base);
         }
-        self.len -= marked;
-        if marked == 1 {
-            self.max_deleted = self.max_deleted.max(id);
-            if self.len == 0 {
-                self.first = StreamId::MIN;
-            } else if id == self.first {
-                self.find_first();
-            }
+        self.len -= 1;
+        self.max_deleted = self.max_deleted.max(id);
+        if self.len == 0 {
+            self.first = StreamId::MIN;
+        } else if id == self.first {
+            self.find_first();
         }
-        marked == 1
+        true
     }
 
     fn find_first(&mut self) {

@@ -98,6 +98,25 @@ struct Raw<'a> {
 }
 
 impl<'a> Master<'a> {
+    /// Advances `entries` past the IDs below `start`. Returns `None` at the end of the node.
+    fn skip_before(&mut self, base: StreamId, start: StreamId) -> Option<()> {
+        let mut items = self.entries.clone();
+        loop {
+            let flags = int(items.take_one())?;
+            let ms = base.ms.wrapping_add(int(items.take_one())? as u64);
+            let seq = base.seq.wrapping_add(int(items.take_one())? as u64);
+            // Deleted IDs need not ascend: see `validate`.
+            if flags & DELETED == 0 && (ms, seq) >= (start.ms, start.seq) {
+                return Some(());
+            }
+            let values = if flags & SAME == 0 { 2 * count(items.next())? } else { self.fields };
+            for _ in 0..values + 1 {
+                items.skip_one()?;
+            }
+            self.entries = items.clone();
+        }
+    }
+
     /// Reads the entry at the start of `items`.
     fn read(&self, base: StreamId, mut items: Iter<'a>) -> Option<Raw<'a>> {
         let flags = int(items.take_one())?;
@@ -124,6 +143,15 @@ pub(super) struct Forward<'a> {
 impl<'a> Forward<'a> {
     pub(super) fn new(base: StreamId, pack: &'a Listpack) -> Self {
         Forward { base, master: master(pack), sizes_are_valid: true }
+    }
+
+    /// Starts at the first live entry whose ID is at least `start`. It reads only the IDs of the earlier ones.
+    pub(super) fn starting_at(base: StreamId, pack: &'a Listpack, start: StreamId) -> Self {
+        let mut forward = Forward::new(base, pack);
+        if let Some(master) = forward.master.as_mut().filter(|_| start != StreamId::MIN) {
+            master.skip_before(base, start);
+        }
+        forward
     }
 
     fn next_raw(&mut self) -> Option<Raw<'a>> {
@@ -320,6 +348,22 @@ pub(super) fn mark(base: StreamId, pack: &mut Listpack, mut wanted: impl FnMut(S
         set_counts(pack, live.saturating_sub(marked), deleted + marked);
     }
     marked
+}
+
+/// The position of the live entry with this ID.
+pub(super) fn position(base: StreamId, pack: &Listpack, id: StreamId) -> Option<usize> {
+    let mut master = master(pack)?;
+    master.skip_before(base, id)?;
+    let found = master.read(base, master.entries.clone())?.entry.id;
+    master.entries.next_position().filter(|_| found == id)
+}
+
+/// Marks the live entry at a position as deleted.
+pub(super) fn delete(pack: &mut Listpack, at: usize) {
+    let (live, deleted) = counts(pack);
+    let flags = int(Some(pack.get(at))).unwrap_or(0);
+    pack.replace(at, flags | DELETED);
+    set_counts(pack, live - 1, deleted + 1);
 }
 
 /// The action that [`mark`] takes on an entry.
