@@ -29,7 +29,7 @@ pub(super) fn stored_size(name: &[u8]) -> usize {
 }
 
 impl Names {
-    #[inline]
+    #[inline(always)]
     pub(super) fn get(&self, id: u32) -> &[u8] {
         let page = self.full.get((id >> OFFSET_BITS) as usize).unwrap_or(&self.last);
         match &page[id as usize % PAGE..] {

@@ -199,7 +199,10 @@ impl Node {
             if let Node::Object(object) = self {
                 size.add(name_size(object.name(position)));
             }
-            depth = depth.max(self.child(position).measure_into(size));
+            match self.child(position) {
+                child @ (Node::Int(_) | Node::Short(..)) => size.add(Size { heap: 0, text: scalar_length(child) }),
+                child => depth = depth.max(child.measure_into(size)),
+            }
         }
         depth + 1
     }

@@ -80,7 +80,7 @@ impl Object {
     /// The name of the member at a position.
     #[inline(never)]
     pub fn name(&self, position: usize) -> &[u8] {
-        self.name_of_id(self.id(position))
+        self.name_of_id(u32::from_le_bytes(self.0.at(position).name))
     }
 
     /// The value of the member at a position.
@@ -130,7 +130,7 @@ impl Object {
     /// The slot that has this name, or the free one where it belongs.
     fn slot(&self, index: &Index, name: &[u8]) -> usize {
         let (mask, mut slot) = (index.len() - 1, home(index, name));
-        while read(index[slot]).checked_sub(1).is_some_and(|position| !same(self.name(position), name)) {
+        while read(*index.at(slot)).checked_sub(1).is_some_and(|position| !same(self.name(position), name)) {
             slot = (slot + 1) & mask;
         }
         slot
@@ -141,6 +141,16 @@ impl Object {
         if let Some(slot) = self.index().map(|index| self.slot(index, self.name(position))) {
             self.tables().index[slot] = word(target + 1);
         }
+    }
+
+    /// Adds the name at `position` to the index, which must not have it. No names need to be compared.
+    fn index_new(&mut self, position: usize) {
+        let Some(index) = self.index() else { return };
+        let (mask, mut slot) = (index.len() - 1, home(index, self.name(position)));
+        while read(*index.at(slot)) != 0 {
+            slot = (slot + 1) & mask;
+        }
+        self.tables().index[slot] = word(position + 1);
     }
 
     /// Removes the index entry for the name at `position`, and moves later entries of its run into the gap.
@@ -171,7 +181,7 @@ impl Object {
         (0..old).for_each(|slot| index[slot] = word(0));
         (old..slots).for_each(|_| index.push(word(0)));
         *index.extra_mut().expect("an index with capacity") = seed.to_le_bytes();
-        (0..self.len()).for_each(|position| self.point(position, position));
+        (0..self.len()).for_each(|position| self.index_new(position));
         Ok(())
     }
 
@@ -183,7 +193,7 @@ impl Object {
         self.reserve_index(position + 1, seed)?;
         let name = self.tables().names.add(name, 8 * spare)?.to_le_bytes();
         self.0.push(Member { value: Node::Null, name });
-        self.point(position, position);
+        self.index_new(position);
         Ok(())
     }
 

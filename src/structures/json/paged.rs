@@ -54,6 +54,15 @@ impl<T, H> Paged<T, H> {
         self.0.extra_mut().map(|extra| &mut extra.user)
     }
 
+    /// Indexing, inlined for the loops over all items.
+    #[inline(always)]
+    pub(super) fn at(&self, index: usize) -> &T {
+        match index {
+            ..PAGE => &self.0[index],
+            _ => &self.rest()[index / PAGE - 1][index % PAGE],
+        }
+    }
+
     /// The items of the first page.
     pub(super) fn first_page(&self) -> &[T] {
         &self.0
@@ -218,10 +227,7 @@ impl<T, H> Index<usize> for Paged<T, H> {
     type Output = T;
 
     fn index(&self, index: usize) -> &T {
-        match index {
-            ..PAGE => &self.0[index],
-            _ => &self.rest()[index / PAGE - 1][index % PAGE],
-        }
+        self.at(index)
     }
 }
 

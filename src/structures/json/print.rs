@@ -2,6 +2,7 @@
 
 use super::{grow, Node};
 use crate::bytes::number::format_i64;
+use crate::bytes::{append_array, append_inlined};
 
 /// A long string is written in parts of this size, between which a piece can end.
 const PART: usize = 4 << 10;
@@ -48,6 +49,7 @@ fn escape(byte: u8) -> u8 {
 }
 
 /// The position of the next byte from `at` on that needs an escape, or the length.
+#[inline(always)]
 fn next_escape(bytes: &[u8], mut at: usize) -> usize {
     while at < bytes.len() && !matches!(bytes[at], ..0x20 | b'"' | b'\\') {
         at += 1;
@@ -68,6 +70,14 @@ pub(super) fn quoted_length(bytes: &[u8]) -> usize {
 /// The length of the text of a value that is not a container.
 #[inline(never)]
 pub(super) fn scalar_length(node: &Node) -> usize {
+    if let Node::Int(bytes) = *node {
+        let number = i64::from_le_bytes(bytes);
+        let (mut length, mut limit) = (1, 10);
+        while number.unsigned_abs() >= limit {
+            (length, limit) = (length + 1, limit * 10);
+        }
+        return length + usize::from(number < 0);
+    }
     if node.string_length().is_none() {
         return literal(node, &mut Digits::default()).len();
     }
@@ -133,8 +143,31 @@ impl<'p> Printer<'p> {
         self.missing
     }
 
+    /// Whether `more` bytes can be appended without growing the buffer.
+    #[inline(always)]
+    fn fits(&self, more: usize) -> bool {
+        self.missing == 0 && self.out.capacity() - self.out.len() >= more
+    }
+
     #[inline(never)]
     fn write(&mut self, bytes: &[u8]) {
+        match self.fits(bytes.len()) {
+            true => append_inlined(self.out, bytes),
+            false => self.grow_and_write(bytes),
+        }
+    }
+
+    #[inline(always)]
+    fn write_byte(&mut self, byte: u8) {
+        match self.fits(1) {
+            true => append_array(self.out, &[byte]),
+            false => self.grow_and_write(&[byte]),
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn grow_and_write(&mut self, bytes: &[u8]) {
         if !self.may_fail || self.missing == 0 && self.has_room(bytes.len()) {
             return crate::bytes::append(self.out, bytes);
         }
@@ -151,11 +184,17 @@ impl<'p> Printer<'p> {
             || super::attempt(false, &mut || out.try_reserve_exact(more.max(64 << 10)).is_ok()).is_ok()
     }
 
+    #[inline(always)]
     fn break_line(&mut self) {
         if !self.style.newline.is_empty() || !self.style.indent.is_empty() {
-            self.write(self.style.newline);
-            (0..self.depth).for_each(|_| self.write(self.style.indent));
+            self.start_line();
         }
+    }
+
+    #[inline(never)]
+    fn start_line(&mut self) {
+        self.write(self.style.newline);
+        (0..self.depth).for_each(|_| self.write(self.style.indent));
     }
 
     /// Writes an opening bracket.
@@ -165,9 +204,10 @@ impl<'p> Printer<'p> {
     }
 
     /// Starts the element or member at a position.
+    #[inline(always)]
     pub fn item(&mut self, position: usize) {
         if position > 0 {
-            self.write(b",");
+            self.write_byte(b',');
         }
         self.break_line();
     }
@@ -183,6 +223,13 @@ impl<'p> Printer<'p> {
 
     /// Writes a member's name and colon. Returns false if printing stopped.
     pub fn name(&mut self, name: &[u8]) -> bool {
+        let is_plain = name.len() <= PART && next_escape(name, 0) == name.len();
+        if is_plain && self.cursor.0.is_empty() && self.style.space.is_empty() && self.fits(name.len() + 3) {
+            append_array(self.out, b"\"");
+            append_inlined(self.out, name);
+            append_array(self.out, b"\":");
+            return true;
+        }
         let is_done = self.string(&|at| &name[at..]);
         if is_done {
             self.write(b":");
@@ -196,7 +243,7 @@ impl<'p> Printer<'p> {
     fn string<'s>(&mut self, run_at: &dyn Fn(usize) -> &'s [u8]) -> bool {
         let start = self.cursor.0.pop().unwrap_or(0);
         if start == 0 {
-            self.write(b"\"");
+            self.write_byte(b'"');
         }
         let mut at = start;
         while let run @ [_, ..] = run_at(at) {
@@ -207,7 +254,7 @@ impl<'p> Printer<'p> {
             self.escaped(part);
             at += part.len();
         }
-        self.write(b"\"");
+        self.write_byte(b'"');
         true
     }
 
@@ -233,10 +280,11 @@ impl<'p> Printer<'p> {
 
     #[inline(never)]
     fn scalar(&mut self, node: &Node) -> bool {
-        if node.string_length().is_some() {
-            return self.string(&|at| node.run_at(at));
+        match *node {
+            Node::Int(bytes) => self.write(format_i64(i64::from_le_bytes(bytes), &mut Default::default())),
+            Node::Short(..) | Node::Text(_) | Node::Long(_) => return self.string(&|at| node.run_at(at)),
+            _ => self.write(literal(node, &mut Digits::default())),
         }
-        self.write(literal(node, &mut Digits::default()));
         true
     }
 
@@ -255,7 +303,10 @@ impl<'p> Printer<'p> {
         for step in resumed.unwrap_or(0)..2 * count {
             let position = step / 2;
             let is_done = if step % 2 == 1 {
-                self.value(node.child(position))
+                match node.child(position) {
+                    child if child.is_container() => self.value(child),
+                    child => self.scalar(child),
+                }
             } else {
                 self.before_child(position, object.map(|object| object.name(position)))
             };
