@@ -10,6 +10,7 @@
 //! Redis does not clear its table between calls, so it very rarely finds an additional match.
 
 use super::Kind;
+use crate::bytes::{append_array, append_inlined};
 use crate::memory::{can_allocate_block, room_for, RESERVE};
 
 const HASH_BITS: u32 = 16;
@@ -43,8 +44,8 @@ pub struct Compressor {
 /// Writes literals, split into runs of the maximum length.
 fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {
     for run in literals.chunks(MAX_LITERALS) {
-        out.push(run.len() as u8 - 1);
-        out.extend_from_slice(run);
+        append_array(out, &[run.len() as u8 - 1]);
+        append_inlined(out, run);
     }
 }
 
@@ -63,11 +64,10 @@ fn literals_in(room: usize) -> usize {
 fn put_copy(out: &mut Vec<u8>, back: usize, length: usize) {
     let (offset, length) = (back - 1, length - 2);
     if length < 7 {
-        out.push((length << 5 | offset >> 8) as u8);
+        append_array(out, &[(length << 5 | offset >> 8) as u8, offset as u8]);
     } else {
-        out.extend_from_slice(&[(7 << 5 | offset >> 8) as u8, (length - 7) as u8]);
+        append_array(out, &[(7 << 5 | offset >> 8) as u8, (length - 7) as u8, offset as u8]);
     }
-    out.push(offset as u8);
 }
 
 impl Compressor {
@@ -181,7 +181,9 @@ fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl Fn
     while at + 2 < end {
         let seen = record(hash(bytes), at);
         // Position 0 marks an empty slot, so it never matches. Positions of earlier calls wrap around to beyond `at`.
-        if seen == 0 || seen >= at || at - seen > WINDOW || three(input, seen) != bytes {
+        // One comparison covers all of this, because separate branches would be hard to predict.
+        let is_near = at.wrapping_sub(seen).wrapping_sub(1) < at.saturating_sub(1).min(WINDOW);
+        if !is_near || three(input, seen) != bytes {
             if at >= full {
                 return false;
             }
@@ -193,7 +195,9 @@ fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl Fn
         if out.len() - start + literals_size(literals) + 4 - usize::from(literals % MAX_LITERALS == 0) >= max_bytes {
             return false;
         }
-        put_literals(out, &input[first..at]);
+        if literals > 0 {
+            put_literals(out, &input[first..at]);
+        }
         let length = match_length(input, seen, at);
         put_copy(out, at - seen, length);
         at += length;
@@ -201,9 +205,8 @@ fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl Fn
         if at + 2 >= end {
             break;
         }
-        for behind in [at - 2, at - 1] {
-            record(hash(three(input, behind)), behind);
-        }
+        record(hash(three(input, at - 2)), at - 2);
+        record(hash(three(input, at - 1)), at - 1);
         bytes = three(input, at);
     }
     if out.len() - start + literals_size(at - first) + 3 > max_bytes {
@@ -216,8 +219,8 @@ fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl Fn
 /// Three bytes from `at` on, as a number.
 #[inline(always)]
 fn three(input: &[u8], at: usize) -> u32 {
-    match input.get(at..at + 3) {
-        Some(&[a, b, c]) => (a as u32) << 16 | (b as u32) << 8 | c as u32,
+    match input.get(at..) {
+        Some(&[a, b, c, ..]) => (a as u32) << 16 | (b as u32) << 8 | c as u32,
         _ => 0,
     }
 }

@@ -160,17 +160,7 @@ impl Set {
     pub fn add(&mut self, member: &[u8], limits: &Limits) -> bool {
         match self {
             Set::Table(dict) => dict.get_or_insert_with(member, || entry(member)).1,
-            Set::Listpack(pack) => {
-                if pack.find(pack.first(), member, 0).is_some() {
-                    return false;
-                }
-                let fits = pack.len() < limits.listpack.entries && member.len() <= limits.listpack.value;
-                if fits && pack.fits(member.len(), 1) {
-                    pack.push_back(member);
-                    return true;
-                }
-                self.add_to_table(member, limits.listpack.seed)
-            }
+            Set::Listpack(pack) => pack.find(pack.first(), member, 0).is_none() && self.append(member, limits),
             Set::Intset(_) => match parse_i64(member) {
                 Some(value) => self.add_integer(value, limits),
                 None => self.add_text_to_intset(member, limits),
@@ -184,6 +174,24 @@ impl Set {
             (Set::Intset(_), Item::Int(value)) => self.add_integer(value, limits),
             _ => self.add(member.bytes(&mut [0; I64_TEXT]), limits),
         }
+    }
+
+    /// [`Set::add_item`] for a member that the set does not have, which saves searching a listpack.
+    pub fn add_new(&mut self, member: Item<'_>, limits: &Limits) {
+        match self {
+            Set::Listpack(_) => self.append(member.bytes(&mut [0; I64_TEXT]), limits),
+            _ => self.add_item(member, limits),
+        };
+    }
+
+    fn append(&mut self, member: &[u8], limits: &Limits) -> bool {
+        let Set::Listpack(pack) = self else { return false };
+        let fits = pack.len() < limits.listpack.entries && member.len() <= limits.listpack.value;
+        if fits && pack.fits(member.len(), 1) {
+            pack.push_back(member);
+            return true;
+        }
+        self.add_to_table(member, limits.listpack.seed)
     }
 
     fn add_integer(&mut self, value: i64, limits: &Limits) -> bool {

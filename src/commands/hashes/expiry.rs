@@ -59,7 +59,7 @@ impl Changed<'_> {
         ctx.keys.modified(key, Class::HASH, event);
         ctx.keys.event_fields(if self.deleted.is_empty() { &self.updated } else { &self.deleted }.iter().copied());
         ctx.keys.dirty(count as u64 - 1);
-        if !self.deleted.is_empty() {
+        if !self.deleted.is_empty() && ctx.keys.records_effects() {
             ctx.keys.effect(&[&[b"HDEL", key], &self.deleted[..]].concat());
         }
         if !self.updated.is_empty() {
@@ -77,12 +77,18 @@ impl Changed<'_> {
 
 /// Records the effect that removes the TTL of `fields`.
 fn record_persisted(ctx: &mut Context, key: &[u8], fields: &[&[u8]]) {
+    if !ctx.keys.records_effects() {
+        return;
+    }
     let number = fields.len().to_string();
     ctx.keys.effect(&[&[b"HPERSIST", key, b"FIELDS", number.as_bytes()], fields].concat());
 }
 
 /// Records the effect that makes `fields` expire at `at`.
 pub(super) fn record_deadline(ctx: &mut Context, key: &[u8], at: i64, fields: &[&[u8]]) {
+    if !ctx.keys.records_effects() {
+        return;
+    }
     let (mut number, mut time) = ([0; I64_TEXT], [0; I64_TEXT]);
     let (number, at) = (format_i64(fields.len() as i64, &mut number), format_i64(at, &mut time));
     ctx.keys.effect(&[&[b"HPEXPIREAT", key, at, b"FIELDS", number], fields].concat());

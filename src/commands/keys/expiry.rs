@@ -1,5 +1,6 @@
 //! The commands that set, read and remove the TTL of a key: the EXPIRE and TTL families, and PERSIST.
 
+use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
@@ -61,7 +62,7 @@ fn expire_after(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled 
     } else if allowed {
         ctx.keys.set_expiry(key, Some(at));
         ctx.keys.modified(key, Class::GENERIC, "expire");
-        ctx.keys.effect(&[b"PEXPIREAT", key, at.to_string().as_bytes()]);
+        ctx.keys.effect(&[b"PEXPIREAT", key, format_i64(at, &mut [0; I64_TEXT])]);
     }
     ctx.reply.flag(allowed);
     Ok(Outcome::Done)

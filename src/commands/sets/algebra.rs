@@ -136,7 +136,7 @@ fn store(ctx: &mut Context, args: Args, operation: Operation, event: &'static st
     };
     ctx.room.reserve(&members.size.as_set())?;
     let mut result = Set::new();
-    members.members().for_each(|member| _ = result.add_item(member, &limits));
+    members.members().for_each(|member| result.add_new(member, &limits));
     drop(members);
     ctx.reply.count(result.len());
     if result.is_empty() {
