@@ -390,15 +390,16 @@ fn copy(ctx: &mut Context, args: Args) -> Handled {
     let copied = if ctx.keys.read(source).is_none() || (ctx.keys.other(db).exists(destination) && !replace) {
         false
     } else {
-        let expiry = ctx.keys.expiry(source).flatten();
-        let need = ctx.keys.peek(source).map(Entry::need_to_copy).unwrap_or_default();
-        ctx.room.reserve(&need)?;
-        let value = ctx.keys.peek(source).map(Entry::to_value);
-        value.is_some_and(|value| {
+        let entry = ctx.keys.peek(source);
+        let expiry = entry.and_then(Entry::expire_at);
+        ctx.room.reserve(&entry.map(Entry::need_to_copy).unwrap_or_default())?;
+        entry.map(Entry::to_value).is_some_and(|value| {
             let mut keys = ctx.keys.other(db);
             let replaced = keys.vacate(destination);
             keys.put(destination, value);
-            keys.set_expiry(destination, expiry);
+            if expiry.is_some() {
+                keys.set_expiry(destination, expiry);
+            }
             keys.modified(destination, Class::GENERIC, "copy_to");
             keys.notify_replaced(destination, replaced);
             true
