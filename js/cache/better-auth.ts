@@ -2,7 +2,6 @@
 //
 // Every request involves one key and no script. It therefore works on clusters and the slim engine, and does not
 // invalidate the rest of an isolate's read cache.
-import type { ReplyError } from "../errors/index.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { asyncClientOf } from "./below.js";
@@ -31,24 +30,6 @@ export interface BetterAuthStorage {
 /** Sends an idempotent request once more if its reply is lost. The client itself never resends a write command. */
 function withRetry<T>(request: () => Promise<T>): Promise<T> {
   return request().catch((error: Error) => (error.name === "InterruptedError" ? request() : Promise.reject(error)));
-}
-
-/**
- * Reads a string from the database that takes the writes. GETEX is a write command, so no cache or replica answers it,
- * but without options it changes and logs nothing. GET in a transaction would still run on a replica.
- */
-async function readCurrent(client: AsyncClient, key: string): Promise<string | null> {
-  try {
-    return await client.getex(key);
-  } catch (error) {
-    if ((error as ReplyError).code !== "OOM") throw error;
-  }
-  // At `memoryLimit`, the engine refuses GETEX, which could add a TTL. HDEL needs no memory, cannot change a string, and
-  // routes the pipeline as a write. It is only the fallback because its WRONGTYPE reply counts in the error statistics.
-  const [write, value] = await client.pipeline().hdel(key, "").get(key).exec({ keepErrors: true });
-  if (write instanceof Error && write.code !== "WRONGTYPE") throw write;
-  if (value instanceof Error) throw value;
-  return value;
 }
 
 /** A `binary()` client returns bytes, which Better Auth would misread without an error. */
@@ -82,7 +63,9 @@ export function betterAuthStorage(
 
   // Better Auth calls `increment` without its object, so these methods must not use `this`.
   return {
-    get: async (key) => textOf(await withRetry(() => readCurrent(client, prefix + key))),
+    // GETEX is a write command, so no cache or replica answers it, but without options it changes and logs nothing.
+    // GET in a transaction would still run on a replica.
+    get: async (key) => textOf(await withRetry(() => client.getex(prefix + key))),
     getAndDelete: async (key) => textOf(await client.getdel(prefix + key)),
     delete: remove,
     async set(key, value, ttl) {

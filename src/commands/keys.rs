@@ -172,7 +172,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS IGNORES_VALUES],
+        marks [KEEPS ONLY_TTL IGNORES_VALUES],
         run expire,
     }
     /// Sets the time to live (TTL) of a key in milliseconds.
@@ -180,7 +180,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS IGNORES_VALUES],
+        marks [KEEPS ONLY_TTL IGNORES_VALUES],
         run pexpire,
     }
     /// Expires a key at a Unix time in seconds.
@@ -188,7 +188,7 @@ crate::commands! {
         since "1.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS IGNORES_VALUES],
+        marks [KEEPS ONLY_TTL IGNORES_VALUES],
         run expireat,
     }
     /// Expires a key at a Unix time in milliseconds.
@@ -196,7 +196,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)]",
         reply "int",
-        marks [KEEPS IGNORES_VALUES],
+        marks [KEEPS ONLY_TTL IGNORES_VALUES],
         run pexpireat,
     }
     /// Returns the TTL of a key in seconds: -1 if there is none, -2 if the key is missing.

@@ -112,6 +112,8 @@ pub mod marks {
     /// Untrusted clients with a scoped token may run the command. It must only read the keys that it names, never block,
     /// and make at most one pass over a value. No argument may make it repeat work.
     pub const SCOPED: u32 = 1 << 24;
+    /// With [`KEEPS`]: the only lasting memory is a TTL. A call without a positive time reads, persists or deletes its key.
+    pub const ONLY_TTL: u32 = 1 << 25;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

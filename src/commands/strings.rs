@@ -91,7 +91,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.update [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)]",
         reply "bytes?",
-        marks [KEEPS EFFECT_IGNORES_VALUE],
+        marks [KEEPS ONLY_TTL EFFECT_IGNORES_VALUE],
         run getex,
     }
     /// Returns the bytes of a string between two offsets, inclusive. Negative offsets count from the end.

@@ -90,6 +90,7 @@ impl Engine {
             self.sessions.next_epoch();
         }
         let admitted = found.and_then(|command| {
+            let command = command.for_call(args);
             let admitted = Rule::evaluate(self, id, command, args);
             if admitted.is_err() {
                 self.metrics.count_rejected(command);

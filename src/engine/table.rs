@@ -53,6 +53,14 @@ impl Command {
         self.is_plain
     }
 
+    /// The command with the memory needs of one call. `GETEX key` and `EXPIRE key 0` must work when memory is full.
+    pub(super) fn for_call(mut self, args: Args) -> Self {
+        if self.spec.is_marked(marks::ONLY_TTL) {
+            self.needs.keeps = args.iter_from(2).any(|word| matches!(word, [b'1'..=b'9', ..]));
+        }
+        self
+    }
+
     const fn new(spec: &'static Spec, run: Run) -> Self {
         let name = spec.name.as_bytes();
         assert!(name.len() <= MAX_NAME, "the name of a command is too long");

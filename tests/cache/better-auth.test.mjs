@@ -135,7 +135,7 @@ for (const [name, create] of Object.entries({
       await server.link.call("DEL", KEY);
       if (isFull) {
         fill(server.link);
-        assert.throws(() => server.link.getex(KEY), { code: "OOM" });
+        assert.throws(() => server.link.call("GETEX", KEY, "EX", 60), { code: "OOM" });
       }
       assert.equal(await db.get(KEY), "ada");
       const read = storage.get("token");
