@@ -1,4 +1,4 @@
-// Moves strings between Node and the engine as UTF-16, which the engine converts. src/wasm/text.rs explains why.
+// Moves strings between Node and the engine as UTF-16 or Latin-1, which the engine converts. src/wasm/text.rs explains why.
 import { Buffer } from "node:buffer";
 import { LONG, readText, type TextCodec, writeText } from "../resp/text.js";
 import type { InitOutput } from "../wasm/glue.js";
@@ -17,6 +17,9 @@ const MIN_READ_BYTES = 25;
 /** The bytes that are decoded at once. As UTF-16, and aligned, they fit the smallest request buffer. */
 const PIECE_BYTES = SMALL_REQUEST / 2 - 1;
 
+/** How far `text_to_latin1` reads beyond its input. */
+const BLOCK_BYTES = 32;
+
 const isContinuation = (byte: number): boolean => byte >> 6 === 2;
 
 /**
@@ -24,7 +27,7 @@ const isContinuation = (byte: number): boolean => byte >> 6 === 2;
  * @param scratch returns the address of the request buffer, which is unused while a reply is read
  */
 export function nodeTextCodec(exports: InitOutput, scratch: () => number): TextCodec | undefined {
-  const { text_is_ascii: isAscii, text_to_utf16: toUtf16, text_to_utf8: toUtf8 } = exports;
+  const { text_is_ascii: isAscii, text_to_latin1: toLatin1, text_to_utf16: toUtf16, text_to_utf8: toUtf8 } = exports;
   if (!toUtf8) return undefined;
   let wrapped: Uint8Array | undefined;
   let buffer: RawBuffer;
@@ -49,14 +52,20 @@ export function nodeTextCodec(exports: InitOutput, scratch: () => number): TextC
       if (isAscii(start, end - start)) return bufferOf(bytes).latin1Slice(start, end);
       const units = scratch() + (scratch() % 2);
       let text = "";
-      for (let from = start; from < end;) {
-        let to = Math.min(from + PIECE_BYTES, end);
+      let mayBeLatin1 = end + BLOCK_BYTES <= bytes.length;
+      for (let from = start, to; from < end; from = to) {
+        to = Math.min(from + PIECE_BYTES, end);
         for (let back = 0; back < 3 && to < end && isContinuation(bytes[to]!); back++) to--;
+        const latin1End: number = mayBeLatin1 ? toLatin1(from, to - from, units) >>> 0 : 0;
+        mayBeLatin1 = latin1End !== 0;
+        if (mayBeLatin1) {
+          text += bufferOf(bytes).latin1Slice(units, latin1End);
+          continue;
+        }
         const unitsEnd = toUtf16(from, to - from, units) >>> 0;
         // TextDecoder replaces invalid sequences as the standard requires.
         if (unitsEnd === 0) return readText(bytes, start, end);
         text += bufferOf(bytes).ucs2Slice(units, unitsEnd);
-        from = to;
       }
       return text;
     },

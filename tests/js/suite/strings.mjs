@@ -85,7 +85,7 @@ export default (test) => {
     const db = await t.open();
     for (const hex of INVALID) {
       const invalid = hex.match(/../g).map((byte) => parseInt(byte, 16));
-      for (const before of [0, 13, 30, 6139, 6140, 6141, 6142]) {
+      for (const before of [0, 13, 30, 31, 32, 6139, 6140, 6141, 6142]) {
         for (const after of ["", "a".repeat(30), "é".repeat(15)]) {
           const bytes = Uint8Array.from([...encoder.encode("a".repeat(before)), ...invalid, ...encoder.encode(after)]);
           db.set("key", bytes);
@@ -93,6 +93,36 @@ export default (test) => {
         }
       }
     }
+  });
+
+  test("mostly Latin-1 text survives with another character at any position", async (t) => {
+    const db = await t.open();
+    const below = randomNumbers(2);
+    const latin1 = (length, rarity) =>
+      String.fromCharCode(...Array.from({ length }, () => below(128) + (below(rarity) === 0 ? 128 : 0)));
+    for (const before of [...Array(140).keys(), 1023, 1024, 1025, 1088, 3071, 3072, 6142, 6143, 13_000]) {
+      for (const rarity of [1, 12, 1e9]) {
+        for (const other of ["", "é", "\u0100", "\u8000", "😀"]) {
+          const text = latin1(before, rarity) + other + latin1(below(2) * below(200), rarity);
+          const key = "k".repeat(1 + below(2));
+          const label = `"${other}" after ${before} characters`;
+          db.set(key, text);
+          t.ok(sameBytes(db.binary().get(key), encoder.encode(text)), `SET of ${label}`);
+          t.ok(
+            [db.get(key), ...db.mget(key, key)].every((value) => value === text),
+            `reads of ${label}`,
+          );
+        }
+      }
+    }
+  });
+
+  test("inherited properties are neither options nor fields", async (t) => {
+    const db = await t.open();
+    db.set("key", "value", Object.create({ ex: 5 }));
+    t.equal(db.ttl("key"), -1);
+    db.hset("hash", Object.assign(Object.create({ inherited: 1 }), { own: 2 }));
+    t.equal(db.hkeys("hash"), ["own"]);
   });
 
   test("field names keep their bytes, also if they are long, invalid or alike", async (t) => {
