@@ -66,6 +66,9 @@ export class Command {
   #options: Map<string, Option> | undefined;
   /** How many arguments come before the options at the least. */
   #least = 0;
+  /** The last argument and result of {@link optionAfterTwo}. */
+  #lastOption = "";
+  #lastWord: string | undefined;
 
   /** @param line of the table: a name, and its layout */
   constructor(line: string) {
@@ -104,14 +107,26 @@ export class Command {
 
   /** The word of an option that takes one value, if the command's options follow exactly two values, as those of SET do. */
   optionAfterTwo(name: string): string | undefined {
+    if (name === this.#lastOption) return this.#lastWord;
+    this.#lastOption = name;
     const parts = this.#parts ?? this.#read();
     const option = this.#options?.get(name);
     const fits = parts.length === 3 && parts[0]!.kind === Kind.Value && parts[1]!.kind === Kind.Value;
-    return fits && option?.takes === "-" ? option.word : undefined;
+    return (this.#lastWord = fits && option?.takes === "-" ? option.word : undefined);
   }
 
   /** The arguments on the wire. Throws a TypeError for what cannot be sent; what is missing the engine complains of. */
   encode(args: readonly unknown[]): Arg[] {
+    const { words } = this;
+    // A literal has its final size at once. Copying `words` and pushing to it allocates twice.
+    if (this.isFlat && words.length === 1 && args.length > 0 && isValue(args[0])) {
+      if (args.length === 1) return [words[0]!, args[0]];
+      if (args.length === 2 && isValue(args[1])) return [words[0]!, args[0], args[1]];
+    }
+    return this.#arrange(args);
+  }
+
+  #arrange(args: readonly unknown[]): Arg[] {
     const wire: Arg[] = this.words.slice();
     if (this.isFlat && args.every(isValue)) {
       for (const arg of args) wire.push(arg);
@@ -196,7 +211,8 @@ export class Command {
     if (Array.isArray(given)) {
       for (const one of given) this.#group(wire, names, one);
     } else if (isRecord && isPlain(given)) {
-      for (const name of Object.keys(given)) wire.push(name, this.#value(given[name]));
+      // V8 reads the properties of this loop by position, and those of Object.keys() by name.
+      for (const name in given) if (Object.prototype.hasOwnProperty.call(given, name)) wire.push(name, this.#value(given[name]));
     } else {
       this.#group(wire, names, given);
     }

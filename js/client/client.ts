@@ -70,7 +70,7 @@ export class Cachelet<B = string> {
 
   /** Runs what is on the wire: the way of all methods that have no shorter one. */
   private run(wire: readonly Arg[]): Reply {
-    return this.checked(this.instance.call(this.session, wire, this.isBinary), wire);
+    return this.checked(this.instance.call(this.session, wire, this.isBinary), wire[0]!);
   }
 
   /** Runs the command at a place in the table, with the first `count` of these arguments. */
@@ -79,7 +79,7 @@ export class Cachelet<B = string> {
     const index = instance.door.find(place, name);
     if (index < 0) return this.run([name, a, b, c, d].slice(0, count + 1));
     const reply = instance.run(this.session, index, this.isBinary, count, a, b, c, d);
-    return typeof reply === "string" || typeof reply === "number" ? reply : this.checked(reply, [name]);
+    return this.checked(reply, name);
   }
 
   /** Runs the command at a place in the table with all its arguments; `wire` begins with its name. */
@@ -87,25 +87,25 @@ export class Cachelet<B = string> {
     const { instance } = this;
     const index = instance.door.find(place, wire[0] as string);
     if (index < 0) return this.run(wire);
-    return this.checked(instance.runAll(this.session, index, this.isBinary, wire), wire);
+    return this.checked(instance.runAll(this.session, index, this.isBinary, wire), wire[0]!);
   }
 
   /** GET of text. */
   private read(place: number, key: string, copy: Copy | undefined): Reply {
     const { instance } = this;
     const index = instance.door.find(place, "GET");
-    return this.checked(index < 0 ? instance.call(this.session, ["GET", key]) : instance.read(this, this.session, index, key, copy), ["GET"]);
+    return this.checked(index < 0 ? instance.call(this.session, ["GET", key]) : instance.read(this, this.session, index, key, copy), "GET");
   }
 
   /** What to return for a reply, unless it is to be thrown. */
-  private checked(reply: Reply | undefined, wire: readonly Arg[]): Reply {
+  private checked(reply: Reply | undefined, name: Arg): Reply {
     if (typeof reply === "string" || typeof reply === "number") return reply;
     if (reply instanceof ReplyError) throw thrownFor(reply);
-    return reply === undefined ? this.#noReply(wire) : reply;
+    return reply === undefined ? this.#noReply(name) : reply;
   }
 
   /** No reply: the session is gone, or waits, which nobody could end. */
-  #noReply(wire: readonly Arg[]): never {
+  #noReply(name: Arg): never {
     const { door } = this.instance;
     if (this.session < 0 || door.isToClose(this.session)) {
       this.#end();
@@ -115,7 +115,7 @@ export class Cachelet<B = string> {
     this.instance.call(helper, ["CLIENT", "UNBLOCK", door.clientId(this.session)]);
     door.end(helper);
     for (let out = door.output(this.session, 1 << 16); out.length > 0; out = door.output(this.session, 1 << 16)) door.sent(this.session, out.length);
-    throw new TypeError(`${wire[0]} would block the synchronous client. Use the async client: db.asyncClient()`);
+    throw new TypeError(`${name} would block the synchronous client. Use the async client: db.asyncClient()`);
   }
 
   /** The same client on the same session, whose bulk strings are `Uint8Array`s. Keys of maps and channels stay text. */
@@ -180,7 +180,7 @@ export class Cachelet<B = string> {
   /** A reply with errors as values. */
   #reply(wire: readonly Arg[], isInTransaction = false): Reply {
     const reply = this.instance[isInTransaction ? "callInTransaction" : "call"](this.session, wire, this.isBinary);
-    return reply === undefined ? this.#noReply(wire) : reply;
+    return reply === undefined ? this.#noReply(wire[0]!) : reply;
   }
 
   /** Listens to channels: iterate over what this returns, or give a listener. */
@@ -347,15 +347,21 @@ function method(command: Command, place: number) {
           if (!isShort(a) || !isShort(b)) break;
           if (isShort(c)) return this["send"](place, name, 3, a, b, c);
           if (isPlain(c)) {
-            const options = Object.keys(c);
-            const value = options.length === 1 && c[options[0]!];
-            const word = typeof value === "number" && command.optionAfterTwo(options[0]!);
-            if (word) return this["send"](place, name, 4, a, b, word, value);
+            let options = 0;
+            let word: string | undefined;
+            let value: unknown;
+            // Unlike Object.keys(), this allocates nothing.
+            for (const option in c) {
+              if (options++ > 0 || !Object.prototype.hasOwnProperty.call(c, option)) break;
+              word = command.optionAfterTwo(option);
+              value = c[option];
+            }
+            if (options === 1 && word && typeof value === "number") return this["send"](place, name, 4, a, b, word, value);
           }
       }
     }
-    const args = [];
-    for (let i = 0; i < arguments.length; i++) args.push(arguments[i]);
+    const args = Array<unknown>(arguments.length);
+    for (let i = 0; i < args.length; i++) args[i] = arguments[i];
     const wire = command.encode(args);
     return isWord ? this["sendAll"](place, wire) : this["run"](wire);
   };

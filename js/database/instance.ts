@@ -122,8 +122,8 @@ export class Instance {
       this.after(now);
       return copy;
     }
-    if (!copies.wants(copied)) return this.run(session, index, false, 1, key, 0, 0);
-    return this.finish(session, door.read(session, index, now, key, reader), false, now);
+    const reply = copies.wants(copied) ? door.read(session, index, now, key, reader) : door.reply(door.run(session, index, now, 1, key, 0, 0), false);
+    return this.finish(session, reply, false, now);
   }
 
   /** What follows a command of an internal session that answered `reply`: the reply as it is in the end. */

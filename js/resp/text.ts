@@ -45,6 +45,16 @@ export function readText(bytes: Uint8Array, start: number, end: number): string 
 
 const char = String.fromCharCode;
 
+const { charCodeAt } = String.prototype;
+const versions = globalThis.process?.versions;
+
+/**
+ * `text.charCodeAt(at)` without the lookup of the method, which takes several times as long as the call once V8 has seen more than
+ * four kinds of strings, such as literals, concatenations and slices. The bound form is faster in Node 20, but far slower outside V8.
+ */
+const unitAt: (text: string, at: number) => number =
+  versions?.node?.startsWith("20.") && !versions.bun ? Function.prototype.call.bind(charCodeAt) : (text, at) => charCodeAt.call(text, at);
+
 // Names of properties must be text, and tell bytes apart that are none: there a byte that is no part of UTF-8 becomes half a
 // surrogate pair, U+DC00 and the byte, which no UTF-8 stands for. Written again it is that byte.
 const HALVES = /[\uDC80-\uDCFF]/u;
@@ -52,16 +62,23 @@ const HALVES = /[\uDC80-\uDCFF]/u;
 /** Recent ASCII names. Replies repeat them, and a new string would have to be hashed and interned to become a property name. */
 const names: string[] = Array(256).fill("");
 
+/** Their bytes, {@link READ} for each, which compare faster than the characters of a string. */
+const nameBytes = new Uint8Array(256 * READ);
+
 /** {@link readText} for a name: different bytes are different names. */
 export function readName(bytes: Uint8Array, start: number, end: number): string {
   const length = end - start;
   const slot = (bytes[start]! * 31 + bytes[end - 1]! * 7 + length) & 255;
   const recent = names[slot]!;
   let same = 0;
-  if (recent.length === length) while (same < length && recent.charCodeAt(same) === bytes[start + same]) same++;
+  if (recent.length === length) while (same < length && nameBytes[slot * READ + same] === bytes[start + same]) same++;
   if (same === length && length > 0) return recent;
   const text = readText(bytes, start, end);
-  if (!text.includes("\uFFFD")) return length === text.length && length <= READ ? (names[slot] = text) : text;
+  if (!text.includes("\uFFFD")) {
+    if (length !== text.length || length > READ) return text;
+    for (let i = 0; i < length; i++) nameBytes[slot * READ + i] = bytes[start + i]!;
+    return (names[slot] = text);
+  }
   let name = "";
   let from = start;
   for (let at = start; at < end; ) {
@@ -141,7 +158,7 @@ export function writeText(bytes: Uint8Array, at: number, text: string): number {
   if (length <= WRITTEN) {
     let i = 0;
     for (; i < length; i++) {
-      const code = text.charCodeAt(i);
+      const code = unitAt(text, i);
       if (code > 127) break;
       bytes[at + i] = code;
     }
@@ -164,7 +181,7 @@ export function countBytes(text: string): number {
   if (!BEYOND_ASCII.test(text)) return length;
   let bytes = length;
   for (let at = 0; at < length; at++) {
-    const unit = text.charCodeAt(at);
+    const unit = unitAt(text, at);
     if (unit > 0x7f) bytes += unit > 0x7ff ? 2 : 1;
   }
   return bytes;
@@ -174,8 +191,8 @@ export function countBytes(text: string): number {
 export function writeNumber(bytes: Uint8Array, at: number, number: number | bigint): number {
   if (typeof number !== "number" || (number & 0x7fffffff) !== number) return writeText(bytes, at, String(number));
   let end = at + 1;
-  for (let rest = number; rest > 9; rest = (rest / 10) | 0) end++;
-  for (let rest = number, digit = end; digit > at; rest = (rest / 10) | 0) bytes[--digit] = 48 + (rest % 10);
+  for (let limit = 10; limit <= number; limit *= 10) end++;
+  for (let rest = number | 0, digit = end; digit > at; rest = (rest / 10) | 0) bytes[--digit] = 48 + (rest % 10);
   return end;
 }
 
