@@ -8,13 +8,15 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
 import { oversizedReply } from "../errors/oversized.js";
 import {
-  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_CLEAR, OPERATION_DELETE, OPERATION_GET, OPERATION_PUT, REPLIES_FREE,
+  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, REPLIES_FREE,
   STORE_APPENDS, STORE_EVENTUAL, STORE_HOLDS_OUTPUT, STORE_IN_BROWSER, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
+import { Slab } from "./slab.js";
+import { RequestSink, type StoreRequest } from "./store-request.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
-import type { Operation, Store } from "../storage/adapter.js";
+import type { Store } from "../storage/adapter.js";
 import { countBytes, encode, LONG, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
@@ -47,16 +49,6 @@ const MIN_MEMORY_LIMIT = 1 << 20;
 
 /** The length of a piece of a file that the engine has no memory for. */
 const NO_ROOM = -1;
-
-/** Kinds of operations on a store, by the engine's numbers. */
-const KINDS = { [OPERATION_PUT]: "put", [OPERATION_APPEND]: "append", [OPERATION_DELETE]: "delete" } as const;
-
-/** A request of the engine to its store. */
-export type StoreRequest = { kind: "write"; operations: Operation[]; durable: boolean } | { kind: "read"; names: string[] } | { kind: "clear" };
-
-/** Longest output that shares a buffer with others, and that buffer's size, in bytes. */
-const SMALL = 1024;
-const SLAB = 32 << 10;
 
 /** What may go the short way: texts of {@link SHORT} UTF-16 units at most, and numbers. */
 export type Short = string | number;
@@ -118,8 +110,7 @@ export class Door {
   private readonly indices: number[] = [];
   private spans = 0;
   private spansSize = 0;
-  private slab = EMPTY;
-  private slabAt = SLAB;
+  private readonly slab = new Slab();
   private readonly decoder = new Decoder();
   private writeText = writeText;
   /** The engine has no seed and no time yet. */
@@ -433,7 +424,7 @@ export class Door {
       this.view();
       const at = exports.door_reply(this.address) >>> 0;
       // V8 keeps arrays of up to 64 bytes on its heap, which is cheaper still.
-      return mayShare && length > 64 ? this.copyShared(at, length) : this.bytes.slice(at, at + length);
+      return mayShare && length > 64 ? this.slab.copy(this.bytes, at, length) : this.bytes.slice(at, at + length);
     });
   }
 
@@ -554,23 +545,8 @@ export class Door {
       if (length === 0) return EMPTY;
       this.view();
       const at = exports.door_output_at(this.address, session) >>> 0;
-      return this.copyShared(at, length);
+      return this.slab.copy(this.bytes, at, length);
     });
-  }
-
-  /** Copies bytes out of the engine's memory. Small copies share a buffer, because allocating one costs more than a command. */
-  private copyShared(at: number, length: number): Uint8Array {
-    if (length > SMALL) return this.bytes.slice(at, at + length);
-    if (this.slabAt + length > SLAB) {
-      this.slab = new Uint8Array(SLAB);
-      this.slabAt = 0;
-    }
-    const { bytes, slab, slabAt } = this;
-    // For a few bytes, a loop is faster than creating a view.
-    if (length <= 64) for (let i = 0; i < length; i++) slab[slabAt + i] = bytes[at + i]!;
-    else slab.set(bytes.subarray(at, at + length), slabAt);
-    this.slabAt += length;
-    return slab.subarray(slabAt, slabAt + length);
   }
 
   /** Records that `count` bytes of a session's output were taken. Returns true if that resumed its stalled commands. */
@@ -651,16 +627,10 @@ export class Door {
   }
 
   /** The next request that need not wait for the `flushing` objects. A write without operations is a sync. */
-  nextRequest(flushing: number): StoreRequest | undefined {
-    const list = this.guard(() => this.engine!.next_request(this.now(), flushing)) as unknown[] | undefined;
-    if (!list) return undefined;
-    if (list[1] === OPERATION_CLEAR) return { kind: "clear" };
-    if (list[1] === OPERATION_GET) return { kind: "read", names: list.filter((_, i) => i % 3 === 2) as string[] };
-    const operations: Operation[] = [];
-    for (let i = 1; i < list.length; i += 3) {
-      operations.push({ kind: KINDS[list[i] as keyof typeof KINDS], name: list[i + 1] as string, bytes: list[i + 2] as Uint8Array });
-    }
-    return { kind: "write", operations, durable: list[0] as boolean };
+  nextRequest(flushing: number, acceptsViews = false): StoreRequest | undefined {
+    const sink = new RequestSink(acceptsViews ? this.slab : undefined);
+    const durable = this.guard(() => this.engine!.next_request(this.now(), flushing, sink));
+    return durable === undefined ? undefined : sink.toRequest(durable);
   }
 
   /** Reports the result of a write, with the store's message if it failed. */

@@ -113,6 +113,9 @@ export interface Store {
    */
   hold?(): void;
 
+  /** @internal Whether the bytes of an operation may be a view of a larger buffer, which saves an allocation. */
+  readonly acceptsViews?: boolean;
+
   /** An object that is there and cannot be seen yet: waits for it, `undefined` when it does not come. */
   late?(name: string): Promise<Uint8Array | undefined>;
 

@@ -82,6 +82,7 @@ class SqlStore implements Store {
   readonly synchronous = true;
   readonly atomic = true;
   readonly appends = true;
+  readonly acceptsViews = true;
   readonly logs = true;
   readonly eventual = false;
   readonly values: ValueTable;
@@ -90,7 +91,7 @@ class SqlStore implements Store {
   /** The last part of objects that were appended to. */
   readonly #tails = new Map<string, { part: number; bytes: Uint8Array }>();
   /** The row that was written last, unless it was deleted since. */
-  #last: [name: string, part: number, length: number, head: Uint8Array] | undefined;
+  #last: [name: string, part: number, length: number, start: Uint8Array] | undefined;
   readonly #onRollback: ((why: string) => void) | undefined;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
@@ -221,7 +222,7 @@ class SqlStore implements Store {
     const grown = joined(tail.bytes, operation.bytes);
     if (!this.#table.extend(operation.name, tail.part, tail.bytes.length, grown)) return false;
     tail.bytes = grown;
-    this.#last = [operation.name, tail.part, grown.length, grown.subarray(0, HEAD)];
+    this.#last = [operation.name, tail.part, grown.length, grown];
     return true;
   }
 

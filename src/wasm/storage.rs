@@ -11,7 +11,7 @@ use crate::engine::SessionId;
 use crate::persist::{
     Action, Cause, Erase, Goal, Mode, Operation, ReadResult, Reader, Recovery, Replies, Store, WriteError,
 };
-use js_sys::{Array, Function, Reflect, Uint8Array};
+use js_sys::{Function, Reflect, Uint8Array};
 use wasm_bindgen::prelude::*;
 
 /// About how many bytes are fetched ahead from an asynchronous store.
@@ -19,6 +19,16 @@ const PREFETCH: u64 = 2 << 20;
 
 /// The same while clients may ask for another chunk, which would have to wait for those bytes.
 const EARLY_PREFETCH: u64 = 256 << 10;
+
+#[wasm_bindgen]
+extern "C" {
+    /// The host's receiver for the operations of a request.
+    pub type RequestSink;
+
+    /// Takes an operation of one of the kinds in [`operation`]. It must copy the slices, and must not call the engine.
+    #[wasm_bindgen(method, js_name = addOperation)]
+    fn add(this: &RequestSink, kind: u32, name: &[u8], bytes: &[u8]);
+}
 
 /// Reads a store through the callback of [`Door::load_on_demand`].
 struct StoreReader {
@@ -181,24 +191,17 @@ impl Door {
         to_js(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
     }
 
-    /// The next request, as `[durable, kind, name, bytes, kind, name, bytes, ...]` with the kinds of [`operation`].
+    /// Passes the operations of the next request to `sink`. Returns whether it is durable, or `None` if there is none.
     /// A request has either reads, which `store_was_read` answers, or writes, which `wrote` answers. One without
     /// operations is a sync. For `flushing`, see [`crate::persist::Persistence::next_write`].
-    pub fn next_request(&mut self, now: f64, flushing: u32) -> Option<Array> {
+    pub fn next_request(&mut self, now: f64, flushing: u32, sink: &RequestSink) -> Option<bool> {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        let add = |list: &Array, kind: u32, name: String, bytes: &[u8]| {
-            list.push(&kind.into());
-            list.push(&name.into());
-            list.push(&Uint8Array::from(bytes));
-        };
         if let Some(names) = engine.persist.next_read() {
-            let list = Array::of1(&false.into());
-            names.into_iter().for_each(|name| add(&list, operation::GET, name, &[]));
-            return Some(list);
+            names.into_iter().for_each(|name| sink.add(operation::GET, name.as_bytes(), &[]));
+            return Some(false);
         }
         let write = engine.next_write(flushing)?;
-        let list = Array::of1(&write.durable.into());
         for (kind, name, bytes) in write.operations {
             let kind = match kind {
                 Operation::Put => operation::PUT,
@@ -206,9 +209,9 @@ impl Door {
                 Operation::Delete => operation::DELETE,
                 Operation::Clear => operation::CLEAR,
             };
-            add(&list, kind, name, &bytes);
+            sink.add(kind, name.as_bytes(), &bytes);
         }
-        Some(list)
+        Some(write.durable)
     }
 
     /// Takes the result of a write: the store's message if it failed.

@@ -123,7 +123,8 @@ export class StoreDriver {
   /** Performs all due requests. With `mayBlock`, also those that wait for the store's background flushes. */
   run(mayBlock = false): void {
     if (this.#pending || this.pauses > 0 || this.isClosed) return;
-    const next = () => this.#owner.door.nextRequest(mayBlock ? 0 : (this.#store.flushing ?? 0));
+    const next = () =>
+      this.#owner.door.nextRequest(mayBlock ? 0 : (this.#store.flushing ?? 0), this.#store.acceptsViews);
     for (let request = next(); request; request = next()) {
       if (request.kind === "read") this.#read(request.names);
       else if (request.kind === "clear") this.#write(() => this.#clear());

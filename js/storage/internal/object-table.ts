@@ -91,8 +91,9 @@ export class ObjectTable {
     return Symbol.iterator in cursor ? (cursor as Iterable<Row>) : cursor.toArray();
   }
 
-  /** Whether a row that was written is still there. */
-  has(name: string, part: number, length: number, head: Uint8Array): boolean {
+  /** Whether a row that was written is still there. `start` has at least its first {@link HEAD} bytes. */
+  has(name: string, part: number, length: number, start: Uint8Array): boolean {
+    const head = start.subarray(0, HEAD);
     const query = `SELECT 1 FROM cachelet WHERE id = ? AND length(bytes) = ? AND hex(substr(bytes, 1, ${HEAD})) = hex(?)`;
     const id = this.#directory.ids.get(name);
     return (
