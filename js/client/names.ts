@@ -8,6 +8,20 @@ const decoder = new TextDecoder();
 export const word = (arg: Arg | undefined): string =>
   (isBytes(arg) ? decoder.decode(arg) : String(arg ?? "")).toLowerCase();
 
+let lastName = "";
+let lastLowercase = "";
+
+/** A command's name in lowercase. Every layer of a client asks for it, so the last result is cached. */
+export function commandName(args: readonly Arg[]): string {
+  const name = args[0];
+  if (typeof name !== "string") return word(name);
+  if (name !== lastName) {
+    lastName = name;
+    lastLowercase = name.toLowerCase();
+  }
+  return lastLowercase;
+}
+
 /** Creates a test for a space-separated list of commands, in which a subcommand is written as `client|reply`. */
 export function membersOf(list: string): (args: readonly Arg[]) => boolean {
   let names: Map<string, boolean> | undefined;
@@ -17,8 +31,9 @@ export function membersOf(list: string): (args: readonly Arg[]) => boolean {
       ...list.split(" ").map((name) => [name.split("|")[0]!, false] as const),
       ...list.split(" ").map((name) => [name, true] as const),
     ]);
-    const name = word(args[0]);
-    return names.get(name) === false ? names.has(`${name}|${word(args[1])}`) : names.has(name);
+    const name = commandName(args);
+    const isMember = names.get(name);
+    return isMember === false ? names.has(`${name}|${word(args[1])}`) : isMember === true;
   };
 }
 

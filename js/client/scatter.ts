@@ -15,6 +15,7 @@ import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 import { blocks, isCancellation, outlastsClose } from "./blocking.js";
 import { isRepeatable, mayBlock } from "./core/traits.js";
 import { isMarked, word } from "./marks.js";
+import { commandName } from "./names.js";
 
 type Args = readonly Arg[];
 
@@ -96,7 +97,7 @@ let gathered: Map<string, string> | undefined;
 
 /** Looks up a command or its subcommand in a table from {@link byName}. */
 function lookUp(table: Map<string, string>, args: Args): string | undefined {
-  const name = word(args[0]);
+  const name = commandName(args);
   const group = table.get(name);
   return group === CONTAINER ? table.get(`${name}|${word(args[1])}`) : group;
 }
@@ -373,7 +374,7 @@ export class Scatter<N> {
   }
 
   #plan(args: Args, binary: boolean): Plan<N> {
-    const name = word(args[0]);
+    const name = commandName(args);
     if (name === "multi" || name === "exec" || name === "discard")
       throw new ReplyError(
         `ERR ${name.toUpperCase()} requires a connection to a single node. Use multi() for transactions`,

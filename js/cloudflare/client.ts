@@ -44,10 +44,11 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   const limits = readCacheLimits(readCache);
   let identity: string | undefined;
   const identify = () => (identity ??= `object ${id}`);
-  const traits = { get identity() { return id ? identify() : undefined; } };
   return new AsyncClient(
     new SyncableExecutor((sync) => (role, like) => {
-      const pool = new Pool({ ...objectEndpoint({ stub, renews, commandTimeout }), traits });
+      const endpoint = objectEndpoint({ stub, renews, commandTimeout });
+      // Stubs without an ID must not share an identity.
+      const pool = new Pool(id ? endpoint : { ...endpoint, traits: {} });
       return new CachingExecutor(new SessionExecutor(pool, newSession(pool, role, like?.database, like?.auth)), identify, limits, sync);
     }),
   );

@@ -31,10 +31,10 @@ export interface StubOptions {
 }
 
 /** Cachelet retries calls itself, and the runtime's retries would multiply those. Older runtimes ignore `retry`. */
-export const stubOptions = (locationHint: string | undefined): StubOptions => ({
-  retry: { maxRetries: 0 },
-  ...(locationHint === undefined ? {} : { locationHint }),
-});
+const NO_RETRIES: StubOptions = { retry: { maxRetries: 0 } };
+
+export const stubOptions = (locationHint: string | undefined): StubOptions =>
+  locationHint === undefined ? NO_RETRIES : { ...NO_RETRIES, locationHint };
 
 /** Refuses a caller from a release that this one cannot understand. */
 export function checkRpcVersion(version: number): void {

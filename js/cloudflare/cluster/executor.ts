@@ -5,6 +5,7 @@ import { SessionExecutor } from "../../client/core/executor.js";
 import { Pool } from "../../client/core/pool.js";
 import { ShardedExecutor } from "../../client/core/sharded.js";
 import { isMarked, word } from "../../client/marks.js";
+import { commandName } from "../../client/names.js";
 import { isForAll, needsAllNodes } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
 import { READS } from "../../generated/reads.js";
@@ -34,7 +35,7 @@ const limitedBy = (sync: SyncState, { region, maxStale }: Replicas): Replicas =>
 const MAX_REWINDS = 3;
 
 /** Whether a command depends on which shards there are. */
-const isForCluster = (args: Args) => isForAll(args) || word(args[0]) === "scan";
+const isForCluster = (args: Args) => isForAll(args) || commandName(args) === "scan";
 
 export class ClusterExecutor extends ShardedExecutor<number> {
   /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */

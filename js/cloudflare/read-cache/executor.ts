@@ -76,7 +76,8 @@ export class CachingExecutor implements SessionBackend {
       read: (commands) => this.#read(commands, false),
       invalidate: (key) => invalidate(this.#identify(), [key]),
     };
-    return { ...this.#inner.traits, readCache: this.#limits && (() => readCache) };
+    const traits = this.#inner.traits ?? { identity: this.#identify() };
+    return { ...traits, readCache: this.#limits && (() => readCache) };
   }
 
   get database(): number {
@@ -154,9 +155,14 @@ export class CachingExecutor implements SessionBackend {
     // The request may end before the write settles.
     noteWrite();
     this.#writes.add(written);
-    return send().finally(() => {
+    const settle = <R>(result: R): R => {
       this.#writes.delete(written);
       noteWrite();
+      return result;
+    };
+    // finally() would create two more promises for each write.
+    return send().then(settle, (error: unknown) => {
+      throw settle(error);
     });
   }
 
