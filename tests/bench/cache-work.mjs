@@ -1,4 +1,4 @@
-// Ordinary cache work in process, beside lru-cache with TTLs enabled: more keys than the read cache holds, in random order.
+// Ordinary cache work in process, beside lru-cache with TTLs enabled: more keys than the read cache holds.
 import { LRUCache } from "lru-cache";
 import { inTurns, isSelected, processorTime, ratio, table } from "./measure.mjs";
 import { builds, numbers } from "./workloads.mjs";
@@ -6,7 +6,7 @@ import { builds, numbers } from "./workloads.mjs";
 const KEY_COUNT = 50_000;
 const TTL_SECONDS = 3600;
 const HOT_KEYS = 64;
-const VALUE_COUNT = 61;
+const MAX_VALUES = 64;
 const TURNS = { times: 50_000, rounds: 21, clock: processorTime };
 
 /** A flat string, like one that was read from a request. */
@@ -14,12 +14,17 @@ const flat = (text) => JSON.parse(JSON.stringify(text));
 
 const keysOf = (prefix) => Array.from({ length: KEY_COUNT }, (_, i) => flat(`${prefix}:${i}`));
 const valuesOf = (text, length) =>
-  Array.from({ length: VALUE_COUNT }, (_, i) => flat(`${i}:${text.repeat(length)}`.slice(0, length)));
+  Array.from({ length: MAX_VALUES }, (_, i) => flat(`${i}:${text.repeat(length)}`.slice(0, length)));
 
 const small = valuesOf("session", 20);
 const large = valuesOf("The cafe opens at nine and closes after the last concert. ", 1024);
 const accented = valuesOf("Le café ouvre à neuf heures et ferme après le dernier concert. ", 1024);
 const japanese = valuesOf("カフェは9時に開店し、最後の演奏のあとに閉店します。", 340);
+/** V8 represents parsed, concatenated, sliced and two-byte strings differently, and an application has all of them. */
+const mixed = small.map((text, i) => {
+  const wide = `語${text}`;
+  return [text, text.slice(0, 9) + text.slice(9), large[i].slice(0, 20), wide.slice(1), "a literal of 20 byte"][i % 5];
+});
 const profiles = small.map((token, i) => ({
   name: `User ${i}`,
   email: `user${i}@example.com`,
@@ -28,7 +33,11 @@ const profiles = small.map((token, i) => ({
   token,
 }));
 
-const order = Int32Array.from({ length: 1 << 17 }, numbers(KEY_COUNT));
+/** The order of the keys, and the number of values that are reused. */
+const RANDOM = { order: Int32Array.from({ length: 1 << 17 }, numbers(KEY_COUNT)), valueCount: 61 };
+
+/** The best case for lru-cache, which then walks through its arrays from one end to the other. */
+const SEQUENTIAL = { order: Int32Array.from({ length: 1 << 17 }, (_, i) => i % KEY_COUNT), valueCount: MAX_VALUES };
 
 /** The operations of one cache, as functions of a key and a value. */
 function cacheletOperations(db) {
@@ -62,6 +71,7 @@ const DATA = {
   large: { keys: keysOf("page:en"), values: large, fill: "setWithTtl" },
   accented: { keys: keysOf("page:fr"), values: accented, fill: "set" },
   japanese: { keys: keysOf("page:ja"), values: japanese, fill: "set" },
+  mixed: { keys: keysOf("user:name"), values: mixed, fill: "set" },
   profiles: { keys: keysOf("user:profile"), values: profiles, fill: "setFields" },
 };
 
@@ -85,7 +95,7 @@ const OTHER_ROWS = [
 ];
 
 /** Returns a function that runs an operation so many times, and fails if any call finds nothing. */
-function loop(operations, name, { keys, values }) {
+function loop(operations, name, { keys, values }, { order, valueCount } = RANDOM) {
   const operation = operations[name];
   if (name === "awaitedGet") {
     return async (times) => {
@@ -95,20 +105,22 @@ function loop(operations, name, { keys, values }) {
   let at = 0;
   return (times) => {
     for (const end = at + times; at < end; at++) {
-      const result = operation(keys[order[at & (order.length - 1)]], values[at % VALUE_COUNT]);
+      const result = operation(keys[order[at & (order.length - 1)]], values[at % valueCount]);
       if (result === null || result === undefined) throw new Error(`${name} missed`);
     }
   };
 }
 
 /** Measures one row on new caches, which hold only that row's keys. */
-async function measure(openers, operation, data) {
+async function measure(openers, operation, data, pattern) {
   const dbs = Object.entries(openers).map(([name, openSync]) => [name, openSync()]);
   const caches = [...dbs.map(([name, db]) => [name, cacheletOperations(db)]), ["lru-cache", lruOperations()]];
   for (const [, operations] of caches) {
-    for (const [i, key] of data.keys.entries()) operations[data.fill](key, data.values[i % VALUE_COUNT]);
+    for (const [i, key] of data.keys.entries()) operations[data.fill](key, data.values[i % pattern.valueCount]);
   }
-  const subjects = Object.fromEntries(caches.map(([name, operations]) => [name, loop(operations, operation, data)]));
+  const subjects = Object.fromEntries(
+    caches.map(([name, operations]) => [name, loop(operations, operation, data, pattern)]),
+  );
   const row = await inTurns(subjects, TURNS);
   for (const [, db] of dbs) await db.close();
   return row;
@@ -121,36 +133,55 @@ async function costOfTtl(openSync) {
     plain: loop(cacheletOperations(plain), "set", DATA.small),
     expiring: loop(cacheletOperations(expiring), "setWithTtl", DATA.small),
   };
-  for (const fill of Object.values(subjects)) fill(order.length);
+  for (const fill of Object.values(subjects)) fill(RANDOM.order.length);
   const times = await inTurns(subjects, TURNS);
   await Promise.all([plain.close(), expiring.close()]);
   return times.expiring / times.plain;
 }
 
-export async function run(options) {
-  const openers = await builds(options);
+/** Measures and prints all rows for one access pattern. */
+async function measureRows(openers, label, pattern) {
   const names = Object.keys(openers);
   const results = {};
   for (const [title, operation, data] of [...ROWS, ...OTHER_ROWS]) {
-    if (isSelected(title)) results[title] = await measure(openers, operation, data);
+    if (isSelected(title)) results[title] = await measure(openers, operation, data, pattern);
   }
   const measured = ROWS.map(([title]) => results[title]).filter(Boolean);
   const mean = (name) => measured.reduce((product, row) => product * row[name], 1) ** (1 / measured.length);
   results["geometric mean of the first ten"] = Object.fromEntries(
     [...names, "lru-cache"].map((name) => [name, mean(name)]),
   );
+  print(label, names, results);
+  return results;
+}
+
+function print(label, names, results) {
+  console.log();
   table([
-    ["ns of CPU time per call", ...names, "lru-cache", ...names.map((name) => `${name} / lru-cache`)],
+    [`${label}: ns of CPU time per call`, ...names, "lru-cache", ...names.map((name) => `${name} / lru-cache`)],
     ...Object.entries(results).map(([title, row]) => [
       title,
       ...Object.values(row).map((ns) => ns.toFixed(0)),
       ...names.map((name) => ratio(row[name], row["lru-cache"])),
     ]),
   ]);
+}
+
+export async function run(options) {
+  const openers = await builds(options);
+  const names = Object.keys(openers);
+  const results = await measureRows(openers, "Random order", RANDOM);
+  results["insertion order"] = await measureRows(openers, "Insertion order, 64 values", SEQUENTIAL);
   results["set with ex / set"] = {};
   for (const name of names) results["set with ex / set"][name] = await costOfTtl(openers[name]);
   table(
     Object.entries(results["set with ex / set"]).map(([name, cost]) => [`set with ex / set, ${name}`, cost.toFixed(2)]),
   );
+  // This row comes last, because V8 remembers the kinds of strings that a function has seen.
+  const title = "set, 20 bytes, mixed kinds of strings";
+  if (isSelected(title)) {
+    results[title] = await measure(openers, "set", DATA.mixed, RANDOM);
+    print("Random order", names, { [title]: results[title] });
+  }
   return results;
 }

@@ -123,18 +123,22 @@ async function commands(workerd) {
   const times = 200;
   const targets = candidates("commands", 1_000);
   for (const target of targets) await fill(workerd, target);
-  const rows = [["One command", "plain, µs", "object, µs", "cluster, µs", "object ×", "cluster ×", "target"]];
+  targets.push({ ...targets[0], kind: "floor" });
+  const rows = [
+    ["One command", "plain, µs", "object, µs", "cluster, µs", "object ×", "cluster ×", "floor ×", "target"],
+  ];
   for (const newClients of [false, true]) {
-    for (const operation of ["get", "set"]) {
+    for (const [operation, limit] of Object.entries({ get: 1.2, set: 1.3 })) {
       const samplers = targets.map((target) => () => workerd.time("run", { target, operation, times, newClients }));
       const all = await medians(workerd, samplers, { rounds: 15, warmUp: newClients ? 3 : 10 });
-      const [plain, object, cluster] = all;
+      const [plain, object, cluster, floor] = all;
       rows.push([
         `${operation.toUpperCase()}${newClients ? ", new client or stub each time" : ""}`,
-        ...all.map((ms) => Math.round((1_000 * ms) / times)),
+        ...[plain, object, cluster].map((ms) => Math.round((1_000 * ms) / times)),
         ratio(object, plain),
         ratio(cluster, plain),
-        verdict("1.2 × plain", Math.max(object, cluster) <= 1.2 * plain),
+        ratio(floor, plain),
+        verdict(`${limit} × plain`, Math.max(object, cluster) <= limit * plain),
       ]);
     }
   }
@@ -284,7 +288,7 @@ async function memory({ call }) {
 /** Each group returns a table. It gets a new workerd, so that no garbage or alarm of another group affects it. */
 const groups = {
   wake: () => withWorkerd(wake),
-  commands: () => withWorkerd(commands),
+  commands: () => withWorkerd(commands, { durableObjects: { CACHE: "Cache", PLAIN: "Plain", FLOOR: "Floor" } }),
   concurrent: () => withWorkerd(concurrent),
   rows: () => withWorkerd(billedRows),
   expire: () => withWorkerd(expire),

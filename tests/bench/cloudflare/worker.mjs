@@ -53,6 +53,37 @@ export class Plain extends DurableObject {
   }
 }
 
+/** About the size of one SET in the log, and the size up to which the adapter extends a row. */
+const FRAME_BYTES = 270;
+const LOG_ROW = Uint8Array.from({ length: 8_000 }, (_, index) => index % 251);
+
+/** The runtime's part of a command in a CacheletObject: the call and the append to the log, without a client or an engine. */
+export class Floor extends DurableObject {
+  #row = 0;
+  #length = Infinity;
+  constructor(ctx, env) {
+    super(ctx, env);
+    this.sql = ctx.storage.sql;
+    this.sql.exec("DROP TABLE IF EXISTS log; CREATE TABLE log (id INTEGER PRIMARY KEY, bytes BLOB)");
+  }
+  execute([[name]]) {
+    if (name === "GET") return valueOf(0);
+    const isFull = this.#length + FRAME_BYTES > LOG_ROW.length;
+    this.#length = (isFull ? 0 : this.#length) + FRAME_BYTES;
+    const bytes = LOG_ROW.subarray(0, this.#length);
+    if (isFull) this.sql.exec("INSERT INTO log VALUES (?, ?)", ++this.#row, bytes);
+    else this.sql.exec("UPDATE log SET bytes = ? WHERE id = ?", bytes, this.#row);
+    return "OK";
+  }
+}
+
+/** Like `cacheletClient()`, it creates a stub for each call, because a restart of the object breaks an idle one. */
+function floorClient(namespace, name) {
+  const id = namespace.idFromName(name);
+  const call = (...args) => namespace.get(id, { retry: { maxRetries: 0 } }).execute([args], 0, true, 2);
+  return { get: (key) => call("GET", key), set: (key, value) => call("SET", key, value) };
+}
+
 export class Cache extends CacheletObject {
   constructor(ctx, env) {
     started(ctx);
@@ -84,8 +115,9 @@ async function overwrite(ctx, set, first, writes, keys) {
 
 const stubOf = (env, { kind, name }) => (kind === "plain" ? env.PLAIN : env.CACHE).getByName(name);
 
-/** `kind` is "plain", "object" or "cluster". All three clients have `get`, `set` and `incr`. */
+/** `kind` is "plain", "object", "cluster" or "floor". All clients have `get` and `set`, and the first three `incr`. */
 function clientOf(env, { kind, name, options }) {
+  if (kind === "floor") return floorClient(env.FLOOR, name);
   const binding = kind === "plain" ? env.PLAIN : env.CACHE;
   const namespace = isMetered ? countingCalls(binding) : binding;
   if (kind === "plain") return namespace.getByName(name);
