@@ -20,11 +20,6 @@ const small = valuesOf("session", 20);
 const large = valuesOf("The cafe opens at nine and closes after the last concert. ", 1024);
 const accented = valuesOf("Le café ouvre à neuf heures et ferme après le dernier concert. ", 1024);
 const japanese = valuesOf("カフェは9時に開店し、最後の演奏のあとに閉店します。", 340);
-/** V8 represents parsed, concatenated, sliced and two-byte strings differently, and an application has all of them. */
-const mixed = small.map((text, i) => {
-  const wide = `語${text}`;
-  return [text, text.slice(0, 9) + text.slice(9), large[i].slice(0, 20), wide.slice(1), "a literal of 20 byte"][i % 5];
-});
 const profiles = small.map((token, i) => ({
   name: `User ${i}`,
   email: `user${i}@example.com`,
@@ -71,7 +66,6 @@ const DATA = {
   large: { keys: keysOf("page:en"), values: large, fill: "setWithTtl" },
   accented: { keys: keysOf("page:fr"), values: accented, fill: "set" },
   japanese: { keys: keysOf("page:ja"), values: japanese, fill: "set" },
-  mixed: { keys: keysOf("user:name"), values: mixed, fill: "set" },
   profiles: { keys: keysOf("user:profile"), values: profiles, fill: "setFields" },
 };
 
@@ -151,11 +145,6 @@ async function measureRows(openers, label, pattern) {
   results["geometric mean of the first ten"] = Object.fromEntries(
     [...names, "lru-cache"].map((name) => [name, mean(name)]),
   );
-  print(label, names, results);
-  return results;
-}
-
-function print(label, names, results) {
   console.log();
   table([
     [`${label}: ns of CPU time per call`, ...names, "lru-cache", ...names.map((name) => `${name} / lru-cache`)],
@@ -165,6 +154,7 @@ function print(label, names, results) {
       ...names.map((name) => ratio(row[name], row["lru-cache"])),
     ]),
   ]);
+  return results;
 }
 
 export async function run(options) {
@@ -177,11 +167,5 @@ export async function run(options) {
   table(
     Object.entries(results["set with ex / set"]).map(([name, cost]) => [`set with ex / set, ${name}`, cost.toFixed(2)]),
   );
-  // This row comes last, because V8 remembers the kinds of strings that a function has seen.
-  const title = "set, 20 bytes, mixed kinds of strings";
-  if (isSelected(title)) {
-    results[title] = await measure(openers, "set", DATA.mixed, RANDOM);
-    print("Random order", names, { [title]: results[title] });
-  }
   return results;
 }

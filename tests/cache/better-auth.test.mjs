@@ -27,6 +27,8 @@ async function closing(t, opening) {
 
 function fill(db) {
   for (let at = 0; attempt(db, "SET", `filler:${at}`, "x".repeat(100));) at++;
+  // Smaller writes may still fit.
+  for (let at = 0; attempt(db, "SET", at, "");) at++;
 }
 
 /** Serves a database that is quick to fill. The result has the shape of that of `redis()`. */
