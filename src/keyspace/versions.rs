@@ -4,6 +4,7 @@
 
 use super::database::Place;
 use super::Keyspace;
+use std::cell::Cell;
 
 /// The number of groups. A write invalidates the cached values of one group.
 const GROUPS: usize = 8192;
@@ -13,13 +14,15 @@ const GROUPS_PER_BIT: usize = 4;
 pub struct Versions {
     // 32 bits are enough: a cached value would have to go unread for four billion writes to its group.
     groups: Box<[u32]>,
+    /// A counter has been handed out since all were last incremented.
+    is_observed: Cell<bool>,
     /// One bit for every [`GROUPS_PER_BIT`] groups, set if the host has cached one of their keys under an `auto` policy.
     cached: [u64; GROUPS / GROUPS_PER_BIT / 64],
 }
 
 impl Default for Versions {
     fn default() -> Self {
-        Versions { groups: vec![0; GROUPS].into(), cached: Default::default() }
+        Versions { groups: vec![0; GROUPS].into(), is_observed: Cell::new(false), cached: Default::default() }
     }
 }
 
@@ -42,9 +45,11 @@ impl Versions {
         }
     }
 
-    /// Increments all counters.
+    /// Invalidates every version that has been handed out.
     fn bump_all(&mut self) {
-        self.groups.iter_mut().for_each(|group| *group = group.wrapping_add(1));
+        if self.is_observed.take() {
+            self.groups.iter_mut().for_each(|group| *group = group.wrapping_add(1));
+        }
     }
 }
 
@@ -71,6 +76,7 @@ impl Keyspace {
     /// address is stable.
     pub fn version(&self, key: &[u8]) -> &u32 {
         let place = super::database::place(self.seed, key);
+        self.versions.is_observed.set(true);
         &self.versions.groups[place.hash as usize % GROUPS]
     }
 }

@@ -113,6 +113,7 @@ pub(super) struct Manifest {
 
 /// The contents of the object named `manifest`.
 #[derive(Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant, reason = "one value exists at a time, on the stack")]
 enum Root {
     Whole(Manifest),
     /// The manifest is too large for one object, so its `Whole` frame is stored in this many parts.

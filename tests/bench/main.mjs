@@ -13,6 +13,7 @@ const sections = {
   resp: () => import("./resp.mjs"),
   json: () => import("./json.mjs"),
   tcp: () => import("./tcp.mjs"),
+  commands: () => import("./commands.mjs"),
   workers: () => import("./workers.mjs"),
   limiter: () => import("./limiter.mjs"),
   libraries: () => import("./libraries.mjs"),

@@ -345,13 +345,13 @@ impl Log {
 
     /// The number of nodes that Redis' radix tree would have for these base IDs, for `XINFO STREAM`. O(nodes).
     pub fn radix_nodes(&self) -> usize {
-        let mut ids = self.nodes.iter().map(|(id, _)| id.to_key());
+        let mut ids = self.nodes.iter().map(|(id, _)| u128::from(id.ms) << 64 | u128::from(id.seq));
         let Some(mut before) = ids.next() else { return 1 };
         // Depths of the branches above the current leaf. A chain of bytes without a branch is one node.
         let (mut branches, mut nodes) = (Vec::<usize>::with_capacity(16), 1);
         let chain = |from: Option<&usize>, to: usize| usize::from(to > from.map_or(0, |depth| depth + 1));
         for key in ids {
-            let shared = key.iter().zip(before).take_while(|(a, b)| **a == *b).count();
+            let shared = (key ^ before).leading_zeros() as usize / 8;
             let mut below = 16;
             while let Some(depth) = branches.last().copied().filter(|depth| *depth >= shared) {
                 branches.pop();
