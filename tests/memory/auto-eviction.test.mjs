@@ -9,9 +9,9 @@ const HELD = 1000;
 const maxmemory = bytesFor(openSync, HELD);
 const ZIPF = WORKLOADS["Zipf 0.99"](30_000, HELD);
 
-function cache(t, config) {
+function cache(t, config, now = () => 1_800_000_000_000) {
   const all = { maxmemory, "maxmemory-policy": "allkeys-auto", ...config };
-  const db = openSync({ seed: [1, 2], now: () => 1_800_000_000_000, config: all });
+  const db = openSync({ seed: [1, 2], now, config: all });
   t.after(() => db.close());
   return db;
 }
@@ -46,13 +46,17 @@ test("the request rate has no effect, although it changes which reads the read c
 
 test("the policy adapts to a feed whose misses are not written back", (t) => {
   for (const distance of [() => HELD / 2, (index) => (index * 7919) % (0.6 * HELD)]) {
-    const db = cache(t);
-    const hits = range(10 * HELD).map((index) => {
-      db.set(`item:${index}`, text(0, 200));
-      return db.get(`item:${index - distance(index)}`) !== null;
+    const [lru, auto] = ["allkeys-lru", "allkeys-auto"].map((policy) => {
+      let now = 1_800_000_000_000;
+      const db = cache(t, { "maxmemory-policy": policy }, () => now);
+      const hits = range(10 * HELD).map((index) => {
+        now += 100;
+        db.set(`item:${index}`, text(0, 200));
+        return db.get(`item:${index - distance(index)}`) !== null;
+      });
+      return hits.slice(5 * HELD).filter(Boolean).length;
     });
-    const count = hits.slice(5 * HELD).filter(Boolean).length;
-    assert.ok(count > 0.97 * 5 * HELD, `${count} hits`);
+    assert.ok(auto >= 0.997 * lru, `${auto} hits, against ${lru}`);
   }
 });
 
