@@ -10,7 +10,7 @@ import { CAPACITY, comparePolicies } from "../learn/policy-comparison.js";
  * @param {number} requests
  */
 const outcomeCell = ({ hits, evicted, cached }, requests) => html`<td>
-  <b>${Math.round((100 * hits) / requests)}% hits</b> <small>${evicted} evicted</small>
+  <b>${Math.round((100 * hits) / requests)}% hits</b> <small>${evicted}&nbsp;evicted</small>
   <span class="cached" aria-hidden="true">${cached.map((isCached) => html`<i class=${isCached ? "kept" : ""}></i>`)}</span>
   <small>${cached.filter(Boolean).length} of ${cached.length} popular pages cached</small>
 </td>`;
