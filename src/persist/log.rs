@@ -256,6 +256,7 @@ impl Header {
 impl crate::memory::Relocate for LogBuffer {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         mover.vector(&mut self.units);
+        self.notes.iter_mut().for_each(|notes| mover.vector(notes));
     }
 }
 

@@ -279,6 +279,22 @@ for (const policy of ["allkeys-lru", "allkeys-lfu", "allkeys-auto"]) {
   });
 }
 
+for (const policy of ["allkeys-lru", "allkeys-auto"]) {
+  test(`${policy}: history that waits for the log does not divide the heap`, async () => {
+    const config = { appendfsync: "everysec", "maxmemory-policy": policy };
+    const place = await new Place({ seed: [1, 2], memoryLimit: 8 * MB, config }).fill(2 * KEYS);
+    const { db } = place;
+    for (let index = 0; index < 600; index++) {
+      db.get(`key:${2 * KEYS - 10 * index}`);
+      db.set(`new:${index}`, value(index));
+    }
+    db.set("large", "x".repeat(MB));
+    await place.pass(2000);
+    assert.equal(place.wake().strlen("large"), MB);
+    place.sleep();
+  });
+}
+
 test("without maxmemory, a database grows only as far as it can be loaded again", async () => {
   const place = new Place({ memoryLimit: 8 * MB });
   let count = 0;

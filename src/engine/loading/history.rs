@@ -8,6 +8,7 @@ use crate::commands::spec::flags;
 use crate::engine::table::Command;
 use crate::engine::Loading;
 use crate::keyspace::{Keyspace, Order};
+use crate::memory::{Mover, Relocate};
 use crate::persist::{Note, Persistence};
 use crate::resp::Args;
 use crate::structures::dict::Dict;
@@ -52,6 +53,15 @@ impl History {
 
     fn schedule(&mut self, now: i64) {
         self.due.get_or_insert((self.written_at + INTERVAL_MS).clamp(now + DELAY_MS, now + INTERVAL_MS));
+    }
+}
+
+impl Relocate for History {
+    fn relocate(&mut self, mover: &mut Mover) {
+        if let Some(keys) = self.keys.as_mut().filter(|_| cfg!(feature = "on-demand")) {
+            keys.for_each_mut(&mut |key| mover.bytes(key));
+            keys.relocate_tables(mover);
+        }
     }
 }
 

@@ -58,6 +58,7 @@ pub struct Loading {
 impl Relocate for Loading {
     fn relocate(&mut self, mover: &mut Mover) {
         self.decoder.relocate(mover);
+        self.history.relocate(mover);
         self.import.iter_mut().for_each(|import| import.reader.relocate(mover));
     }
 }
