@@ -93,7 +93,7 @@ impl Engine {
     fn expire_for_one_write(&mut self) -> bool {
         let logged = self.persist.log.waiting_bytes();
         for _ in 0..SLICES_PER_TICK {
-            let has_more = self.expiry.run_slice(&mut self.keyspace, &mut self.metrics);
+            let has_more = self.expiry.run_slice(&mut self.keyspace, &self.memory, &mut self.metrics);
             self.settle_changes();
             if !has_more {
                 return false;

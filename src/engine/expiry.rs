@@ -12,6 +12,11 @@ use crate::keyspace::{Class, Keyspace};
 /// Extra entries to visit for each new expiring key. More than one, because most visited entries may still be alive.
 const VISITS_PER_NEW_KEY: usize = 8;
 
+/// The events of a slice wait in their subscribers' output until it ends, and a subscriber whose output cannot grow is
+/// disconnected. A slice with events therefore visits only one key for this much free memory, beyond a minimum.
+const FREE_BYTES_PER_VISIT: usize = 2048;
+const MIN_VISITS: usize = 64;
+
 /// The settings and progress of active expiration.
 #[derive(Debug)]
 pub struct ActiveExpiry {
@@ -63,9 +68,11 @@ impl ActiveExpiry {
     }
 
     /// Runs one slice. Returns whether more keys may be due.
-    pub(super) fn run_slice(&self, keyspace: &mut Keyspace, metrics: &mut Metrics) -> bool {
+    pub(super) fn run_slice(&self, keyspace: &mut Keyspace, memory: &Memory, metrics: &mut Metrics) -> bool {
+        let usage = memory.usage().filter(|_| keyspace.changes.record_events & Class::EXPIRED != 0);
+        let max_visits = usage.map_or(usize::MAX, |usage| MIN_VISITS + usage.free() / FREE_BYTES_PER_VISIT);
         let begun = metrics.start_stopwatch();
-        let more = keyspace.expire_some(self.budget);
+        let more = keyspace.expire_some(self.budget.min(max_visits));
         metrics.stats.capped_expiries += more as u64;
         if let Some((stopwatch, at)) = begun {
             metrics.record_expiry_cycle(stopwatch().saturating_sub(at), keyspace.now());
@@ -125,7 +132,7 @@ impl Engine {
         let has_unloaded = !self.pauses.is_active() && self.load_expired();
         let created = behind.map_or(0, |before| expiring_keys(&self.keyspace).saturating_sub(before));
         for _ in 0..=created.saturating_mul(VISITS_PER_NEW_KEY) / self.expiry.budget {
-            if !self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {
+            if !self.expiry.run_slice(&mut self.keyspace, &self.memory, &mut self.metrics) {
                 self.expiry.behind = has_unloaded.then(|| expiring_keys(&self.keyspace));
                 return has_unloaded;
             }

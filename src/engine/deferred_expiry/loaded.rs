@@ -18,7 +18,7 @@ impl Engine {
         }
         let mut has_more = self.keyspace.next_expiry().is_some_and(|at| at <= now);
         while has_more && is_needed(self) && self.can_record_evictions(true) {
-            has_more = self.expiry.run_slice(&mut self.keyspace, &mut self.metrics);
+            has_more = self.expiry.run_slice(&mut self.keyspace, &self.memory, &mut self.metrics);
             self.settle_changes();
         }
         if let Some(deferral) = self.expiry.deferral.as_mut().filter(|_| !has_more && self.memory.unloaded == 0) {

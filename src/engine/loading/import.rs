@@ -116,7 +116,7 @@ impl Engine {
 
         self.keyspace.suspends_expiry = false;
         // The log and the replicas have received commands on expired keys, so they need the deletions too.
-        while self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {}
+        while self.expiry.run_slice(&mut self.keyspace, &self.memory, &mut self.metrics) {}
         self.settle_changes();
         self.serve_waits();
         self.finish();
