@@ -216,8 +216,8 @@ const declaration = (value) =>
 
 test("a stack overflow traps instead of overwriting data", { skip }, (t) => {
   const bytes = readFileSync(new URL("../../dist/wasm/cachelet.wasm", import.meta.url));
-  // PFMERGE needs 16 KB.
-  bytes.set(declaration(12 * KB), bytes.indexOf(declaration(STACK_BYTES)));
+  // PFMERGE needs 16 KB, and startup a little less.
+  bytes.set(declaration(16 * KB - 16), bytes.indexOf(declaration(STACK_BYTES)));
   const { db } = open(t, { module: new WebAssembly.Module(bytes) });
   assert.equal(db.set("key", "value"), "OK");
   assert.throws(
