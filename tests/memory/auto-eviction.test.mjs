@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
 import { Place, range, text } from "../persistence/maxstorage/place.mjs";
-import { bytesFor, hitRatio, infoField, mixedValue, request, WORKLOADS } from "../support/cache-workloads.mjs";
+import { bytesFor, hitRatio, mixedValue, request, WORKLOADS } from "../support/cache-workloads.mjs";
+import { infoField } from "./endurance/engine.mjs";
 
 const HELD = 1000;
 const maxmemory = bytesFor(openSync, HELD);
@@ -157,7 +158,7 @@ test("maxstorage keeps more popular values, both in the store and in memory", ()
         request(db, key, () => text(key, 10_000));
       }
     });
-    assert.ok(infoField(db, "evicted_keys") > HELD);
+    assert.ok(infoField(db, "stats", "evicted_keys") > HELD);
     place.sleep();
     return { misses: put, outsideMemory: get + put };
   });

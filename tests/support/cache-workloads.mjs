@@ -36,8 +36,6 @@ const VALUE = TEXT.slice(0, 200);
 /** From 20 bytes to 20 KB, whatever the key's popularity. */
 export const mixedValue = (key) => TEXT.slice(0, 20 * 1000 ** chance(key)());
 
-export const infoField = (db, name) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(db.info())[1]);
-
 /** Reads a key, and stores it after a miss. Returns whether it was a hit. */
 export function request(db, key, makeValue = () => VALUE) {
   if (db.get(`key:${key}`) !== null) return true;
