@@ -86,7 +86,7 @@ class Server {
 /** Timeouts are short only where they are meant to expire. */
 export const timeoutsFor = (event) =>
   event === "silence"
-    ? { connectTimeout: 1_000, commandTimeout: 1_000 }
+    ? { connectTimeout: 2_000, commandTimeout: 1_000 }
     : { connectTimeout: 60_000, commandTimeout: 60_000 };
 
 /** Empty servers for reuse, by their `appendonly` setting. Starting a process costs more than a scenario. */

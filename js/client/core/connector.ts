@@ -3,7 +3,7 @@ import { ClosedError, type ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { Args, Connection, ConnectionEvents, Endpoint, Loss, Role } from "./endpoint.js";
 import { backoff } from "./retry.js";
-import { after, timeoutError } from "./watchdog.js";
+import { after, afterTicks, timeoutError } from "./watchdog.js";
 
 /** The session that a connector works for. */
 export interface ConnectorOwner extends ConnectionEvents {
@@ -153,7 +153,7 @@ export class Connector {
   #startDeadline(): void {
     const { connectTimeout = Infinity } = this.#endpoint;
     if (this.#cancelDeadline || connectTimeout === Infinity) return;
-    this.#cancelDeadline = after(connectTimeout, () => {
+    this.#cancelDeadline = afterTicks(connectTimeout, () => {
       this.#endAttempt(true);
       this.#endpoint.isDown = true;
       this.#giveUp(this.#closedError(this.#lastCause ?? timeoutError(`could not connect within ${connectTimeout} ms`)));

@@ -4,7 +4,7 @@ import type { Reply } from "../../resp/codec.js";
 import type { Endpoint, Role } from "./endpoint.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { after, atMost, timeoutError } from "./watchdog.js";
+import { afterTicks, atMost, timeoutError } from "./watchdog.js";
 
 const MAX_IDLE = 8;
 
@@ -151,7 +151,7 @@ export class Pool {
       };
       const grant = () => leave();
       const abort = () => leave(signal!.reason);
-      const cancel = after(commandTimeout, () => {
+      const cancel = afterTicks(commandTimeout, () => {
         const cause = timeoutError(`all ${maxConnections} are in use. Increase maxConnections`);
         leave(new ClosedError(`the pool of connections to ${name}`, cause));
       });
