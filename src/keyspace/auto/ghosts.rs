@@ -21,7 +21,7 @@ const BUCKET_BYTES: usize = size_of::<u64>();
 const STORED_PAGES: usize = 32;
 
 /// The most bytes that [`Ghosts::encode`] appends.
-pub(super) const MAX_ENCODED: usize = (1 + STORED_PAGES * (2 + PAGE_BUCKETS)) * BUCKET_BYTES;
+const MAX_ENCODED: usize = (1 + STORED_PAGES * (2 + PAGE_BUCKETS)) * BUCKET_BYTES;
 
 #[derive(Debug, Default)]
 pub(super) struct Ghosts {
@@ -107,16 +107,28 @@ impl Ghosts {
         Some(Ghost { uses: ghost as u32 & MAX_USES, is_early_return: position < 2 && ghost & REQUESTED == 0 })
     }
 
+    /// The most bytes that [`Ghosts::encode`] appends.
+    pub(super) fn max_encoded(&self, only_changes: bool) -> usize {
+        if !only_changes {
+            return MAX_ENCODED;
+        }
+        let pages = self.unlogged.iter().filter(|&&mask| mask != 0);
+        pages.fold(1, |words, mask| words + 2 + mask.count_ones() as usize) * BUCKET_BYTES
+    }
+
     /// Appends the stored pages, or only their buckets that have changed since the last call with `only_changes`.
     pub(super) fn encode(&mut self, out: &mut Vec<u8>, only_changes: bool) {
         let mut put = |word: u64| out.extend_from_slice(&word.to_le_bytes());
         put(self.buckets as u64);
         for (index, page) in self.pages.iter().enumerate().take(STORED_PAGES) {
-            let mask = if only_changes { std::mem::take(&mut self.unlogged[index]) } else { u64::MAX };
+            let mut mask = if only_changes { std::mem::take(&mut self.unlogged[index]) } else { u64::MAX };
             if mask != 0 && !page.is_empty() {
                 put(index as u64);
                 put(mask);
-                (0..page.len()).filter(|at| mask >> at & 1 != 0).for_each(|at| put(page[at]));
+                while let Some(&bucket) = page.get(mask.trailing_zeros() as usize) {
+                    put(bucket);
+                    mask &= mask - 1;
+                }
             }
         }
     }

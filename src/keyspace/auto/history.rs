@@ -5,7 +5,7 @@
 //! | version, 1 byte | 13 counters, u32 little-endian | ghosts |
 //! ```
 
-use super::{ghosts, Auto, MAX_PREFERENCE, ONE, TICK_MASK};
+use super::{Auto, MAX_PREFERENCE, ONE, TICK_MASK};
 use crate::keyspace::Keyspace;
 use crate::memory::room_for;
 
@@ -27,7 +27,7 @@ impl Auto {
 
     /// Omits the ghosts if memory is short.
     fn encode(&mut self, only_changes: bool) -> Vec<u8> {
-        let room = room_for(1 + COUNTER_BYTES + ghosts::MAX_ENCODED);
+        let room = room_for(1 + COUNTER_BYTES + self.ghosts.max_encoded(only_changes));
         let (has_room, mut out) = (room.is_some(), room.unwrap_or_default());
         out.push(VERSION);
         self.visit_counters(&mut |counter| {
