@@ -3,9 +3,11 @@
 
 use super::entry::{Entry, NEVER};
 use super::local_expiry::Schedule;
+use super::segment_set::SegmentSet;
 use super::{KeyCopier, Summary};
 use crate::bytes::{hash_bytes, key_slot};
 use crate::structures::dict::{Dict, CURSOR_BITS};
+use std::cell::Cell;
 
 /// The number of segments in a database.
 pub const SEGMENTS: usize = 1024;
@@ -35,19 +37,35 @@ impl Segment {
         }
     }
 
+    /// Changes the lower bound. Every change goes through here, so that `earliest` stays exact.
+    fn set_soonest(&mut self, at: i64, earliest: &Earliest) {
+        match earliest.get() {
+            Some(known) if at <= known => earliest.set(Some(at)),
+            Some(known) if known == self.soonest => earliest.set(None),
+            _ => {}
+        }
+        self.soonest = at;
+    }
+
     /// Records that something expires at `at`.
-    fn lower(&mut self, at: i64) {
-        self.soonest = self.soonest.min(at);
+    fn lower(&mut self, at: i64, earliest: &Earliest) {
+        if at < self.soonest {
+            self.set_soonest(at, earliest);
+        }
         self.walk.1 = self.walk.1.min(at);
     }
 
     /// Resets the lower bound once nothing is left that could expire.
-    fn relax(&mut self) {
+    fn relax(&mut self, earliest: &Earliest) {
         if self.volatile == 0 && self.timed == 0 {
-            self.soonest = NEVER;
+            self.set_soonest(NEVER, earliest);
         }
     }
 }
+
+/// The lowest [`Segment::soonest`] of a database, or `None` if it must be computed again. The host asks for its next timer
+/// after every request, and visiting all segments would take longer than most commands.
+type Earliest = Cell<Option<i64>>;
 
 /// The location of a key: its segment, and its hash in the segment's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +91,9 @@ impl Place {
 #[derive(Default)]
 pub struct Database {
     pub(super) segments: Vec<Segment>,
+    /// The segments that have keys.
+    pub(super) occupied: SegmentSet,
+    earliest: Earliest,
     pub(super) len: usize,
     pub(super) volatile: usize,
     timed: usize,
@@ -132,7 +153,12 @@ impl Database {
 
     /// The size of its hash tables in bytes, without the entries' blocks. O(segments).
     pub fn table_bytes(&self) -> usize {
-        self.segments.iter().map(|segment| size_of::<Segment>() + segment.entries.table_bytes()).sum()
+        let tables: usize = self.occupied_segments().map(|segment| segment.entries.table_bytes()).sum();
+        size_of_val(&self.segments[..]) + tables
+    }
+
+    fn occupied_segments(&self) -> impl Iterator<Item = &Segment> {
+        self.occupied.iter().map(|number| &self.segments[number])
     }
 
     /// See [`super::Keyspace::entry_share`].
@@ -154,12 +180,12 @@ impl Database {
 
     /// The tables of the segments in which something may expire.
     pub fn expiring_tables(&self) -> impl Iterator<Item = &Dict<Entry>> {
-        self.segments.iter().filter(|segment| segment.soonest != NEVER).map(|segment| &segment.entries)
+        self.occupied_segments().filter(|segment| segment.soonest != NEVER).map(|segment| &segment.entries)
     }
 
     /// All entries, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.segments.iter().filter(|segment| !segment.entries.is_empty()).flat_map(|segment| segment.entries.iter())
+        self.occupied_segments().flat_map(|segment| segment.entries.iter())
     }
 
     #[inline(always)]
@@ -207,7 +233,10 @@ impl Database {
         }
         let segment = &mut self.segments[place.segment];
         let (entry, new) = segment.entries.get_or_insert_with_hashed(place.hash, key, make);
-        self.len += new as usize;
+        if new {
+            self.len += 1;
+            self.occupied.insert(place.segment);
+        }
         (entry, new)
     }
 
@@ -217,8 +246,8 @@ impl Database {
         let change = (is != NEVER) as isize - (was != NEVER) as isize;
         segment.volatile = segment.volatile.wrapping_add_signed(change);
         self.volatile = self.volatile.wrapping_add_signed(change);
-        segment.lower(is);
-        segment.relax();
+        segment.lower(is, &self.earliest);
+        segment.relax(&self.earliest);
     }
 
     pub(crate) fn remove(&mut self, place: Place, key: &[u8]) -> Option<Entry> {
@@ -258,6 +287,9 @@ impl Database {
     fn count_removal(&mut self, place: Place, entry: Entry) -> Option<Entry> {
         let segment = self.segments.get_mut(place.segment)?;
         self.len -= 1;
+        if segment.entries.is_empty() {
+            self.occupied.remove(place.segment);
+        }
         self.local_expiry.remove(entry.key());
         if entry.deadline() != NEVER {
             segment.volatile -= 1;
@@ -268,7 +300,7 @@ impl Database {
             self.timed -= 1;
             self.extended_streams -= usize::from(entry.value().is_extended_stream());
         }
-        segment.relax();
+        segment.relax(&self.earliest);
         Some(entry)
     }
 
@@ -279,14 +311,14 @@ impl Database {
         let change = is as isize - was as isize;
         segment.timed = segment.timed.wrapping_add_signed(change);
         self.timed = self.timed.wrapping_add_signed(change);
-        segment.lower(soonest);
-        segment.relax();
+        segment.lower(soonest, &self.earliest);
+        segment.relax(&self.earliest);
     }
 
     /// Records that something at `place` expires at `at`.
     pub(crate) fn note_due(&mut self, place: Place, at: i64) {
         if let Some(segment) = self.segments.get_mut(place.segment) {
-            segment.lower(at);
+            segment.lower(at, &self.earliest);
         }
     }
 
@@ -342,7 +374,7 @@ impl Database {
             }
         }
         if cursor == 0 {
-            segment.soonest = soonest;
+            segment.set_soonest(soonest, &self.earliest);
             segment.walk = (0, NEVER);
         } else {
             segment.walk = (cursor, soonest);
@@ -355,7 +387,11 @@ impl Database {
         if self.volatile == 0 && self.timed == 0 {
             return NEVER;
         }
-        self.segments.iter().map(|segment| segment.soonest).min().unwrap_or(NEVER)
+        let search = || self.segments.iter().map(|segment| segment.soonest).min().unwrap_or(NEVER);
+        let earliest = self.earliest.get().unwrap_or_else(search);
+        debug_assert_eq!(earliest, search());
+        self.earliest.set(Some(earliest));
+        earliest
     }
 
     /// Visits about `count` entries from `cursor` on. Returns the next cursor, or 0 at the end. An entry that exists
@@ -436,6 +472,7 @@ impl Database {
 
     /// Removes all entries of a segment.
     pub(super) fn clear_segment(&mut self, segment: usize) {
+        self.occupied.remove(segment);
         let Some(segment) = self.segments.get_mut(segment) else { return };
         self.len -= segment.entries.len();
         self.volatile -= std::mem::take(&mut segment.volatile);
@@ -443,7 +480,8 @@ impl Database {
         if cfg!(feature = "streams") && self.extended_streams > 0 {
             self.extended_streams -= segment.entries.iter().filter(|entry| entry.value().is_extended_stream()).count();
         }
-        (segment.soonest, segment.walk) = (NEVER, (0, NEVER));
+        segment.set_soonest(NEVER, &self.earliest);
+        segment.walk = (0, NEVER);
         segment.entries.clear();
     }
 

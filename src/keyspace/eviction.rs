@@ -478,12 +478,12 @@ impl Database {
                 return Some(segment);
             }
         }
-        let weights = || self.segments.iter().map(|segment| segment.weight(volatile));
-        *largest_segment = weights().max()?;
-        let mut at = rng.below(weights().sum::<usize>().max(1));
-        weights().position(|weight| {
-            let here = at < weight;
-            at = at.wrapping_sub(weight);
+        let weight = |segment: usize| self.segments[segment].weight(volatile);
+        *largest_segment = self.occupied.iter().map(weight).max()?;
+        let mut at = rng.below(self.weight(volatile).max(1));
+        self.occupied.iter().find(|&segment| {
+            let here = at < weight(segment);
+            at = at.wrapping_sub(weight(segment));
             here
         })
     }

@@ -15,6 +15,7 @@ mod fields;
 mod footprint;
 mod key_copies;
 mod record_memory;
+mod segment_set;
 mod keys;
 mod lazy_free;
 mod local_expiry;

@@ -116,3 +116,27 @@ fn a_page_of_scan_ends_before_an_unloaded_segment() {
     assert!((SEGMENTS..unloaded).contains(&last));
     assert_eq!(space.unloaded_in_page(1, cursor, 1), Some(unloaded));
 }
+
+#[test]
+fn the_earliest_expiry_and_the_occupied_segments_follow_every_change() {
+    let (mut space, mut rng) = (space(), crate::bytes::Rng::new(1));
+    for step in 0..3000 {
+        let (key, now) = ([rng.below(40) as u8], 1000 + step);
+        space.set_clock(1000 * now);
+        let (at, mut keys) = (now + 1 + rng.below(200) as i64, space.keys(rng.below(2)));
+        match rng.below(7) {
+            0 | 1 => _ = keys.put_string(&key, b"1", Expiry::At(at)),
+            2 => _ = keys.put_string(&key, b"1", Expiry::Never),
+            3 => _ = keys.set_expiry(&key, Some(at)),
+            4 => _ = keys.delete(&key),
+            5 => _ = space.expire_some(100),
+            _ => space.swap(0, 1),
+        }
+        for database in &space.databases {
+            assert_eq!(database.iter().count(), database.len());
+            assert!(database.occupied.iter().all(|segment| database.segment_len(segment) > 0));
+            let bounds = database.segments.iter().map(|segment| segment.soonest);
+            assert_eq!(database.soonest(), bounds.min().unwrap_or(i64::MAX));
+        }
+    }
+}

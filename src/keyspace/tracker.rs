@@ -135,6 +135,22 @@ fn own_bytes(old: &OldEntries) -> usize {
     old.heap_bytes() + lists + copies.map(|copy| copy_bytes(copy)).sum::<usize>()
 }
 
+/// Swaps flags eight at a time, and adds `added` to each. Returns the union of the previous flags.
+fn swap_flags(mut one: &mut [u16], mut other: &mut [u16], added: u16) -> u16 {
+    // SAFETY: both types have 16 bytes, and any bits are valid for either.
+    let pack = |flags| unsafe { std::mem::transmute::<[u16; 8], u128>(flags) };
+    // SAFETY: as above.
+    let unpack = |word| unsafe { std::mem::transmute::<u128, [u16; 8]>(word) };
+    let (mut all, added) = (0, pack([added; 8]));
+    while let (Some((a, rest)), Some((b, others))) = (one.split_first_chunk_mut(), other.split_first_chunk_mut()) {
+        let words = (pack(*a), pack(*b));
+        all |= words.0 | words.1;
+        (*a, *b) = (unpack(words.1 | added), unpack(words.0 | added));
+        (one, other) = (rest, others);
+    }
+    unpack(all).iter().fold(0, |all, flags| all | flags)
+}
+
 impl Tracker {
     /// Allocates the flags, if that has not been done yet. All segments start as written.
     pub fn start(&mut self, databases: usize) {
@@ -273,14 +289,8 @@ impl Tracker {
                 db
             }
         };
-        let mut all = 0;
-        for segment in 0..SEGMENTS {
-            let (one, two) = (a * SEGMENTS + segment, b * SEGMENTS + segment);
-            all |= self.flags[one] | self.flags[two];
-            self.flags.swap(one, two);
-            self.flags[one] |= WRITTEN | self.metered;
-            self.flags[two] |= WRITTEN | self.metered;
-        }
+        let (low, high) = self.flags.split_at_mut(a.max(b) * SEGMENTS);
+        let all = swap_flags(&mut low[a.min(b) * SEGMENTS..][..SEGMENTS], high, WRITTEN | self.metered);
         assert!(all & UNLOADED == 0, "the databases are not loaded");
         for (at, kept) in self.kept.iter_mut().enumerate().filter(|(at, _)| self.cuts & Cut(*at).flag() != 0) {
             if Cut(at) == Cut::SNAPSHOT {

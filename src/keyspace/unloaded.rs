@@ -251,6 +251,11 @@ impl Keyspace {
         totals
     }
 
+    /// No unloaded key or field expires before this time.
+    pub fn next_unloaded_expiry(&self) -> Option<i64> {
+        self.databases.iter().filter_map(|database| database.unloaded.next_expiry).min()
+    }
+
     /// The number of loaded keys that the eviction policy may evict.
     pub fn eviction_candidates(&self) -> usize {
         self.databases.iter().map(|database| database.weight(self.policy().volatile_only)).sum()

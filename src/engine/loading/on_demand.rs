@@ -112,7 +112,7 @@ fn describe(error: LoadError) -> Fault {
 impl Loading {
     /// When expiration needs to load a chunk.
     pub(in crate::engine) fn next_unloaded_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
-        let at = persist.on_demand.as_ref().and_then(|_| keyspace.unloaded_totals().next_expiry)?;
+        let at = persist.on_demand.as_ref().and_then(|_| keyspace.next_unloaded_expiry())?;
         Some(at.max(self.expiry_retry_at))
     }
 

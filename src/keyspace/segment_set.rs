@@ -1,0 +1,35 @@
+//! A set of the segments of one database, so that work on a small database can skip the empty ones.
+
+use super::SEGMENTS;
+
+/// One bit for each segment.
+#[derive(Default)]
+pub(super) struct SegmentSet([u64; SEGMENTS / 64]);
+
+impl SegmentSet {
+    #[inline(always)]
+    pub(super) fn insert(&mut self, segment: usize) {
+        self.0[segment % SEGMENTS / 64] |= 1 << (segment % 64);
+    }
+
+    pub(super) fn remove(&mut self, segment: usize) {
+        self.0[segment % SEGMENTS / 64] &= !(1 << (segment % 64));
+    }
+
+    /// The segments in ascending order.
+    pub(super) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
+        let (mut index, mut bits) = (0, self.0[0]);
+        std::iter::from_fn(
+            #[cfg_attr(feature = "fast-paths", inline(always))]
+            move || {
+                while bits == 0 {
+                    index += 1;
+                    bits = *self.0.get(index)?;
+                }
+                let segment = 64 * index + bits.trailing_zeros() as usize;
+                bits &= bits - 1;
+                Some(segment)
+            },
+        )
+    }
+}
