@@ -27,6 +27,11 @@ const BLOCK: usize = 32 << 10;
 /// Upper bound on the bytes that RDB adds to an element for its lengths, score or expiration time.
 const OVERHEAD: usize = 16;
 
+/// The size of a piece that holds a long string in LZF form, even if it does not compress.
+pub(super) fn piece_for_string(length: usize) -> usize {
+    length + length / 16
+}
+
 /// How much of a value has been encoded.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
@@ -198,12 +203,20 @@ impl Encoder<'_> {
         if self.progress.stage == 0 && !self.writes_at_once(bytes.len()) {
             self.check_limit()?;
             self.progress.stage = PLAIN_TEXT;
-            // RDB states the compressed size first, so the string is compressed twice.
-            if let Some(size) = self.compressed_size(bytes).filter(|&size| size < bytes.len()) {
+            // RDB states the compressed size first, so a string that may exceed this piece is compressed twice.
+            let start = self.writer.out.len();
+            let is_one_pass = piece_for_string(bytes.len()) <= self.limit - start;
+            if let Some(size) = self.compress(bytes, is_one_pass).filter(|&size| size < bytes.len()) {
                 self.writer.byte(0xC3);
                 self.writer.length(size as u64);
                 self.writer.length(bytes.len() as u64);
                 (self.progress.stage, self.progress.largest) = (COMPRESSED, bytes.len());
+                if is_one_pass {
+                    self.writer.out[start..].rotate_left(size);
+                    self.progress.offset = bytes.len();
+                }
+            } else {
+                self.writer.out.truncate(start);
             }
         }
         if self.progress.stage != COMPRESSED {
@@ -218,13 +231,17 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn compressed_size(&mut self, bytes: &[u8]) -> Option<usize> {
+    /// Returns the compressed size of a string.
+    fn compress(&mut self, bytes: &[u8], keeps_output: bool) -> Option<usize> {
         let Writer { out, compressor, .. } = self.writer;
-        let (start, mut size) = (out.len(), 0);
+        let mut size = 0;
         for block in bytes.chunks(BLOCK) {
+            let start = out.len();
             compressor.compress_block(block, out).then_some(())?;
             size += out.len() - start;
-            out.truncate(start);
+            if !keeps_output {
+                out.truncate(start);
+            }
         }
         Some(size)
     }

@@ -195,8 +195,15 @@ fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl Fn
         if out.len() - start + literals_size(literals) + 4 - usize::from(literals % MAX_LITERALS == 0) >= max_bytes {
             return false;
         }
-        if literals > 0 {
-            put_literals(out, &input[first..at]);
+        match input[first..].first_chunk::<MAX_LITERALS>() {
+            // Copying a fixed number of bytes avoids branches on the length.
+            Some(run) if literals <= MAX_LITERALS && out.capacity() - out.len() > MAX_LITERALS => {
+                let length = out.len() + literals + usize::from(literals > 0);
+                append_array(out, &[(literals as u8).wrapping_sub(1)]);
+                append_array(out, run);
+                out.truncate(length);
+            }
+            _ => put_literals(out, &input[first..at]),
         }
         let length = match_length(input, seen, at);
         put_copy(out, at - seen, length);

@@ -159,6 +159,9 @@ pub fn need_for_pieces() -> crate::memory::Need {
 pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()> {
     DUMPS.with_borrow_mut(|writer| {
         let is_short = matches!(value, ValueRef::Str(text) if text.len() < UNIT / 16);
+        // A string that fits in one piece is compressed only once.
+        let is_one_piece = matches!(value, ValueRef::Str(text) if encode::piece_for_string(text.len()) < 2 * UNIT);
+        let limit = if is_one_piece { 2 * UNIT } else { UNIT };
         if !is_short {
             need_for_pieces().fits().then_some(())?;
             writer.buffer().reserve_exact(3 * UNIT);
@@ -166,7 +169,7 @@ pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()
         writer.kind(value);
         let (version, mut progress, mut sum) = (version_for(writer.bytes()[0]), Progress::default(), 0);
         loop {
-            let is_done = writer.value_piece(value, &mut progress, UNIT);
+            let is_done = writer.value_piece(value, &mut progress, limit);
             if is_done {
                 writer.raw(&version.to_le_bytes());
             }

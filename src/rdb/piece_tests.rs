@@ -85,3 +85,15 @@ fn corrupt_input_has_the_same_outcome_in_pieces_as_whole() {
         }
     }
 }
+
+#[test]
+fn a_long_string_has_the_same_bytes_in_one_piece_as_in_many() {
+    let mut rng = Rng::new(1);
+    for (length, letters) in [(UNIT + 1, 4), (100_000, 1), (100_000, 256), (300_000, 20)] {
+        let value = Value::string(&(0..length).map(|_| rng.below(letters) as u8).collect::<Vec<u8>>());
+        let mut writer = Writer::new();
+        writer.kind(value.view());
+        assert!(writer.value_piece(value.view(), &mut Progress::default(), 2 * length));
+        assert!(writer.bytes() == encode_in_pieces(&value, &mut rng), "{length} bytes of {letters} letters");
+    }
+}

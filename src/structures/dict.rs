@@ -19,7 +19,6 @@ mod directory;
 mod tests;
 
 use super::cursor::{self, TAG_BITS};
-use super::order::sort_indices;
 use crate::bytes::{hash_bytes, same, same_inlined, Rng};
 use crate::memory::{Mover, Relocate};
 use directory::Directory;
@@ -531,13 +530,15 @@ impl<T: Keyed> Dict<T> {
                 visited |= !table.is_empty();
                 left -= table.len();
             } else {
-                let ahead: Vec<(u64, &T)> = table
-                    .iter()
-                    .map(|item| ((item_hash(self.seed, item) >> (64 - CURSOR_BITS)) & !(step - 1), item))
-                    .filter(|(position, _)| *position >= at)
-                    .collect();
+                let mut ahead: Vec<(u64, &T)> = Vec::with_capacity(table.len());
+                for item in table {
+                    let position = (item_hash(self.seed, item) >> (64 - CURSOR_BITS)) & !(step - 1);
+                    if position >= at {
+                        ahead.push((position, item));
+                    }
+                }
                 if ahead.len() > left {
-                    let next = nth_position(ahead.iter().map(|(position, _)| *position).collect(), left);
+                    let next = nth_position(ahead.iter().map(|(position, _)| *position).collect(), at..end, left);
                     // Items that share a position are visited in the same call. Those at `next` are left for the next
                     // call, unless no item precedes them.
                     let together = ahead.iter().all(|(position, _)| *position >= next);
@@ -581,11 +582,25 @@ impl<T: Keyed> Dict<T> {
     }
 }
 
-/// The `nth` smallest position, counting from 0.
-fn nth_position(positions: Vec<u64>, nth: usize) -> u64 {
-    let mut order: Vec<usize> = (0..positions.len()).collect();
-    sort_indices(&mut order, nth..nth + 1, &mut |&a, &b| positions[a].cmp(&positions[b]));
-    positions[order[nth]]
+/// The `nth` smallest of positions that all lie in `range`, counting from 0. Positions are hashes, so halving the range
+/// halves their number. The loops avoid branches, which would be mispredicted half of the time.
+fn nth_position(mut positions: Vec<u64>, mut range: std::ops::Range<u64>, mut nth: usize) -> u64 {
+    let mut rest = &mut positions[..];
+    while rest.len() > 1 && range.end - range.start > 1 {
+        let (middle, mut below) = ((range.start + range.end) / 2, 0);
+        for at in 0..rest.len() {
+            let position = rest[at];
+            rest[at] = rest[below];
+            rest[below] = position;
+            below += usize::from(position < middle);
+        }
+        if nth < below {
+            (rest, range.end) = (&mut rest[..below], middle);
+        } else {
+            (rest, range.start, nth) = (&mut rest[below..], middle, nth - below);
+        }
+    }
+    rest[0]
 }
 
 /// Iterates over a dict's items; see [`Dict::iter`].

@@ -97,6 +97,7 @@ impl Object {
         u32::from_le_bytes(self.0[position].name)
     }
 
+    #[inline(always)]
     pub(super) fn name_of_id(&self, id: u32) -> &[u8] {
         self.0.extra().map_or(&[], |tables| tables.names.get(id))
     }

@@ -15,6 +15,11 @@ const MAX_TOKEN: usize = 32 << 10;
 
 /// Whether the text has a string or a run of digits that exceeds [`MAX_TOKEN`].
 fn has_long_token(text: &[u8]) -> bool {
+    // A quote without a backslash before it ends any token, and most documents have one every few bytes.
+    let has_quote = |part: &[u8]| part.windows(2).any(|pair| pair[1] == b'"' && pair[0] != b'\\');
+    if text.chunks_exact(MAX_TOKEN / 2).all(has_quote) {
+        return false;
+    }
     let (mut start, mut at, mut is_in_string) = (0, 0, false);
     while at < text.len() && at - start <= MAX_TOKEN {
         match text[at] {
@@ -111,20 +116,16 @@ impl Builder {
         }
     }
 
-    /// Adds a slot for the next value of an array. In an object, reading the member's name has already added one.
-    fn advance(&mut self) -> Result<()> {
-        if let Some((Node::Array(items), position)) = self.open.last_mut() {
-            *position = items.len();
-            items.reserve(1, items.len().clamp(3, MAX_SPARE))?;
-            items.push(Node::Null);
-        }
-        Ok(())
-    }
-
     #[inline(never)]
     pub(super) fn scalar(&mut self, value: Node) -> Result<()> {
-        self.advance()?;
-        *self.current() = value;
+        if let Some((Node::Array(items), position)) = self.open.last_mut() {
+            *position = items.len();
+            items.reserve(1, (*position).clamp(3, MAX_SPARE))?;
+            items.push(value);
+        } else {
+            // In an object, reading the member's name has already added a slot.
+            *self.current() = value;
+        }
         Ok(())
     }
 
@@ -149,7 +150,9 @@ impl Builder {
             return Err(Error::TooDeep);
         }
         super::grow(&mut self.open, 1)?;
-        self.advance()?;
+        if matches!(self.container(), Some(Node::Array(_))) {
+            self.scalar(Node::Null)?;
+        }
         let container = match self.unused.iter().rposition(|one| one.as_object().is_some() == is_object) {
             Some(at) => self.unused.swap_remove(at),
             None if is_object => Node::Object(Default::default()),

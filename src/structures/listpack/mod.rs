@@ -72,6 +72,16 @@ impl PartialEq for Listpack {
 
 impl Eq for Listpack {}
 
+/// A quick proof that a few entries are distinct. False says nothing, because hashes can collide.
+fn has_distinct_hashes(entries: &[Item<'_>]) -> bool {
+    let mut seen = [0u64; 32];
+    entries.iter().all(|entry| {
+        let hash = crate::bytes::hash_bytes(0, entry.bytes(&mut [0; 20])) as usize;
+        let (word, bits) = (&mut seen[(hash >> 12) % 32], 1 << (hash % 64) | 1 << ((hash >> 6) % 64));
+        std::mem::replace(word, *word | bits) & bits != bits
+    })
+}
+
 impl Listpack {
     /// An empty listpack without backlens. It allocates nothing.
     pub fn new() -> Self {
@@ -120,8 +130,9 @@ impl Listpack {
 
     /// The listpack in Redis' format, including header and terminator. O(bytes).
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(self.byte_len());
-        bytes.extend_from_slice(&self.header());
+        let length = self.byte_len();
+        let mut bytes = Vec::with_capacity(length);
+        bytes.extend_from_slice(&self.header(length));
         if self.has_backlens() {
             bytes.extend_from_slice(self.buffer.entries());
         } else {
@@ -133,7 +144,7 @@ impl Listpack {
 
     /// Visits [`Listpack::to_bytes`] in slices, without copying the entries. O(entries).
     pub fn visit_bytes(&self, visit: &mut dyn FnMut(&[u8])) {
-        visit(&self.header());
+        visit(&self.header(self.byte_len()));
         if self.has_backlens() {
             visit(self.buffer.entries());
         } else {
@@ -142,8 +153,8 @@ impl Listpack {
         visit(&[END]);
     }
 
-    fn header(&self) -> [u8; HEADER] {
-        let [a, b, c, d] = (self.byte_len() as u32).to_le_bytes();
+    fn header(&self, byte_len: usize) -> [u8; HEADER] {
+        let [a, b, c, d] = (byte_len as u32).to_le_bytes();
         let [e, f] = (self.len().min(COUNT_UNKNOWN) as u16).to_le_bytes();
         [a, b, c, d, e, f]
     }
@@ -193,6 +204,9 @@ impl Listpack {
     #[inline(never)]
     fn omitted_backlen_bytes(&self) -> usize {
         let (bytes, mut at, mut total) = (self.buffer.entries(), 0, 0);
+        if backlen_size(bytes.len()) == 1 {
+            return self.len();
+        }
         while at < bytes.len() {
             let size = step(bytes, at, false);
             total += backlen_size(size);
@@ -366,7 +380,11 @@ impl Listpack {
 
     /// Whether the entries are distinct, considering only the first entry of each group of `skip` + 1. O(n log n).
     pub fn distinct(&self, skip: usize) -> bool {
-        let mut entries: Vec<Item<'_>> = self.iter().step_by(skip + 1).collect();
+        let mut entries: Vec<Item<'_>> = Vec::with_capacity(self.len().div_ceil(skip + 1));
+        entries.extend(self.iter().step_by(skip + 1));
+        if has_distinct_hashes(&entries) {
+            return true;
+        }
         let text = |a: &Item<'_>, b: &Item<'_>| a.bytes(&mut [0; 20]).cmp(b.bytes(&mut [0; 20]));
         sort_by(&mut entries, text);
         entries.windows(2).all(|pair| pair[0] != pair[1])

@@ -5,6 +5,7 @@ use super::ids::IdMap;
 use super::node::{self, Entry, Mark};
 use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::Listpack;
+use std::cell::Cell;
 
 /// A node above this size holds a very large entry. It keeps its backlens, because removing them would copy it.
 pub const HUGE_NODE: usize = 64 << 10;
@@ -53,6 +54,8 @@ const MAX_ENTRY: usize = 1 << 30;
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     nodes: IdMap<Listpack>,
+    /// The result of [`Log::radix_nodes`], or 0 if a node has been added or removed since.
+    radix_nodes: Cell<usize>,
     len: u64,
     /// The ID of the last entry ever added, or the ID that XSETID set.
     pub last: StreamId,
@@ -143,6 +146,7 @@ impl Log {
                     full.set_backlens(false);
                 }
                 self.nodes.insert(id, node::create(pairs));
+                self.radix_nodes.take();
             }
         }
         self.len += 1;
@@ -192,6 +196,7 @@ impl Log {
             node::delete(pack, at);
         } else {
             self.nodes.remove(base);
+            self.radix_nodes.take();
         }
         self.len -= 1;
         self.max_deleted = self.max_deleted.max(id);
@@ -222,6 +227,7 @@ impl Log {
             }
             if trim.covers(self.len, base, pack) {
                 self.nodes.remove(base);
+                self.radix_nodes.take();
                 self.len -= live.min(self.len);
                 removed += live;
                 continue;
@@ -277,6 +283,7 @@ impl Log {
             });
             if whole && marked == live {
                 self.nodes.remove(base);
+                self.radix_nodes.take();
             }
             from = base.next().filter(|_| whole);
         }
@@ -299,6 +306,7 @@ impl Log {
         self.len += node::counts(&pack).0;
         self.last = ends.map_or(self.last, |(_, last)| last);
         self.nodes.insert(base, pack);
+        self.radix_nodes.take();
         true
     }
 
@@ -343,8 +351,16 @@ impl Log {
         self.len > 0 && self.max_deleted != StreamId::MIN && id <= self.max_deleted
     }
 
-    /// The number of nodes that Redis' radix tree would have for these base IDs, for `XINFO STREAM`. O(nodes).
+    /// The number of nodes that Redis' radix tree would have for these base IDs, for `XINFO STREAM`. O(nodes) after
+    /// they have changed, and otherwise O(1).
     pub fn radix_nodes(&self) -> usize {
+        if self.radix_nodes.get() == 0 {
+            self.radix_nodes.set(self.count_radix_nodes());
+        }
+        self.radix_nodes.get()
+    }
+
+    fn count_radix_nodes(&self) -> usize {
         let mut ids = self.nodes.iter().map(|(id, _)| u128::from(id.ms) << 64 | u128::from(id.seq));
         let Some(mut before) = ids.next() else { return 1 };
         // Depths of the branches above the current leaf. A chain of bytes without a branch is one node.

@@ -216,7 +216,13 @@ fn radix_node_count_matches_a_compressed_trie() {
                 last.ms + (rng.next_u64() >> (10 + rng.below(54))),
                 last.seq + 1 + (rng.next_u64() >> (10 + rng.below(54))),
             );
+            // The count is cached, and must not outlive a change.
+            log.radix_nodes();
             add(&mut log, one, last, &[(vec![], vec![])]);
+            if rng.below(4) == 0 {
+                log.radix_nodes();
+                assert!(log.delete(last));
+            }
         }
         let keys: Vec<_> = log.nodes().map(|(id, _)| id.to_key()).collect();
         assert_eq!(log.radix_nodes(), if keys.is_empty() { 1 } else { count(&keys, 0) });
