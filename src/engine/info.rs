@@ -13,7 +13,7 @@ use crate::keyspace::Keyspace;
 use crate::persist::Reason;
 
 /// The maximum number of expiring keys in the sample of one database, and of keys that are visited to find them.
-const SAMPLE: usize = 500;
+const SAMPLE: usize = 100;
 const MAX_VISITS: usize = 5000;
 
 /// A section's name, its title, whether it is shown by default, and the function that writes it.

@@ -131,7 +131,8 @@ pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
             _ => text.line(name, value as u64),
         }
         if form == Form::Bytes {
-            text.line(&format!("{name}_human"), human(value as u64));
+            text.push(name);
+            text.line("_human", human(value as u64));
         }
     }
     let policy = engine.config.parameter("maxmemory-policy").unwrap_or_default();

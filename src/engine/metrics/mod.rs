@@ -6,8 +6,9 @@ pub(super) mod slowlog;
 pub use slowlog::Stopwatch;
 
 use super::table::Command;
-use crate::bytes::append;
 use crate::bytes::decimal::Fixed;
+use crate::bytes::number::push_i64;
+use crate::bytes::{append, append_array};
 use crate::structures::ordered::OrderedMap;
 use latency::Latency;
 use slowlog::Slowlog;
@@ -177,13 +178,49 @@ impl Metrics {
     }
 }
 
+/// The value of a field of INFO.
+pub(super) trait Field: Display + Sized {
+    fn write(self, name: &str, section: &mut Section) {
+        section.write_line(name, &self);
+    }
+}
+
+impl<T: Display + ?Sized> Field for &T {}
+impl Field for String {}
+impl Field for std::borrow::Cow<'_, str> {}
+impl Field for std::fmt::Arguments<'_> {}
+impl Field for Fixed {}
+
+macro_rules! integer_fields {
+    ($($integer:ty),*) => {$(
+        impl Field for $integer {
+            fn write(self, name: &str, section: &mut Section) {
+                section.write_integer(name, self as i128);
+            }
+        }
+    )*};
+}
+integer_fields!(u8, u16, u32, u64, usize, i32, i64);
+
 /// A buffer for the text of INFO.
 pub(super) struct Section(pub String);
 
 impl Section {
     /// Appends a field. Its name must not contain a line break.
-    pub(super) fn line(&mut self, name: &str, value: impl Display) {
-        self.write_line(name, &value);
+    pub(super) fn line(&mut self, name: &str, value: impl Field) {
+        value.write(name, self);
+    }
+
+    /// Most fields are integers, which take several times as long through `Display`.
+    #[inline(never)]
+    fn write_integer(&mut self, name: &str, value: i128) {
+        let Ok(value) = i64::try_from(value) else { return self.write_line(name, &(value as u64)) };
+        self.push(name);
+        // SAFETY: only ASCII is appended.
+        let out = unsafe { self.0.as_mut_vec() };
+        append_array(out, b":");
+        push_i64(out, value);
+        append_array(out, b"\r\n");
     }
 
     /// Not generic, so that the formatting is compiled once.
