@@ -123,8 +123,6 @@ for (const settings of [
     assert.equal(await db.call("DBSIZE"), 1);
   });
 
-  // This scenario is slow, so CI runs it once for each store. tests/soak/quota.test.mjs runs the other variants.
-  if ((settings.slim || settings.kind === "shared") && process.env.CACHELET_ALL_CASES !== "1") continue;
   scenario(`with an eviction policy, the cache shrinks to fit (${label})`, async (tab) => {
     const db = await open(tab, { config: { "maxmemory-policy": "allkeys-lru" } });
     assert.deepEqual(await db.ask("fill", LARGE, 30), [30, ""]);
