@@ -1,8 +1,8 @@
-// Checks the tables in docs/client-support.md against expectations.mjs. With --write, updates them.
+// Checks the table in docs/client-support.md against expectations.mjs. With --write, updates it.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { CLIENTS, EVENTS, expectation, unsupported } from "./expectations.mjs";
+import { CLIENTS, EVENTS } from "./expectations.mjs";
 import "./features/node.mjs";
 import { FEATURES } from "./registry.mjs";
 
@@ -12,40 +12,29 @@ const START = "<!-- Generated from tests/contract/expectations.mjs -->\n";
 const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
 const row = (cells) => `| ${cells.join(" | ")} |`;
 
-function section([name, client]) {
-  const events = EVENTS.filter((event) => typeof client[event] !== "string");
-  const features = Object.keys(FEATURES).filter((feature) => !unsupported(name, feature));
-  const cell = (feature, event) =>
-    expectation(name, feature, event)
-      .errors.map((error) => `\`${error}\``)
-      .join(", ") || "Works";
-  // Features with the same outcomes share a row.
-  const rows = new Map();
-  for (const feature of features) {
-    const cells = events.map((event) => cell(feature, event)).join(" | ");
-    rows.set(cells, [...(rows.get(cells) ?? []), FEATURES[feature].title]);
-  }
-  const reasons = [
-    ...Object.keys(FEATURES)
-      .filter((feature) => !features.includes(feature))
-      .map((feature) => [FEATURES[feature].title, unsupported(name, feature)]),
-    ...EVENTS.filter((event) => !events.includes(event)).map((event) => [capitalize(event), client[event]]),
-  ];
-  return [
-    `## ${client.title}`,
-    "",
-    row([client.api, ...events.map((event) => (event === "none" ? "No event" : capitalize(event)))]),
-    row(["---", ...events.map(() => "---")]),
-    ...[...rows].map(([cells, titles]) => row([titles.join(", "), cells])),
-    "",
-    "Not applicable:",
-    "",
-    ...reasons.map(([subject, reason]) => `- ${subject}: ${reason}.`),
-  ].join("\n");
+/** Describes a client's outcomes for one event. An error that plain commands never report is listed with its features. */
+function cell(outcomes) {
+  if (typeof outcomes === "string") return outcomes.startsWith("see ") ? capitalize(outcomes) : "–";
+  const errors = [...new Set(Object.values(outcomes).flat())].map((error) => {
+    const features = Object.keys(outcomes).filter((feature) => outcomes[feature].includes(error));
+    if (features.includes("commands")) return `\`${error}\``;
+    return `\`${error}\` (${features.map((feature) => FEATURES[feature].title.toLowerCase()).join(", ")})`;
+  });
+  return errors.join(", ") || "Works";
 }
 
+const events = EVENTS.filter((event) => event !== "none");
+const table = [
+  ["Client", ...events.map(capitalize)],
+  ["---", ...events.map(() => "---")],
+  ...Object.values(CLIENTS).map((client) => [
+    `${client.title}: ${client.api}`,
+    ...events.map((event) => cell(client[event])),
+  ]),
+];
+
 const page = readFileSync(PAGE, "utf8");
-const expected = `${page.split(START)[0]}${START}\n${Object.entries(CLIENTS).map(section).join("\n\n")}\n`;
+const expected = `${page.split(START)[0]}${START}\n${table.map(row).join("\n")}\n`;
 
 if (process.argv.includes("--write")) writeFileSync(PAGE, expected);
 else
