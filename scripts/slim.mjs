@@ -5,7 +5,10 @@ import { join, posix } from "node:path";
 
 /** The modules that import an engine, directly or through one another, and the names of their copies in dist/slim. */
 const COPIES = new Map([
-  ...["browser", "browser-engine", "bundled", "deno", "node", "workerd"].map((name) => [`platform/${name}`, name]),
+  ...["browser", "browser-engine", "bundled", "deno", "lazy-embedded", "node", "workerd"].map((name) => [
+    `platform/${name}`,
+    name,
+  ]),
   ["tabs/index", "tabs"],
 ]);
 

@@ -8,6 +8,9 @@ type Importer = () => Promise<typeof import("../wasm/packed.js")> | undefined;
 /** The first bytes of every WebAssembly module. */
 const MAGIC = "\0asm";
 
+/** Matches source code in which no bundler has rewritten the path of an engine. */
+const ORIGINAL_PATH = /["'`]\.\.\/wasm\//;
+
 let compiling: Promise<WebAssembly.Module> | undefined;
 
 /** The engine, once it has loaded. */
@@ -61,22 +64,32 @@ function once(load: () => Promise<WebAssembly.Module>): Promise<WebAssembly.Modu
   ));
 }
 
+/** Throws in a bundle that is a classic script, which has no import.meta.url. */
+function fileUrl(): URL {
+  return new URL("../wasm/cachelet.wasm", import.meta.url);
+}
+
+/** Guesses from the bundler's rewrites which engine to try first. A wrong guess costs a request, but still loads the engine. */
+function prefersEmbedded(importer: Importer): boolean {
+  // Bundlers that do not split code rewrite the import like this. The page then has the engine already.
+  if (String(importer).includes("Promise.resolve(")) return true;
+  // A bundler that rewrote the import but not the URL did not emit the file, and requesting it would log a 404.
+  return !ORIGINAL_PATH.test(String(importer)) && ORIGINAL_PATH.test(String(fileUrl));
+}
+
 async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
-  let failure: unknown;
-  // Bundlers that do not split code rewrite the import like this. The page then has the engine already, and fetching the file
-  // would download it twice. A wrong guess costs a download, but still loads the engine.
-  if (!String(importer).includes("Promise.resolve(")) {
+  // If both forms are missing, the file's error is the one that says what to do.
+  const tryImport = () => importer()?.catch(() => undefined);
+  let embedded = prefersEmbedded(importer) ? await tryImport() : undefined;
+  if (!embedded) {
     try {
-      // The URL constructor throws in a bundle that is a classic script, which has no import.meta.url.
-      return await loadFile(new URL("../wasm/cachelet.wasm", import.meta.url));
+      return await loadFile(fileUrl());
     } catch (error) {
       // A policy that forbids compiling the file also forbids the embedded engine.
-      if (explainPolicy(error) !== error) throw error;
-      failure = error;
+      if (explainPolicy(error) === error) embedded = await tryImport();
+      if (!embedded) throw error;
     }
   }
-  const embedded = await importer()?.catch((error: unknown) => void (failure ??= error));
-  if (!embedded) throw failure;
   return WebAssembly.compile(embedded.engineBytes());
 }
 

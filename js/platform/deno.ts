@@ -3,6 +3,7 @@ import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { type ByteStream, setDial } from "../database/links.js";
 import { type Ending, settledAtExit } from "./exit.js";
+import { engineBytes } from "./lazy-embedded.js";
 
 export * from "../index.js";
 
@@ -21,8 +22,15 @@ let compiling: Promise<WebAssembly.Module> | undefined;
 
 const url = () => new URL("../wasm/cachelet.wasm", import.meta.url);
 
+/** Compiles the engine that a bundle contains. It comes before the file, because looking for that needs a permission. */
+function embedded(): WebAssembly.Module | undefined {
+  const bytes = engineBytes();
+  return bytes && new WebAssembly.Module(bytes);
+}
+
 /** The compiled engine, for `module` of {@link open} and for other threads; the same at every call. */
 export async function loadEngine(): Promise<WebAssembly.Module> {
+  compiled ??= embedded();
   if (!compiled && url().protocol !== "file:") {
     compiling ??= WebAssembly.compileStreaming(fetch(url()));
     compiled = await compiling;
@@ -41,7 +49,7 @@ const ending: Ending = {
 
 /** Opens a database, without waiting. Needs `--allow-read` for the engine's file. */
 export function openSync(options: OpenOptions = {}): Cachelet {
-  const module = options.module ?? (compiled ??= new WebAssembly.Module(Deno.readFileSync(url())));
+  const module = options.module ?? (compiled ??= embedded() ?? new WebAssembly.Module(Deno.readFileSync(url())));
   return settledAtExit(openWith(module, options), ending);
 }
 

@@ -44,7 +44,8 @@ function engineFile(): Uint8Array<ArrayBuffer> {
     return readFileSync(new URL("../wasm/cachelet.wasm", import.meta.url));
   } catch (cause) {
     // Bundlers lose or move the file, so they get an embedded engine, unless they define this constant as false.
-    if ((globalThis as { CACHELET_INLINE?: boolean }).CACHELET_INLINE !== false && engineBytes) return engineBytes();
+    const embedded = (globalThis as { CACHELET_INLINE?: boolean }).CACHELET_INLINE !== false && engineBytes();
+    if (embedded) return embedded;
     throw new Error('cannot find the WebAssembly file. Your bundler may not have copied it. Import from "cachelet/inline" instead, or mark "cachelet" as external', { cause });
   }
 }

@@ -1,5 +1,4 @@
-// `#embedded` in package.json resolves to this module at run time, where the wasm file is in place. In a bundler, it resolves
-// to the engine inside JavaScript. Node and Bun set the `node-addons` condition. The only bundler that also sets it is
-// `bun build`, which adds `development` or `production`.
+// `#embedded` in package.json resolves to one of three modules: wasm/packed.js in most bundlers, lazy-embedded.js in Node, Deno,
+// Bun and their own bundlers, and this one in Workers, which cannot compile an engine. The CommonJS build also uses this one.
 
-export const engineBytes: (() => Uint8Array<ArrayBuffer>) | undefined = undefined;
+export const engineBytes = (): Uint8Array<ArrayBuffer> | undefined => undefined;

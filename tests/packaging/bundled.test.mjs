@@ -71,6 +71,8 @@ function inNode(files, prelude = "") {
   return stdout + stderr;
 }
 
+const withoutEngine = (files) =>
+  Object.fromEntries(Object.entries(files).filter(([, file]) => enginesIn([file]).length === 0));
 const pong = (engine) => ({ result: "PONG", engines: [engine] });
 
 test("a page opens a database under default settings", async () => {
@@ -84,10 +86,11 @@ test("a bundle that contains the engine does not also download the file", async 
   assert.deepEqual(await inPage({ ...files, ...WASM }), pong("embedded full"));
 });
 
-test("a split bundle downloads the embedded engine only if the file is missing", async () => {
+test("a split bundle downloads the file only if the embedded engine is missing", async () => {
   const files = await bundle(opened(), SPLIT);
-  assert.deepEqual(await inPage({ ...files, ...WASM }), pong("file full"));
-  assert.deepEqual(await inPage(files), pong("embedded full"));
+  assert.deepEqual(await inPage({ ...files, ...WASM }), pong("embedded full"));
+  assert.deepEqual(await inPage({ ...withoutEngine(files), ...WASM }), pong("file full"));
+  assert.match((await inPage(withoutEngine(files))).result, /cannot load the WebAssembly file/);
 });
 
 test("cachelet/slim/tabs contains only the slim engine", async () => {
@@ -111,9 +114,17 @@ test("CACHELET_INLINE=false leaves the embedded engine out", async () => {
   assert.match(inNode(forNode), /cannot find the WebAssembly file/);
 });
 
+test("a bundle for Deno contains the engine of its entry point, unless CACHELET_INLINE is false", async () => {
+  const engines = async (from, options) =>
+    enginesIn(Object.values(await bundle(opened(from), { format: "esm", conditions: ["deno"], ...options })));
+  assert.deepEqual(await engines("cachelet"), ["embedded full"]);
+  assert.deepEqual(await engines("cachelet/slim"), ["embedded slim"]);
+  assert.deepEqual(await engines("cachelet", NO_INLINE), []);
+});
+
 test("a Content Security Policy needs only 'wasm-unsafe-eval', and the error says so", async () => {
   const split = await bundle(opened(), SPLIT);
-  for (const files of [{ ...split, ...WASM }, split, await bundle(opened("cachelet/inline"))]) {
+  for (const files of [{ ...withoutEngine(split), ...WASM }, split, await bundle(opened("cachelet/inline"))]) {
     const { result, engines } = await inPage(files, "default-src 'self'");
     assert.match(result, /^CompileError: .* Add 'wasm-unsafe-eval' to its script-src$/);
     assert.equal(engines.length, 1);
@@ -138,7 +149,7 @@ test("Node without a bundler does not load the embedded engine", () => {
       encoding: "utf8",
     },
   );
-  assert.match(stdout, /not-embedded\.js\n$/);
+  assert.match(stdout, /lazy-embedded\.js\n$/);
 });
 
 test("a Worker never contains the embedded engine", async () => {

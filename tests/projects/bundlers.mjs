@@ -51,11 +51,27 @@ const ESBUILD = { esbuild: "0.28.2" };
 const ROLLUP = { rollup: "4.71.1", "@rollup/plugin-node-resolve": "16.1.0" };
 const WEBPACK = { webpack: "5.113.0", "webpack-cli": "7.3.3" };
 const BUN = { bun: "1.4.5" };
+const DENO = { deno: "2.9.5" };
 
 const esbuild = (flags = "") => forPages(ESBUILD, `esbuild src/main.js --bundle --outdir=dist ${flags}`);
 const rollup = (flags) => forPages(ROLLUP, `rollup src/main.js -p node-resolve={browser:true} ${flags}`);
 const webpack = forPages(WEBPACK, "webpack ./src/main.js --mode production --fail-on-warnings --no-performance", "");
 const bun = forPages(BUN, "bun build src/main.js --outdir=dist");
+/** With this variable, `bun build` sets the same export conditions as the runtime. */
+const bunProduction = (target) => (main) => ({
+  ...forServers(
+    BUN,
+    `bun build main.js --target=${target} --minify --outdir=out && rm -r node_modules/cachelet`,
+    `${target} out/main.js`,
+  )(main),
+  buildEnv: "NODE_ENV=production",
+});
+const denoBundle = (flags = "") =>
+  forServers(
+    DENO,
+    `deno bundle main.js --outdir=out ${flags} && rm -r node_modules/cachelet`,
+    "deno run --unstable-kv --no-prompt out/main.js",
+  );
 const parcel = (manifest) => (main) => ({
   packages: { parcel: "2.16.4" },
   files: {
@@ -148,7 +164,7 @@ export const bundlerProjects = {
 
   ...bothBuilds("rollup", rollup("-d dist"), "embedded", true),
   "rollup, inline": loads("embedded full", rollup("-d dist")(opened("cachelet/inline")), true),
-  "rollup, copied file": loads("file full", copying(rollup("-d dist")(opened("cachelet")))),
+  "rollup, copied file": loads("embedded full", copying(rollup("-d dist")(opened("cachelet")))),
   "rollup, module": loads("file full", copying(rollup("-d dist")(withModule))),
   "rollup, one file": loads("embedded full", rollup("-o dist/main.js --inlineDynamicImports")(opened("cachelet"))),
   "rollup, one file, openSync": loads("file full", copying(rollup("-o dist/main.js")(openedSync("cachelet")))),
@@ -162,6 +178,7 @@ export const bundlerProjects = {
   "esbuild, openSync": loads("embedded slim", esbuild("--format=esm")(openedSync("cachelet/slim")), true),
   "esbuild, inline": loads("embedded full", esbuild()(opened("cachelet/inline")), true),
   "esbuild, copied file": loads("embedded full", copying(esbuild("--format=esm")(opened("cachelet")))),
+  "esbuild, splitting": loads("embedded full", esbuild("--format=esm --splitting --minify")(opened("cachelet")), true),
   "esbuild, module, splitting": loads("file full", copying(esbuild("--format=esm --splitting")(withModule))),
   "esbuild, module, no inline": loads("file full", copying(esbuild(NO_INLINE)(withModule)), true),
   "esbuild for node": forServers(
@@ -184,6 +201,18 @@ export const bundlerProjects = {
     "node out/main.js",
   )(printedSync("cachelet/slim")),
   bun: forServers(BUN, undefined, "bun main.js")(printed("cachelet")),
+  "bun build for bun, production": bunProduction("bun")(printed("cachelet")),
+  "bun build for node, production": bunProduction("node")(printedSync("cachelet/slim")),
+
+  "deno bundle": denoBundle()(printed("cachelet")),
+  "deno bundle, openSync": denoBundle("--minify")(printedSync("cachelet/slim")),
+  "deno bundle, shared": denoBundle("--code-splitting")(
+    program(
+      'import { openShared } from "cachelet/deno";',
+      'Deno.openKv(":memory:").then((kv) => openShared("app", { kv }))',
+      "console.log",
+    ),
+  ),
 
   ...bothBuilds("parcel", parcel(), "file"),
   "parcel, tabs": loads("file full", parcel()(shared("cachelet/tabs"))),

@@ -87,7 +87,7 @@ async function project(kind, folder, browser) {
   }
   await install(folder, packages);
   if (check) return { text: await check(folder, { served, shell }) };
-  if (build) await shell(folder, `npx --no-install ${build}`);
+  if (build) await shell(folder, `${kind.buildEnv ?? ""} npx --no-install ${build}`);
   if (run) {
     const output = await shell(folder, `npx --no-install ${run}`);
     const text = output
@@ -114,18 +114,20 @@ function mismatch(verb, expected, files) {
   return expected && found !== expected.join(", ") ? `it ${verb} [${found}] instead of [${expected}]` : undefined;
 }
 
+/** The path of the packed package. */
+export const tarball = () =>
+  process.env.CACHELET_TARBALL ??
+  join(
+    installed(),
+    readdirSync(installed()).find((file) => file.endsWith(".tgz")),
+  );
+
 /** Installs the packed package in a project, and `packages`, by name and version. */
 export async function install(folder, packages = {}) {
-  const tarball =
-    process.env.CACHELET_TARBALL ??
-    join(
-      installed(),
-      readdirSync(installed()).find((file) => file.endsWith(".tgz")),
-    );
   const wanted = Object.entries(packages).map(([name, version]) => `${name}@${version}`);
   await shell(
     folder,
-    `npm install --no-audit --no-fund --prefer-offline --save-exact "${tarball}" ${wanted.join(" ")}`,
+    `npm install --no-audit --no-fund --prefer-offline --save-exact "${tarball()}" ${wanted.join(" ")}`,
   );
 }
 
@@ -140,6 +142,7 @@ export function shell(cwd, command, port = "", timeoutMs = 240_000) {
       ...process.env,
       CACHELET_PORT: port,
       CI: "true",
+      DENO_NO_UPDATE_CHECK: "1",
       NEXT_TELEMETRY_DISABLED: "1",
       ...CLOUDFLARE_OFFLINE,
       NODE_ENV: "",
@@ -215,13 +218,17 @@ async function load(browser, port) {
   const downloads = recordDownloads(page);
   const errors = [];
   page.on("pageerror", (error) => errors.push(error.message));
+  const missing = [];
+  page.on("response", (response) => {
+    if (response.status() === 404 && /\.(?:js|wasm)$/.test(response.url())) missing.push(response.url());
+  });
   try {
     await page.goto(`http://127.0.0.1:${port}/`);
     await page
       .waitForFunction(() => document.title && document.title !== "…", undefined, { timeout: 60_000 })
       .catch(() => {});
     const text = (await page.title()).replace(/^…$/, errors.join("\n") || "the page says nothing");
-    return { text, downloaded: await downloads() };
+    return { text: missing.length > 0 ? `${text}, after a 404 for ${missing}` : text, downloaded: await downloads() };
   } finally {
     await page.close();
   }
