@@ -16,7 +16,8 @@ export async function dependencies() {
   if (existsSync(note) && readFileSync(note, "utf8") === wanted()) return;
   say(`installing the pinned npm packages into node_modules (${existsSync(modules) ? "they changed; " : ""}under a minute, 350 MB)`);
   const npm = process.env.npm_execpath?.endsWith(".js") ? [process.execPath, process.env.npm_execpath] : ["npm"];
-  const done = await run(npm[0], [...npm.slice(1), "ci", "--include=dev", "--no-audit", "--no-fund", ...(onCi ? [] : ["--prefer-offline"])], {
+  // `npm publish --dry-run` passes its flag on through the environment, but its build needs the packages.
+  const done = await run(npm[0], [...npm.slice(1), "ci", "--dry-run=false", "--include=dev", "--no-audit", "--no-fund", ...(onCi ? [] : ["--prefer-offline"])], {
     stdio: ["ignore", "ignore", "inherit"],
     shell: process.platform === "win32",
   });
