@@ -4,13 +4,11 @@ import { spawnSync } from "node:child_process";
 import { createReadStream, existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { basename, dirname, extname, join, normalize } from "node:path";
-import { build } from "esbuild";
+import { build, transformSync } from "esbuild";
 import { root } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
-import { installed } from "../js/package.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
-
-const folder = installed();
+import { assertResults, instrument } from "./doc-examples.mjs";
 
 export const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");
 
@@ -33,20 +31,28 @@ function runProcess(file, program, args) {
   return JSON.parse(readFileSync(join(cwd, "results.json"), "utf8"));
 }
 
+/** Runs an example in the directory `work`, and compares its results. The package is installed in the parent directory. */
+export async function runExample({ language, runtime, code }, work) {
+  const file = join(work, "example.mjs");
+  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2022" }).code);
+  assertResults(code, await runners[runtime]({ file, code, folder: dirname(work) }));
+}
+
 export const runners = {
   node: ({ file }) => runProcess(file, process.execPath, []),
-  deno({ file }) {
+  deno({ file, folder }) {
     const permissions = ["--no-prompt", `--allow-read=${folder}`, "--allow-write=."];
     return runProcess(file, deno, ["run", "--unstable-kv", "--node-modules-dir=manual", ...permissions]);
   },
-  async worker({ file, code }) {
+  async worker({ file, code, folder }) {
     const contents = `import worker from "./${basename(file)}";
       export * from "./${basename(file)}";
       export default {
         fetch: (request, ...rest) =>
           request.url.endsWith("/doc-results") ? Response.json(docResults) : worker.fetch(request, ...rest),
       };`;
-    const bundle = await bundleWorker(contents, { directory: dirname(file) });
+    const wasm = readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm"));
+    const bundle = await bundleWorker(contents, { directory: dirname(file), wasm });
     const classes = [...code.matchAll(/^export class (\w+)/gm)].map(([, name]) => name);
     const miniflare = startWorker(bundle, {
       kvNamespaces: ["KV"],
@@ -64,7 +70,7 @@ export const runners = {
       await miniflare.dispose();
     }
   },
-  async browser({ file: source }) {
+  async browser({ file: source, folder }) {
     const file = source.replace(/\.mjs$/, ".js");
     // Entry points that locate the wasm file relative to themselves stay out of the bundle.
     const apart = {

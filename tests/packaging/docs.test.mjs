@@ -11,12 +11,11 @@ import { execFileSync, execSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
-import { transformSync } from "esbuild";
 import { filesBelow, root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
-import { assertResults, instrument, parseExamples } from "./doc-examples.mjs";
+import { parseExamples } from "./doc-examples.mjs";
 import { brokenLinks } from "./doc-links.mjs";
-import { deno, runners } from "./doc-runners.mjs";
+import { deno, runExample, runners } from "./doc-runners.mjs";
 
 const work = mkdtempSync(join(installed(), "docs-"));
 process.once("exit", () => rmSync(work, { recursive: true, force: true }));
@@ -85,11 +84,7 @@ function assertCompiles(page, examples) {
   }
 }
 
-async function run({ language, runtime, code }) {
-  const file = join(work, "example.mjs");
-  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2022" }).code);
-  assertResults(code, await runners[runtime]({ file, code }));
-}
+const run = (example) => runExample(example, work);
 
 for (const page of [...manual, ...repositoryPages]) {
   const { examples, unchecked } = parseExamples(read(page));
