@@ -590,8 +590,7 @@ fn nth_position(mut positions: Vec<u64>, mut range: std::ops::Range<u64>, mut nt
         let (middle, mut below) = ((range.start + range.end) / 2, 0);
         for at in 0..rest.len() {
             let position = rest[at];
-            rest[at] = rest[below];
-            rest[below] = position;
+            rest[at] = std::mem::replace(&mut rest[below], position);
             below += usize::from(position < middle);
         }
         if nth < below {
