@@ -54,7 +54,7 @@ impl Engine {
         let before = self.keyspace.key_count();
         // A value that is larger than the whole store would displace every other key, and then itself.
         let stored = self.persist.sizes().0.max(MIN_OVERSIZED);
-        if !self.keyspace.evict_large(usize::try_from(stored).unwrap_or(usize::MAX)) {
+        if !self.keyspace.evict_large(usize::try_from(stored).unwrap_or(usize::MAX), None) {
             for _ in 0..count {
                 if self.keyspace.evict_one() == 0 {
                     break;

@@ -186,14 +186,14 @@ impl Keyspace {
     }
 
     /// Evicts the key that the policy ranks first among those with an allocation of more than `bytes`. Returns whether
-    /// there is one. O(keys).
-    pub fn evict_large(&mut self, bytes: usize) -> bool {
+    /// there is one. With `only`, a database and a key, it considers no other. O(keys).
+    pub fn evict_large(&mut self, bytes: usize, only: Option<(usize, &[u8])>) -> bool {
         let Some(order) = self.eviction.policy.order else { return false };
         let mut copier = self.changes.key_copier();
-        let candidates = self.evictable().filter(|(_, entry)| {
+        let candidates = self.evictable().filter(|&(db, entry)| {
             let mut is_large = false;
             entry.visit_large_blocks(&mut |block| is_large |= block.len() > bytes);
-            is_large && copier.admits(entry.key())
+            is_large && only.is_none_or(|only| only == (db, entry.key())) && copier.admits(entry.key())
         });
         let victim = candidates.max_by_key(|(_, entry)| score(&self.access, entry, order, self.now, 0));
         let Some((db, entry)) = victim else { return false };

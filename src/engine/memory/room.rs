@@ -357,7 +357,11 @@ impl Engine {
             return true;
         }
         match (args.size() > LARGE).then(|| use_of_old_value(command.spec, args)).flatten() {
-            None | Some(OldValue::Ignored) => self.secure(&need, usage, Eviction::for_write(command, args)),
+            None => self.secure(&need, usage, Eviction::for_write(command, args)),
+            Some(OldValue::Ignored) => {
+                let db = self.sessions.get(id).map_or(0, |session| session.db);
+                self.secure(&need, usage, Eviction::Replacing(db, args.at(1)))
+            }
             Some(OldValue::Examined) => self.secure(&need, usage, Eviction::SparingKeys(command, args)),
             Some(OldValue::Returned) => {
                 // Keys must not be evicted for the new value if the old one then has no room in the reply.

@@ -57,6 +57,8 @@ const WORD_SLOT: usize = size_of::<Box<[u8]>>();
 pub(in crate::engine) enum Eviction<'a> {
     None,
     Any,
+    /// Any, for a command that discards the value of this key in this database. If that is large, it goes first.
+    Replacing(usize, &'a [u8]),
     /// All but the keys that this command only reads.
     SparingSources(Command, Args<'a>),
     /// All but the keys whose values this command uses.
@@ -357,6 +359,10 @@ impl Engine {
         let (mut extra, max_extra) =
             (0, if has_failed { ample } else { ample.max(self.memory.surplus(&need) + share + RESERVE) });
         let mut may_evict = None;
+        let mut replaced = match eviction {
+            Eviction::Replacing(db, key) if !has_failed && self.keyspace.find(db, key).is_some() => Some((db, key)),
+            _ => None,
+        };
         loop {
             if !self.free_until(&need, extra, false) {
                 let held = self.keyspace.tracker.held();
@@ -364,6 +370,10 @@ impl Engine {
                 // Eviction would restart a snapshot anyway, and its copies may be all that keeps the holes apart.
                 if may_evict && extra > 0 && (self.keyspace.give_up_cuts() || self.keyspace.tracker.held() < held) {
                     extra = 0;
+                    continue;
+                }
+                if may_evict && replaced.is_some() && self.evict_obstacle(&need, replaced.take()) {
+                    (need, extra) = (self.supply().with_buffers(without_buffers), 0);
                     continue;
                 }
                 let is_reached = may_evict && self.free_until(&need, extra, true);
@@ -409,7 +419,7 @@ impl Engine {
             // Another attempt can only succeed with more free memory than this one had.
             let surplus = self.memory.surplus(&need);
             if extra.max(surplus) >= max_extra {
-                if may_evict == Some(true) && !has_failed && self.evict_obstacle(&need) {
+                if may_evict == Some(true) && !has_failed && self.evict_obstacle(&need, None) {
                     need = self.supply().with_buffers(without_buffers);
                     continue;
                 }
@@ -424,7 +434,7 @@ impl Engine {
 
     /// Evicts a key that is too large to move out of the way of a large need. [`Engine::could_provide`] has counted on
     /// that, but the policy may rank the key last. Returns whether there was one.
-    fn evict_obstacle(&mut self, need: &Need) -> bool {
+    fn evict_obstacle(&mut self, need: &Need, only: Option<(usize, &[u8])>) -> bool {
         let unwieldy = self.memory.usage().map_or(usize::MAX, |usage| usage.limit / UNWIELDY);
         if need.pieces().next().is_none_or(|piece| piece <= unwieldy) || !self.can_record_evictions(false) {
             return false;
@@ -433,7 +443,7 @@ impl Engine {
         let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         // A snapshot would copy the key.
         self.keyspace.give_up_cuts();
-        let has_evicted = self.keyspace.evict_large(unwieldy);
+        let has_evicted = self.keyspace.evict_large(unwieldy, only);
         self.settle_changes();
         if precedes_unit {
             self.effects.cut_unit(&mut self.persist, &mut self.replication);
