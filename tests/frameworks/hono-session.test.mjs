@@ -138,6 +138,17 @@ for (const [name, client] of Object.entries(CLIENTS)) {
     assert.deepEqual([await site.values(next), await site.values(cookie)], [{ user: "ada", cart: ["tea"] }, {}]);
   });
 
+  test(`${name}: a write that arrives with the old ID just after a sign-in leaves the new cookie`, async () => {
+    const buy = (s) => s.set("cart", ["tea"]);
+    const { cookie } = await site.run(undefined, buy);
+    await site.run(cookie, signIn);
+    assert.equal((await site.run(cookie, buy)).cookie, undefined);
+    // If the new cookie was lost, the visitor can sign in again at once, and can later start as a guest.
+    assert.deepEqual(await site.values((await site.run(cookie, signIn)).cookie), { user: "ada" });
+    await client.expire(keyOf(cookie), 45);
+    assert.deepEqual(await site.values((await site.run(cookie, buy)).cookie), { cart: ["tea"] });
+  });
+
   test(`${name}: a sign-in that reads nothing from an ended session starts a new one`, async () => {
     const { cookie } = await site.run(undefined, (s) => s.set("cart", ["tea"]));
     const finish = await site.hold(cookie, signIn);

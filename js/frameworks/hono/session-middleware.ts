@@ -158,11 +158,11 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
       failure = { error };
       warnOnce(`a session could not be loaded because of ${(error as Error).name}. Requests that use it fail`);
     }
-    const current = new Session(store, { id, fields: stored?.fields, failure });
+    const current = new Session(store, { id, fields: stored?.fields, isJustMoved: stored?.isJustMoved, failure });
     sessions.push({ session: current, db, settings });
     c.set("session", current);
     await next();
     // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.
-    if (c.finalized) await finish(c, current, stored !== undefined && stored.ttl < ttl * (1 - RENEW_AFTER));
+    if (c.finalized) await finish(c, current, stored?.fields !== undefined && stored.ttl < ttl * (1 - RENEW_AFTER));
   };
 }

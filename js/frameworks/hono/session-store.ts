@@ -24,6 +24,16 @@ const LINK = `${RESERVED}link:`;
 /** How long a request that began with the previous ID can still regenerate or destroy the session. */
 const MOVED_TTL_MS = 60_000;
 
+/** How long requests with the previous ID are assumed to have left the browser before it got the new cookie. */
+const IN_FLIGHT_MS = 10_000;
+
+/** A session's values and its remaining lifetime in milliseconds. Without a session, there are no `fields`. */
+interface Loaded {
+  fields: Fields | undefined;
+  ttl: number;
+  isJustMoved: boolean;
+}
+
 /** Replaces the transaction on Redis 6, which lacks `PEXPIRE … NX`. */
 const IF_EXISTS = `local previous = redis.call('HGETALL', KEYS[1])
 if #previous > 0 then
@@ -59,8 +69,7 @@ export class SessionStore {
     this.#breaker = new Breaker(client, timeoutMs);
   }
 
-  /** Returns a session's values and its remaining lifetime in milliseconds, or undefined if there is none. */
-  load(id: string): Promise<{ fields: Fields; ttl: number } | undefined> {
+  load(id: string): Promise<Loaded> {
     const key = this.#prefix + id;
     const read = () => this.#client.pipeline().hgetall(key).pttl(key);
     return this.#guard("load", "run", async () => {
@@ -70,7 +79,13 @@ export class SessionStore {
       if (!exists(hash) && reads && isServer) [hash, ttl] = await read().hdel(key, RESERVED).exec();
       // 05911d7 lost the TTL when one request replaced all values. #atomically() depends on it.
       if (ttl === -1) await this.#client.pexpire(key, this.#ttl);
-      return isLive(hash) ? { fields: valuesIn(hash), ttl } : undefined;
+      // A concurrent renewal gives a moved hash the full TTL.
+      const age = (ttl > MOVED_TTL_MS ? this.#ttl : Math.min(MOVED_TTL_MS, this.#ttl)) - ttl;
+      return {
+        fields: isLive(hash) ? valuesIn(hash) : undefined,
+        ttl,
+        isJustMoved: MOVED in hash && age < IN_FLIGHT_MS,
+      };
     });
   }
 

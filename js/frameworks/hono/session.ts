@@ -7,6 +7,8 @@ interface Lookup {
   /** The ID in the cookie, whether or not it has a session. */
   id?: string | undefined;
   fields?: Fields | undefined;
+  /** The session has just been given a new ID, whose cookie is on its way to the browser. */
+  isJustMoved?: boolean | undefined;
   /** Set if the database failed, so it is unknown whether the visitor has a session. */
   failure?: { error: unknown } | undefined;
 }
@@ -33,6 +35,7 @@ export class Session {
   /** Whether the request has read stored data, so that its writes may depend on the visitor being signed in. */
   #hasRead = false;
   #mustDestroy = false;
+  #isRegenerated = false;
 
   /** @internal */
   constructor(store: SessionStore, lookup: Lookup) {
@@ -75,6 +78,7 @@ export class Session {
   regenerate(): void {
     this.#use();
     this.#id = undefined;
+    this.#isRegenerated = true;
   }
 
   /** Ends the session, to sign the visitor out. A later `set()` starts a new one. */
@@ -108,6 +112,11 @@ export class Session {
     }
     const saved = this.#saved;
     if (saved && saved.id === this.#id) return this.#update(saved, fields, renew);
+    if (this.#lookup.isJustMoved && !this.#isRegenerated) {
+      // The cookie of a new session would replace the one from the sign-in.
+      if (fields.size > 0) warnEnded();
+      return undefined;
+    }
 
     const id = fields.size > 0 && canSetCookie ? (this.#id ??= crypto.randomUUID()) : undefined;
     if (fields.size > 0 && !canSetCookie)
