@@ -4,13 +4,15 @@
 
 /** @param {import("cachelet").AsyncClient} db */
 export function slidingWindow(db, { limit = 100, seconds = 60, prefix = "sliding:" } = {}) {
+  if (!(limit >= 0 && seconds > 0)) throw new RangeError("limit must be 0 or more, and seconds must be positive");
   const take = db.script(
     `local time = redis.call('TIME')
      local now = time[1] * 1000000 + time[2]
      redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - ARGV[2] * 1000000)
      local made = redis.call('ZCARD', KEYS[1])
      if made >= tonumber(ARGV[1]) then
-       local first = redis.call('ZRANGE', KEYS[1], 0, 0, 'WITHSCORES')[2]
+       local excess = math.floor(made - ARGV[1])
+       local first = redis.call('ZRANGE', KEYS[1], excess, excess, 'WITHSCORES')[2] or now
        return { 0, 0, math.ceil((first + ARGV[2] * 1000000 - now) / 1000) }
      end
      redis.call('ZADD', KEYS[1], now, ARGV[3])

@@ -70,6 +70,33 @@ export default (test) => {
     t.equal(await board.around("nobody"), []);
   });
 
+  test("rate limits: a rejected request writes nothing", async (t) => {
+    const { clock, db } = await timed(t);
+    for (const limiter of [fixedWindow, slidingWindow, tokenBucket]) {
+      const allow = limiter(db, { limit: 1, size: 1, prefix: "limit:" });
+      const stored = async () => [...(await db.dump("limit:ada"))];
+      await db.del("limit:ada");
+      await allow("ada");
+      const before = await stored();
+      clock.now += 10;
+      t.equal((await allow("ada")).allowed, false);
+      t.equal(await stored(), before);
+    }
+  });
+
+  test("rate limits: a limit of zero, a lowered one and an invalid one", async (t) => {
+    const { clock, db } = await timed(t);
+    for (const limiter of [fixedWindow, slidingWindow, tokenBucket]) {
+      t.equal((await limiter(db, { limit: 0, size: 0 })("bob")).allowed, false);
+      const create = async () => limiter(db, { limit: NaN, size: NaN });
+      t.equal(await create().catch((error) => error.name), "RangeError");
+    }
+    t.equal((await fixedWindow(db, { limit: Infinity })("bob")).allowed, true);
+    for (let i = 0; i < 4; i++, clock.now += 1_000) await slidingWindow(db, { limit: 4 })("ada");
+    const lowered = slidingWindow(db, { limit: 1 });
+    t.equal((await lowered("ada")).retryAfter, 59);
+  });
+
   test("rate limits: a fixed window resets, a sliding window moves, and a bucket refills", async (t) => {
     const { clock, db } = await timed(t);
     const outcomes = async (ask, count) => {
