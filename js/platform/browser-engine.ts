@@ -79,7 +79,12 @@ function prefersEmbedded(importer: Importer): boolean {
 
 async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
   // If both forms are missing, the file's error is the one that says what to do.
-  const tryImport = () => importer()?.catch(() => undefined);
+  // Null means that Rollup has inlined the module after a top-level await that is waiting for it.
+  const tryImport = () =>
+    importer()?.then(
+      (module): typeof module | null => module ?? null,
+      () => undefined,
+    );
   let embedded = prefersEmbedded(importer) ? await tryImport() : undefined;
   if (!embedded) {
     try {
@@ -87,6 +92,10 @@ async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
     } catch (error) {
       // A policy that forbids compiling the file also forbids the embedded engine.
       if (explainPolicy(error) === error) embedded = await tryImport();
+      if (embedded === null)
+        throw new Error("top-level await runs before Rollup's inlined imports. Use an async function, or output.dir", {
+          cause: error,
+        });
       if (!embedded) throw error;
     }
   }
