@@ -24,6 +24,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.insert member...",
         reply "int",
+        marks [OWN_EFFECT],
         run sadd,
     }
     /// Removes members from a set.

@@ -114,6 +114,8 @@ pub mod marks {
     pub const SCOPED: u32 = 1 << 24;
     /// With [`KEEPS`]: the only lasting memory is a TTL. A call without a positive time reads, persists or deletes its key.
     pub const ONLY_TTL: u32 = 1 << 25;
+    /// The command stores its arguments and is always its own effect, so they are logged without a further copy.
+    pub const OWN_EFFECT: u32 = 1 << 26;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

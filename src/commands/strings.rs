@@ -160,6 +160,7 @@ crate::commands! {
         args "data=(key@OW.update value)...",
         reply "ok",
         tips "request_policy:multi_shard response_policy:all_succeeded",
+        marks [OWN_EFFECT],
         run mset,
     }
     /// Sets several keys to strings with a TTL, optionally only if all or none of them exist.
@@ -175,6 +176,7 @@ crate::commands! {
         since "1.0.1", cost "O(N) for N keys", flags [WRITE DENYOOM],
         args "data=(key@OW.insert value)...",
         reply "int",
+        marks [OWN_EFFECT],
         run msetnx,
     }
     /// Sets a key to a string with a TTL in milliseconds.

@@ -29,6 +29,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "int",
+        marks [OWN_EFFECT],
         run hset,
     }
     /// Sets hash fields.
@@ -36,6 +37,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "ok",
+        marks [OWN_EFFECT],
         run hmset,
     }
     /// Sets a hash field unless it exists.
@@ -43,6 +45,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [DENYOOM FAST WRITE],
         args "key@RW.insert field value",
         reply "int",
+        marks [OWN_EFFECT],
         run hsetnx,
     }
     /// Returns the value of a field.

@@ -6,6 +6,7 @@
 //! derives from the command's declaration, the sizes of its arguments and the values that it may grow. Handlers check
 //! for any other memory themselves: see [`mod@crate::commands`].
 
+use super::piece::UNWIELDY;
 use super::supply::Eviction;
 use crate::bytes::number::I64_TEXT;
 use crate::commands::spec::{flags, marks, Spec};
@@ -37,6 +38,9 @@ const LISTS: usize = 3;
 /// commands after it, such as EXPIRE, may take more.
 const QUEUE_SHARE: usize = 8;
 const FEW_COMMANDS: usize = 8;
+
+/// With a log or replicas, a value may take this fraction of the memory limit.
+const LOGGED_SHARE: usize = 6;
 
 /// A compact encoding, such as a listpack, counts as short up to this many bytes.
 const SHORT: usize = 1 << 20;
@@ -95,6 +99,23 @@ fn has_long_key(spec: &Spec, args: Args) -> bool {
     let mut is_long = false;
     spec.visit_keys(args, &mut |index, _| is_long |= args.get(index).is_some_and(|key| key.len() > LARGE));
     is_long
+}
+
+/// The key that a large, unconditional write overwrites with its longest value.
+fn replaced_key<'a>(spec: &Spec, args: Args<'a>) -> Option<&'a [u8]> {
+    if args.size() <= LARGE {
+        return None;
+    }
+    let (mut key, mut longest) = (spec.is_marked(marks::SETS_STRING).then(|| args.at(1)), LARGE);
+    if spec.is_marked(marks::OWN_EFFECT) {
+        spec.visit_keys(args, &mut |index, usage| {
+            let length = args.get(index + 1).map_or(0, <[u8]>::len);
+            if usage == "OW.update" && length > longest {
+                (key, longest) = (args.get(index), length);
+            }
+        });
+    }
+    key
 }
 
 /// The lengths of a command's arguments as they are stored. A hash keeps a field and its value in one allocation, and
@@ -357,10 +378,12 @@ impl Engine {
             return true;
         }
         match (args.size() > LARGE).then(|| use_of_old_value(command.spec, args)).flatten() {
-            None => self.secure(&need, usage, Eviction::for_write(command, args)),
-            Some(OldValue::Ignored) => {
-                let db = self.sessions.get(id).map_or(0, |session| session.db);
-                self.secure(&need, usage, Eviction::Replacing(db, args.at(1)))
+            None | Some(OldValue::Ignored) => {
+                let eviction = match replaced_key(command.spec, args) {
+                    Some(key) => Eviction::Replacing(self.sessions.get(id).map_or(0, |session| session.db), key),
+                    None => Eviction::for_write(command, args),
+                };
+                self.secure(&need, usage, eviction)
             }
             Some(OldValue::Examined) => self.secure(&need, usage, Eviction::SparingKeys(command, args)),
             Some(OldValue::Returned) => {
@@ -475,7 +498,13 @@ impl Engine {
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
-            if spec.is_marked(marks::BUILDS | marks::SETS_STRING) {
+            // Room for a copy that is never made would evict many keys. Beyond the supported size it is still counted,
+            // so that such a write is refused instead of displacing the whole database.
+            let limit = self.memory.usage().map_or(0, |usage| usage.limit);
+            let is_uncopied = spec.is_marked(marks::OWN_EFFECT)
+                && size.longest > limit / UNWIELDY
+                && args.size() <= limit / LOGGED_SHARE;
+            if is_uncopied || spec.is_marked(marks::BUILDS | marks::SETS_STRING) {
                 // The arguments are not copied, or the handler checks for an effect that differs from the command.
                 need.effect_bytes +=
                     if self.effects.has_readers(&self.persist, &self.replication) { size.as_effects() } else { 0 };
