@@ -167,6 +167,10 @@ export const bundlerProjects = {
   "rollup, copied file": loads("embedded full", copying(rollup("-d dist")(opened("cachelet")))),
   "rollup, module": loads("file full", copying(rollup("-d dist")(withModule))),
   "rollup, one file": loads("embedded full", rollup("-o dist/main.js --inlineDynamicImports")(opened("cachelet"))),
+  "rollup, one file, await": {
+    ...rollup("-o dist/main.js --inlineDynamicImports")(program('import { open } from "cachelet";', "await open()")),
+    fails: /^failed: top-level await runs before Rollup's inlined imports/,
+  },
   "rollup, one file, openSync": loads("file full", copying(rollup("-o dist/main.js")(openedSync("cachelet")))),
   "rollup for node": forServers(
     ROLLUP,

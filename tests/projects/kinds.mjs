@@ -5,6 +5,7 @@
 // a page must show it as its title. That page is in the folder `site`, or is served by the command `serve` on the port
 // CACHELET_PORT. Alternatively, `check` tests the project in its own way. `downloads` lists the engines that the page
 // must download, and `emits` those that `site` must contain. `buildEnv` sets variables for `build`.
+// If the set-up cannot work, `fails` matches the error that must explain why.
 import { adapterProjects } from "./adapters.mjs";
 import { bundlerProjects } from "./bundlers.mjs";
 import * as nextCache from "./next-cache.mjs";

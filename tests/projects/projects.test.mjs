@@ -64,7 +64,7 @@ export async function tryAll(names) {
         text: error.message,
       }));
       process.env.PATH = PATH;
-      const holds = text === WANTED;
+      const holds = kinds[name].fails?.test(text) ?? text === WANTED;
       counts[holds ? "passed" : "failed"]++;
       const seconds = ((performance.now() - begun) / 1000).toFixed(1).padStart(5);
       console.log(`${holds ? "ok  " : "FAIL"} ${name.padEnd(30)} ${seconds} s${sizes}${holds ? "" : `\n${text}`}`);
