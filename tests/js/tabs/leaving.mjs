@@ -59,6 +59,8 @@ export function leaving({ browser, context, url, only = [] }) {
 
     for (const role of ["open()", "the only tab", "the leader", "a follower"]) {
       test(`${role} stores what it writes in pagehide and visibilitychange`, async (t, tab, name) => {
+        if (browserName === "webkit" && role !== "a follower")
+          t.skip("WebKit drops every IndexedDB transaction that a page begins from pagehide on");
         const other = await tab();
         const open = role === "open()" ? openPlain : join;
         for (const [exit, leave] of Object.entries(EXITS)) {
