@@ -170,6 +170,9 @@ export interface Store {
    */
   confirm?(): Promise<void> | undefined;
 
+  /** @internal Whether {@link confirm} would have to wait. */
+  readonly hasUnconfirmed?: boolean;
+
   /** Gives the store back: once that is done another program can open it. */
   close(): Awaitable<void>;
 }

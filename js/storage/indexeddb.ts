@@ -404,6 +404,10 @@ class IndexedStore implements Store {
     await this.#lastWrites.write(operations, durable);
   }
 
+  get hasUnconfirmed(): boolean {
+    return this.#lastWrites.hasUnconfirmed;
+  }
+
   confirm(): Promise<void> | undefined {
     return this.#lastWrites.confirm();
   }

@@ -68,6 +68,7 @@ export class Candidate {
       prepared: (instance) => reign.prepare(instance),
       readable: this.#hasFailed ? undefined : (instance, early) => reign.beginEarly(instance, early, takeOver),
       lost: () => reign.lost(),
+      leaving: () => reign.beginLeaving(),
     };
     for (let retries = TAKEN_RETRIES; ; retries--) {
       try {

@@ -5,7 +5,7 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
 import { EarlyReads } from "./early-reads.js";
 import { newId } from "./protocol.js";
-import { recorded, type Taken } from "./taken.js";
+import { recorded, type Recorder } from "./taken.js";
 import { after } from "./timers.js";
 
 /** A tab that was closed a moment ago may still hold the store. */
@@ -16,10 +16,9 @@ const STORE_RETRY_MS = 50;
 const OPEN_TIMEOUT_MS = 2_000;
 
 /** What a leader's term adds to the options of `openShared()`. */
-export interface Term {
+export interface Term extends Recorder {
   /** Whether an earlier leader may still have the store open. */
   readonly takeOver: boolean;
-  readonly taken: Taken;
   /** Whether a failure would leave the store to other tabs, one of which may be able to read it. */
   mayPass(): Promise<boolean>;
   /** Called while the store does not open. Returns true to leave it to other tabs. */
@@ -28,8 +27,6 @@ export interface Term {
   prepared(instance: Instance): void;
   /** Called if the instance can serve reads before it has loaded the whole store. Without it, none does. */
   readonly readable: ((instance: Instance, early: EarlyReads) => void) | undefined;
-  /** Called when the store is lost to another tab, or cannot be reopened. */
-  lost(): void;
 }
 
 export type LeaderOptions = OpenOptions & { storage: Storage; earlyReads?: boolean };
@@ -49,7 +46,7 @@ export async function openAsLeader(
   // The member tries again after this kind of error.
   const deleted = () => new StorageTakenError(`${storage.description} was deleted while it was being opened`);
   const open = async (): Promise<Store> => {
-    const store = await recorded(await opening, term.taken, term.lost, recover === "salvage" || recover === "empty");
+    const store = await recorded(await opening, term, recover === "salvage" || recover === "empty");
     const { onEmptied } = store;
     if (onEmptied)
       store.onEmptied = (listener) => {

@@ -140,11 +140,17 @@ export class Taken {
   }
 }
 
-/**
- * The store with the record in it. `lost` is called when another took the store, or when it is gone and cannot be opened again.
- * With `isLenient`, a corrupt record counts as missing.
- */
-export async function recorded(store: Store, taken: Taken, lost: () => void, isLenient: boolean): Promise<Store> {
+/** The leader that owns a recorded store. */
+export interface Recorder {
+  readonly taken: Taken;
+  /** Called when the store is lost to another tab, or cannot be reopened. */
+  lost(): void;
+  /** Called when the page is being left, before a write that may still fail is reported as ended. No reply may follow. */
+  leaving(): void;
+}
+
+/** The store with the record in it. With `isLenient`, a corrupt record counts as missing. */
+export async function recorded(store: Store, { taken, lost, leaving }: Recorder, isLenient: boolean): Promise<Store> {
   const withoutRecord = (names: string[]) => names.filter((name) => name !== NAME);
   const [record, names] = await Promise.all([store.get(NAME), store.list("")]);
   let listed: string[] | undefined = withoutRecord(names);
@@ -164,10 +170,11 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
     if (error instanceof StorageTakenError) lost();
     throw error;
   };
+  const ended = (): void => void (store.hasUnconfirmed && leaving());
   const attempt = (write: () => void | Promise<void>) => {
     try {
       const done = write();
-      return done instanceof Promise ? done.catch(tell) : done;
+      return done instanceof Promise ? done.then(ended, tell) : done;
     } catch (error) {
       return tell(error);
     }

@@ -150,6 +150,10 @@ export class LastWrites {
     );
   }
 
+  get hasUnconfirmed(): boolean {
+    return this.#unconfirmed !== undefined;
+  }
+
   /** Resolves when the writes that have ended are stored. Returns undefined if they already are. */
   confirm(): Promise<void> | undefined {
     if (!this.#unconfirmed) return undefined;

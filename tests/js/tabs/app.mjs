@@ -89,14 +89,23 @@ window.storedText = async (name) => {
  */
 window.stallNextWrite = (commits) => {
   const { put } = IDBObjectStore.prototype;
-  const { commit, addEventListener } = IDBTransaction.prototype;
+  const { commit } = IDBTransaction.prototype;
+  const { transaction } = IDBDatabase.prototype;
   let stalled;
+  const hide = (event) => {
+    if (event.currentTarget !== stalled) return;
+    event.stopImmediatePropagation();
+    window.isStalled = true;
+  };
+  window.isStalled = false;
+  // Chromium calls a transaction's listeners in the order of registration, even capturing ones.
+  IDBDatabase.prototype.transaction = function (...args) {
+    const created = transaction.apply(this, args);
+    for (const type of ["complete", "abort", "error"]) created.addEventListener(type, hide);
+    return created;
+  };
   IDBObjectStore.prototype.put = function (value, key) {
-    if (!stalled && key.startsWith("log/")) {
-      stalled = this.transaction;
-      const hide = (event) => (event.stopImmediatePropagation(), (window.isStalled = true));
-      for (const type of ["complete", "abort", "error"]) addEventListener.call(stalled, type, hide, true);
-    }
+    if (key.startsWith("log/")) stalled ??= this.transaction;
     return put.call(this, value, key);
   };
   IDBTransaction.prototype.commit = function () {

@@ -22,8 +22,8 @@ export function engines({ test, app, call, leads }) {
     await t.until(() => follower.evaluate(async () => !!(await window.compiling)), "the engine is not loaded");
     await follower.evaluate(() => void (window.fetch = () => Promise.reject(new TypeError("offline"))));
     await leader.close();
+    await t.until(() => leads(follower), "it did not take over");
     t.equal(await call(follower, "APPEND", "k", "w"), { value: 2 });
-    t.equal(await leads(follower), true);
   });
 
   test("a leader opens its store while its engine is loading, and is not replaced meanwhile", async (t, name) => {

@@ -31,6 +31,24 @@ const WRITES = {
   },
 };
 
+/** Browsers differ in whether capturing listeners run first. Each runs before the leader opens the database. */
+const PAGEHIDE_LISTENERS = {
+  "the browser's order": () => {},
+  "the store's listener first": () => {
+    const { addEventListener } = window;
+    const capturing = [];
+    addEventListener("pagehide", (event) => capturing.forEach((listener) => listener(event)));
+    window.addEventListener = (type, listener, options) =>
+      type === "pagehide" && options?.capture ? capturing.push(listener) : addEventListener(type, listener, options);
+  },
+};
+
+/** Makes every browser behave as WebKit does. */
+function dropLastTransactions() {
+  const { prototype } = IDBTransaction;
+  addEventListener("pagehide", () => (prototype.commit = prototype.abort), true);
+}
+
 const begin = (page, start) => page.evaluate(`void (window.pending = window.outcome((${start})(window.db)))`);
 const outcome = (page) => page.evaluate(() => window.pending);
 const stall = (page, commits) => page.evaluate((commits) => window.stallNextWrite(commits), commits);
@@ -67,6 +85,22 @@ export function failover({ test, app, call, leads, crash }) {
           t.equal(await call(other, "GET", "n"), { value: result }, what);
           [leader, other] = [other, leader];
         }
+      });
+    }
+
+    for (const [listener, listen] of Object.entries(PAGEHIDE_LISTENERS)) {
+      test(`a write that was ${fate} when the leader's page was left runs exactly once: ${listener}`, async (t, name) => {
+        const leader = await app();
+        await leader.evaluate(dropLastTransactions);
+        await leader.evaluate(listen);
+        await leader.evaluate((name) => window.join(name), name);
+        const page = await app(name);
+        await call(page, "SET", "n", "1");
+        await stall(leader, commits);
+        await begin(page, (db) => db.incr("n"));
+        await stalled(t, leader);
+        await leader.reload();
+        t.equal([await outcome(page), await call(page, "GET", "n")], [{ value: 2 }, { value: "2" }]);
       });
     }
 
@@ -206,8 +240,8 @@ export function failover({ test, app, call, leads, crash }) {
     const [old, last] = [await app(name, { build: "371eb1d" }), await app(name)];
     let count = 0;
     for (const pages of [[first, old, last], [old, last], [last]]) {
+      await t.until(() => leads(pages[0]), "the next tab did not take over");
       for (const page of pages) t.equal(await call(page, "INCR", "n"), { value: ++count });
-      t.equal(await leads(pages[0]), true);
       await pages[0].close();
     }
   });
