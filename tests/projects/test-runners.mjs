@@ -141,6 +141,7 @@ export const vitest = (version, vite) => ({
   },
   check: check(
     [`${VITEST} intercept`, `${VITEST} intercept --pool threads`, `${VITEST} mock`, `${VITEST} alias`],
-    `${VITEST} intercept --pool vmThreads application`,
+    // Vitest 3.0's vmThreads pool crashes Node 20, even without Cachelet.
+    `${VITEST} intercept --pool vmForks application`,
   ),
 });
