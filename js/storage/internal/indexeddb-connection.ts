@@ -168,10 +168,25 @@ interface Opened {
 
 /** Opens a database, and reports its corruption if no earlier call has. */
 export async function connect(name: string, create: boolean): Promise<Opened & { damage: string | undefined }> {
-  const opened = await open(name, create);
+  const opened = await (create ? open(name, true) : reopen(name));
   const damage = unreportedDamage.get(name);
   unreportedDamage.delete(name);
   return { ...opened, damage };
+}
+
+/**
+ * Opens a database that existed before. If the disk is full, Chromium may delete it in the attempt, without reporting
+ * any loss. Looking again at once tells that from a later deletion by the user, which must not be undone.
+ */
+async function reopen(name: string): Promise<Opened> {
+  try {
+    return await open(name, false);
+  } catch (error) {
+    if (!isOverQuota(error) || !String(error).includes("full disk")) throw error;
+    const opened = await retrying(() => open(name, false));
+    if (opened.isNew) unreportedDamage.set(name, "the disk was full");
+    return opened;
+  }
 }
 
 /** Repeats a request that stalls. The first response to any of the requests counts, so a slow one is not wasted. */
@@ -235,7 +250,7 @@ function requestOpen(
 /** Resolves when the transactions that have begun on a database are over, or it cannot be reached. */
 async function drained(name: string): Promise<void> {
   try {
-    const { connection } = await open(name, false);
+    const { connection } = await reopen(name);
     await connection?.closeAfterOthers();
   } catch {
     // Reconnecting reports the error if it persists.

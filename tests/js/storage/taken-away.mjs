@@ -191,6 +191,27 @@ export const takenAway =
     );
 
     using(
+      "a store that the browser deletes on a full disk is restored from memory",
+      "indexeddb",
+      async (t, { page, ask, database, isThere }) => {
+        await page.evaluate(() => window.connections.forEach((db) => db.close()));
+        await deleteDatabase(page, database);
+        await page.evaluate(() => {
+          const { open } = IDBFactory.prototype;
+          IDBFactory.prototype.open = () => {
+            IDBFactory.prototype.open = open;
+            throw new DOMException("Encountered full disk while opening backing store", "QuotaExceededError");
+          };
+          window.connections.at(-1).dispatchEvent(new Event("close"));
+        });
+        t.equal(await ask("call", "SET", "b", "2"), "OK");
+        await ask("durable");
+        t.equal(await ask("cleared"), []);
+        await isThere();
+      },
+    );
+
+    using(
       "a deletion after corruption is not undone by the repair",
       "indexeddb",
       async (t, { page, ask, database }) => {
