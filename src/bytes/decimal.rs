@@ -199,7 +199,12 @@ impl fmt::Display for Fixed {
             let scaled = value.abs() * 100.0;
             let rounded = scaled.round_ties_even();
             if scaled < 1e9 && (scaled - rounded).abs() < 0.49 {
-                return write!(formatter, "{}.{:02}", rounded as u32 / 100, rounded as u32 % 100);
+                let (mut text, mut at, mut rest) = ([b'.'; 11], 11, rounded as u32);
+                while rest > 0 || at > 7 {
+                    at -= if at == 9 { 2 } else { 1 };
+                    (text[at], rest) = (b'0' + (rest % 10) as u8, rest / 10);
+                }
+                return formatter.write_str(std::str::from_utf8(&text[at..]).unwrap_or_default());
             }
         }
         let (mut decimal, mut text) = (Decimal::new(value), Vec::new());

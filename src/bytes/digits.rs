@@ -130,6 +130,7 @@ impl Digits {
         &self.text[..self.count]
     }
 
+    #[inline(always)]
     fn push(&mut self, digit: u64) {
         if digit > 0 || self.count > 0 {
             self.text[self.count] = b'0' + digit as u8;
@@ -141,14 +142,19 @@ impl Digits {
     /// `width`. Returns the power of ten of the last digit. The number itself is `distance` below `top`.
     fn generate(&mut self, top: u64, point: u32, distance: u64, mut width: u64) -> i32 {
         let one = 1u64 << point;
-        let (mut whole, mut rest) = (top >> point, top & (one - 1));
-        let mut unit = 1_000_000_000u64;
-        for power in (0..10).rev() {
-            self.push(whole / unit);
-            whole %= unit;
-            let left = (whole << point) + rest;
+        // The point is at bit 32 or higher, and 32-bit division is much faster.
+        let (mut whole, mut rest) = ((top >> point) as u32, top & (one - 1));
+        let (mut unit, mut highest) = (1, 0);
+        while unit <= whole / 10 {
+            (unit, highest) = (unit * 10, highest + 1);
+        }
+        for power in (0..highest + 1).rev() {
+            let digit = whole / unit;
+            self.push(digit.into());
+            whole -= digit * unit;
+            let left = (u64::from(whole) << point) + rest;
             if left <= width {
-                self.round_last_digit(width, left, unit << point, distance);
+                self.round_last_digit(width, left, u64::from(unit) << point, distance);
                 return power;
             }
             unit /= 10;

@@ -188,13 +188,13 @@ fn push_digits(out: &mut Vec<u8>, digits: &[u8], exponent: i32) {
     if k < 0 && (k > -7 || magnitude < 4) {
         let offset = count + k;
         if offset <= 0 {
-            out.extend_from_slice(b"0.");
+            super::append(out, b"0.");
             out.resize(out.len() + (-offset) as usize, b'0');
-            out.extend_from_slice(digits);
+            super::append(out, digits);
         } else {
-            out.extend_from_slice(&digits[..offset as usize]);
+            super::append(out, &digits[..offset as usize]);
             out.push(b'.');
-            out.extend_from_slice(&digits[offset as usize..]);
+            super::append(out, &digits[offset as usize..]);
         }
         return;
     }

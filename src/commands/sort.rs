@@ -355,7 +355,13 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
         }
     }
     let is_set = matches!(value, ValueRef::Set(_));
-    let order = |a: &Weighed, b: &Weighed| compare(plan, a, b, is_set);
+    let order = |a: &Weighed, b: &Weighed| match (&a.weight, &b.weight) {
+        // The usual case needs neither a call nor an unpredictable branch.
+        (Weight::Number(x), Weight::Number(y)) if x != y => {
+            [Ordering::Greater, Ordering::Less][usize::from((x < y) != plan.descending)]
+        }
+        _ => compare(plan, a, b, is_set),
+    };
     let keys = &*keys;
     let visit = &mut |push: &mut dyn FnMut(_)| {
         for (position, element) in elements(value, 0, false).enumerate() {
@@ -396,6 +402,7 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     Ok(chosen)
 }
 
+#[inline(never)]
 fn compare(plan: &Plan, a: &Weighed, b: &Weighed, is_set: bool) -> Ordering {
     let by_bytes = || a.element.bytes(&mut [0; I64_TEXT]).cmp(b.element.bytes(&mut [0; I64_TEXT]));
     let direction = |ordering: Ordering| if plan.descending { ordering.reverse() } else { ordering };

@@ -90,8 +90,8 @@ pub trait Host {
     fn crash(&self) {}
 
     /// Returns the `name:value` lines that the host adds to a section of INFO.
-    fn info(&self, _section: &str) -> Vec<String> {
-        Vec::new()
+    fn info(&self, _section: &str) -> String {
+        String::new()
     }
 
     /// Blocks the thread, for DEBUG SLEEP.

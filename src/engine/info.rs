@@ -36,31 +36,55 @@ const SECTIONS: &[SectionSpec] = &[
     ("keyspace", "Keyspace", true, keyspace),
 ];
 
-/// Placeholder fields by section, for features that this engine lacks. Values from the host override them.
-const PLACEHOLDERS: &[(&str, &str)] = &[
+/// The fields that a host can supply, by section, with their values if it does not.
+const PLACEHOLDERS: &[(&str, &[(&str, &str)])] = &[
     (
         "server",
-        "redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 os:WebAssembly monotonic_clock:host multiplexing_api:host \
-         atomicvar_api:none gcc_version:0.0.0 process_id:0 process_supervised:no executable: config_file: io_threads_active:0",
-    ),
-    ("memory", "used_memory_vm_functions:0 mem_allocator:dlmalloc active_defrag_running:0"),
-    (
-        "persistence",
-        "current_cow_size_age:0 module_fork_in_progress:0 module_fork_last_cow_size:0",
+        &[
+            ("os", "WebAssembly"),
+            ("process_id", "0"),
+            ("process_supervised", "no"),
+            ("executable", ""),
+            ("config_file", ""),
+        ],
     ),
     (
         "stats",
-        "latest_fork_usec:0 total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 \
-         active_defrag_misses:0 active_defrag_key_hits:0 active_defrag_key_misses:0 total_active_defrag_time:0 \
-         current_active_defrag_time:0 io_threaded_reads_processed:0 io_threaded_writes_processed:0 reply_buffer_shrinks:0 \
-         reply_buffer_expands:0 eventloop_cycles:0 eventloop_duration_sum:0 \
-         instantaneous_eventloop_cycles_per_sec:0 instantaneous_eventloop_duration_usec:0",
+        &[
+            ("eventloop_cycles", "0"),
+            ("eventloop_duration_sum", "0"),
+            ("instantaneous_eventloop_cycles_per_sec", "0"),
+            ("instantaneous_eventloop_duration_usec", "0"),
+        ],
     ),
     (
         "cpu",
-        "used_cpu_sys:0.000000 used_cpu_user:0.000000 used_cpu_sys_children:0.000000 used_cpu_user_children:0.000000 \
-         used_cpu_sys_main_thread:0.000000 used_cpu_user_main_thread:0.000000",
+        &[
+            ("used_cpu_sys", "0.000000"),
+            ("used_cpu_user", "0.000000"),
+            ("used_cpu_sys_main_thread", "0.000000"),
+            ("used_cpu_user_main_thread", "0.000000"),
+        ],
     ),
+];
+
+/// The lines for features that this engine lacks, by section.
+const CONSTANTS: &[(&str, &str)] = &[
+    (
+        "server",
+        "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:0\r\nmonotonic_clock:host\r\n\
+         multiplexing_api:host\r\natomicvar_api:none\r\ngcc_version:0.0.0\r\nio_threads_active:0\r\n",
+    ),
+    ("memory", "used_memory_vm_functions:0\r\nmem_allocator:dlmalloc\r\nactive_defrag_running:0\r\n"),
+    ("persistence", "current_cow_size_age:0\r\nmodule_fork_in_progress:0\r\nmodule_fork_last_cow_size:0\r\n"),
+    (
+        "stats",
+        "latest_fork_usec:0\r\ntotal_forks:0\r\nmigrate_cached_sockets:0\r\nslave_expires_tracked_keys:0\r\n\
+         active_defrag_key_hits:0\r\nactive_defrag_key_misses:0\r\ntotal_active_defrag_time:0\r\n\
+         current_active_defrag_time:0\r\nio_threaded_reads_processed:0\r\nio_threaded_writes_processed:0\r\n\
+         reply_buffer_shrinks:0\r\nreply_buffer_expands:0\r\n",
+    ),
+    ("cpu", "used_cpu_sys_children:0.000000\r\nused_cpu_user_children:0.000000\r\n"),
 ];
 
 impl Metrics {
@@ -84,9 +108,9 @@ impl Engine {
                     text.push("\r\n");
                 }
                 ["# ", title, "\r\n"].into_iter().for_each(|part| text.push(part));
-                let start = text.0.len();
                 write(self, &mut text);
-                add_missing_fields(self.config.host(), name, start, &mut text);
+                add_host_fields(self.config.host(), name, &mut text);
+                text.push(CONSTANTS.iter().find(|(section, _)| section == name).map_or("", |(_, lines)| lines));
             }
         }
         text.0
@@ -111,13 +135,13 @@ fn server(engine: &Engine, text: &mut Section) {
     let uptime = (now - engine.metrics.started_us()).max(0) / 1_000_000;
     // The run ID is derived from the seed and the start time, so it is constant for an engine.
     let mut rng = Rng::new(hash_bytes(engine.keyspace.seed, &engine.metrics.started_us().to_le_bytes()));
-    let id: String = (0..5).map(|_| format!("{:08x}", rng.next_u64() as u32)).collect();
+    let [a, b, c, d, e] = [(); 5].map(|()| rng.next_u64() as u32);
     text.line("redis_version", REDIS_VERSION);
     text.line("cachelet_version", env!("CARGO_PKG_VERSION"));
     text.line("redis_mode", engine.sentinel.mode(&engine.cluster));
     // Clients disable features if this is 32, but integers have 64 bits in wasm32 too.
     text.line("arch_bits", 64);
-    text.line("run_id", id);
+    text.line("run_id", format_args!("{a:08x}{b:08x}{c:08x}{d:08x}{e:08x}"));
     if let Some(port) = engine.config.parameter("port") {
         text.line("tcp_port", String::from_utf8_lossy(&port));
     }
@@ -229,7 +253,9 @@ fn stats(engine: &Engine, text: &mut Section) {
     let [commands, rates @ ..] = engine.metrics.rates(engine.keyspace.now_us());
     text.line("instantaneous_ops_per_sec", Fixed(commands.round(), 0));
     for (name, rate) in ["input", "output", "input_repl", "output_repl"].iter().zip(rates) {
-        text.line(&format!("instantaneous_{name}_kbps"), Fixed(rate / 1024.0, 2));
+        text.push("instantaneous_");
+        text.push(name);
+        text.line("_kbps", Fixed(rate / 1024.0, 2));
     }
     text.line("total_net_input_bytes", stats.bytes_in);
     text.line("total_net_output_bytes", stats.bytes_out);
@@ -237,11 +263,13 @@ fn stats(engine: &Engine, text: &mut Section) {
         .iter()
         .zip(stats.replicated.into_iter().chain(stats.turns))
     {
-        text.line(&format!("total_{name}"), count);
+        text.push("total_");
+        text.line(name, count);
     }
     text.line("rejected_connections", stats.rejected);
     for (name, count) in ["full", "partial_ok", "partial_err"].iter().zip(engine.replication.syncs()) {
-        text.line(&format!("sync_{name}"), count);
+        text.push("sync_");
+        text.line(name, count);
     }
     text.line("expired_subkeys", space.expired_fields);
     text.line("expired_keys", space.expired);
@@ -271,22 +299,23 @@ fn stats(engine: &Engine, text: &mut Section) {
     text.line("tracking_total_prefixes", prefixes);
     text.line("total_error_replies", stats.errors);
     text.line("unexpected_error_replies", stats.unexpected_errors);
+    let (mut restored, mut nanos) = (0, 0);
+    for (index, stats) in engine.metrics.commands().iter().enumerate() {
+        nanos += stats.nanos;
+        if stats.calls > 0 && engine.table.commands()[index].spec.name.starts_with("restore") {
+            restored += stats.calls;
+        }
+    }
     // Every RESTORE payload is validated.
-    let restored = engine.table.commands().iter().zip(engine.metrics.commands());
-    let restored = restored
-        .filter(|(command, stats)| stats.calls > 0 && command.spec.name.starts_with("restore"))
-        .map(|(_, stats)| stats.calls);
-    text.line("dump_payload_sanitizations", restored.sum::<u64>());
+    text.line("dump_payload_sanitizations", restored);
     text.line("evicted_scripts", stats.evicted_scripts);
-    text.line(
-        "eventloop_duration_cmd_sum",
-        engine.metrics.commands().iter().map(|stats| stats.nanos).sum::<u64>() / 1000,
-    );
+    text.line("eventloop_duration_cmd_sum", nanos / 1000);
     text.line("client_query_buffer_limit_disconnections", stats.input_limit_closed);
     text.line("client_output_buffer_limit_disconnections", stats.output_limit_closed);
     let [command, key, auth, channel] = engine.acl.denied();
     for (name, count) in [("auth", auth), ("cmd", command), ("key", key), ("channel", channel)] {
-        text.line(&format!("acl_access_denied_{name}"), count);
+        text.push("acl_access_denied_");
+        text.line(name, count);
     }
 }
 
@@ -378,35 +407,25 @@ fn keyspace(engine: &Engine, text: &mut Section) {
     }
 }
 
-/// Appends the host's fields and then the placeholders to the section that begins at `start`, skipping fields that it
-/// already has.
-fn add_missing_fields(host: &dyn Host, section: &str, start: usize, text: &mut Section) {
-    let Some((_, fields)) = PLACEHOLDERS.iter().find(|(name, _)| *name == section) else { return };
+/// Appends the host's fields of a section, and the placeholders for those that the host lacks.
+fn add_host_fields(host: &dyn Host, section: &str, text: &mut Section) {
+    let Some((_, placeholders)) = PLACEHOLDERS.iter().find(|(name, _)| *name == section) else { return };
     let from_host = host.info(section);
-    // The offset and length of each name in the section.
-    let mut names = Vec::with_capacity(80);
-    let mut at = start;
-    while let Some(rest @ [_, ..]) = text.0.as_bytes().get(at..) {
-        names.push((at, length_before(rest, b':')));
-        at += length_before(rest, b'\n') + 1;
-    }
-    let mut add = |line: &str| {
-        let name = &line.as_bytes()[..length_before(line.as_bytes(), b':')];
-        for &(at, length) in &names {
-            if length == name.len() && same(&text.0.as_bytes()[at..at + length], name) {
-                return;
-            }
-        }
-        names.push((text.0.len(), name.len()));
-        text.push(line);
-        text.push("\r\n");
-    };
-    from_host.iter().for_each(|line| add(line));
-    let mut rest = *fields;
+    let (mut rest, mut supplied) = (from_host.as_str(), 0u32);
     while !rest.is_empty() {
-        let (line, others) = rest.split_at(length_before(rest.as_bytes(), b' '));
-        add(line);
+        let (line, others) = rest.split_at(length_before(rest.as_bytes(), b'\n'));
+        let name = &line.as_bytes()[..length_before(line.as_bytes(), b':')];
+        for (index, (known, _)) in placeholders.iter().enumerate() {
+            supplied |= u32::from(known.len() == name.len() && same(known.as_bytes(), name)) << index;
+        }
+        text.push(line.trim_ascii_end());
+        text.push("\r\n");
         rest = others.trim_ascii_start();
+    }
+    for (index, (name, value)) in placeholders.iter().enumerate() {
+        if supplied & 1 << index == 0 {
+            [name, ":", value, "\r\n"].iter().for_each(|part| text.push(part));
+        }
     }
 }
 

@@ -155,16 +155,24 @@ pub fn need_for_pieces() -> crate::memory::Need {
     crate::memory::Need::default().piece(3 * UNIT).piece(UNIT).clone()
 }
 
+/// A string that needs a larger piece is compressed twice instead.
+const MAX_DUMP_PIECE: usize = 2 << 20;
+
 /// Passes the payload of [`dump`] to `take` in pieces of bounded size. Returns `None` if there is no memory for a piece.
 pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()> {
     DUMPS.with_borrow_mut(|writer| {
         let is_short = matches!(value, ValueRef::Str(text) if text.len() < UNIT / 16);
         // A string that fits in one piece is compressed only once.
-        let is_one_piece = matches!(value, ValueRef::Str(text) if encode::piece_for_string(text.len()) < 2 * UNIT);
-        let limit = if is_one_piece { 2 * UNIT } else { UNIT };
+        let whole = if let ValueRef::Str(text) = value { encode::piece_for_string(text.len()) } else { usize::MAX };
+        let limit = match whole {
+            _ if whole < 2 * UNIT => 2 * UNIT,
+            // The reply must still fit beside the piece.
+            ..MAX_DUMP_PIECE if need_for_pieces().piece(3 * whole).fits() => whole + UNIT,
+            _ => UNIT,
+        };
         if !is_short {
             need_for_pieces().fits().then_some(())?;
-            writer.buffer().reserve_exact(3 * UNIT);
+            writer.buffer().reserve_exact(limit.max(2 * UNIT) + UNIT);
         }
         writer.kind(value);
         let (version, mut progress, mut sum) = (version_for(writer.bytes()[0]), Progress::default(), 0);

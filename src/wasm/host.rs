@@ -168,8 +168,9 @@ impl Host for Callbacks {
         let _ = request("sentinel crash", &[]);
     }
 
-    fn info(&self, section: &str) -> Vec<String> {
-        request_lines("info", section.as_bytes()).unwrap_or_default()
+    fn info(&self, section: &str) -> String {
+        let lines = request("info", section.as_bytes()).unwrap_or_default();
+        String::from_utf8_lossy(&lines).into_owned()
     }
 
     fn sleep(&self, seconds: f64) -> HostResult {

@@ -106,11 +106,13 @@ export function serverFiles(host: HostContext): (what: string, text: Uint8Array)
   };
 }
 
+let operatingSystem: string | undefined;
+
 /** The lines that describe this process in a section of INFO. */
 function processInfo(section: string, { config, supervisor, settings }: HostContext): string[] {
   if (section === "server")
     return [
-      `os:${type()} ${release()} ${machine()}`,
+      `os:${(operatingSystem ??= `${type()} ${release()} ${machine()}`)}`,
       `process_id:${process.pid}`,
       `executable:${process.argv[1] ?? ""}`,
       `config_file:${config}`,

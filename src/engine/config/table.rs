@@ -604,10 +604,18 @@ pub(super) fn is_kept(index: usize) -> bool {
 
 /// Finds a parameter by its name or alias, ignoring case.
 pub(crate) fn find(name: &[u8]) -> Option<(usize, &'static Parameter)> {
-    all().find(|(_, parameter)| {
-        let is = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);
-        is(parameter.name) || parameter.alias.is_some_and(is)
-    })
+    // INFO looks up several names, and plain loops are much faster than `all` in a build for size.
+    let mut index = 0;
+    for list in [PARAMETERS, KEPT, LATER] {
+        for parameter in list {
+            let is = |known: &str| known.len() == name.len() && known.as_bytes().eq_ignore_ascii_case(name);
+            if is(parameter.name) || parameter.alias.is_some_and(is) {
+                return Some((index, parameter));
+            }
+            index += 1;
+        }
+    }
+    None
 }
 
 /// Parses "host port".
