@@ -65,7 +65,10 @@ impl Engine {
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
             return Err(LOAD_FAILED);
         };
-        if !self.persist.is_durable() || self.keyspace.stored.is_active() {
+        if self.keyspace.stored.is_active() {
+            return Err(Fault::Text("ERR DEBUG LOADAOF is not available with maxstorage"));
+        }
+        if !self.persist.is_durable() {
             return Err(LOAD_FAILED);
         }
         if !crate::memory::is_room_for(self.memory.usage().map_or(0, |usage| usage.used)) {
