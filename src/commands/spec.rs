@@ -116,6 +116,8 @@ pub mod marks {
     pub const ONLY_TTL: u32 = 1 << 25;
     /// The command stores its arguments and is always its own effect, so they are logged without a further copy.
     pub const OWN_EFFECT: u32 = 1 << 26;
+    /// The command ends with a stream entry. A large one is copied only once, into a node of its own.
+    pub const ADDS_ENTRY: u32 = 1 << 27;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

@@ -62,6 +62,7 @@ commands! {
         args "key@RW.update [NOMKSTREAM] [condition=(KEEPREF | DELREF | ACKED)] [idmp=(IDMPAUTO pid | IDMP idmp=(pid iid))] [trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])] id-selector=(* | id) data=(field value)...",
         reply "bytes?",
         tips "nondeterministic_output",
+        marks [ADDS_ENTRY],
         run xadd,
     }
     /// Scans for idle pending entries and transfers them to a consumer.

@@ -72,6 +72,11 @@ impl Bench {
             let argv = set.with_words(Args::new(&bytes, &spans), |words| words.iter().map(Box::from).collect());
             self.space.changes.effects.push(crate::keyspace::Effect { db: self.db, argv });
         }
+        if let Some(effect) = self.space.changes.spliced_effect.take() {
+            let args = Args::new(&bytes, &spans);
+            let argv = crate::keyspace::Words::Spliced(&effect, &args).iter().map(Box::from).collect();
+            self.space.changes.effects.insert(0, crate::keyspace::Effect { db: self.db, argv });
+        }
         self.changes = std::mem::take(&mut self.space.changes);
         self.record();
         out

@@ -233,8 +233,8 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// Passes a command's effects to their readers. `args` is the effect if the command recorded none of its own.
-    /// `deletes_keys` says that the command does nothing but delete whole keys.
+    /// Passes a command's effects to their readers. `args` is the effect if the command recorded none of its own, or
+    /// the first one if it is spliced. `deletes_keys` says that the command does nothing but delete whole keys.
     #[inline(never)]
     pub(super) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
         // Engines that share a log would diverge if a script could hide its writes.
@@ -243,7 +243,9 @@ impl Engine {
         if muted == LOG | REPLICAS {
             changes.effects.clear();
         }
-        let args = args.filter(|_| muted != LOG | REPLICAS).filter(|_| changes.effects.is_empty());
+        let args = args
+            .filter(|_| muted != LOG | REPLICAS)
+            .filter(|args| changes.effects.is_empty() || matches!(args, Words::Spliced(..)));
         let (removals, own) = (changes.removals.len(), changes.effects.len() + args.is_some() as usize);
         if removals + own == 0 {
             return;
@@ -271,12 +273,15 @@ impl Engine {
                 reader.begin(stream.last + 1, now);
             }
             begun |= group;
-            for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| is_unmuted)) {
+            for effect in &changes.removals {
                 reader.effect(effect.db, Words::Made(&effect.argv));
             }
             // The arguments are passed by reference, so a plain SET is copied only once for the log.
             if let Some(args) = args.filter(|_| is_unmuted) {
                 reader.effect(db, args);
+            }
+            for effect in changes.effects.iter().filter(|_| is_unmuted) {
+                reader.effect(effect.db, Words::Made(&effect.argv));
             }
             if stream.depth == 0 {
                 reader.end();

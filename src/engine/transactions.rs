@@ -134,6 +134,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     call.reply().array(running);
     engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
+    engine.memory.queue_in_use = transaction.heap_bytes();
     for (command, args) in &transaction.queue {
         if !has_room_for_reply(call.out) {
             engine.grow_output(call.out);
@@ -146,6 +147,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         }
         engine.run_inside(call.session, *command, args.args(), call.out, OnWait::Refuse);
     }
+    engine.memory.queue_in_use = 0;
     engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     if let Some(session) = engine.sessions.get_mut(call.session) {
         session.transaction = None;

@@ -88,6 +88,16 @@ impl SetEffect {
     }
 }
 
+/// An effect that ends with some of the running command's arguments. It refers to them, so that they are not copied on
+/// their way to the log.
+#[derive(Debug)]
+pub struct SplicedEffect {
+    /// The first words.
+    pub head: Vec<Box<[u8]>>,
+    /// The indexes of the arguments that follow.
+    pub tail: std::ops::Range<usize>,
+}
+
 /// A borrowed view of an effect's command name and arguments.
 #[derive(Clone, Copy)]
 pub enum Words<'a> {
@@ -97,6 +107,8 @@ pub enum Words<'a> {
     Made(&'a [Box<[u8]>]),
     /// The arguments of a [`SetEffect`] or a published message.
     Borrowed(&'a [&'a [u8]]),
+    /// A [`SplicedEffect`] and the arguments that it refers to.
+    Spliced(&'a SplicedEffect, &'a Args<'a>),
 }
 
 impl<'a> Words<'a> {
@@ -107,6 +119,7 @@ impl<'a> Words<'a> {
             Words::Given(args) => args.len(),
             Words::Made(argv) => argv.len(),
             Words::Borrowed(words) => words.len(),
+            Words::Spliced(effect, _) => effect.head.len() + effect.tail.len(),
         }
     }
 
@@ -116,6 +129,10 @@ impl<'a> Words<'a> {
             Words::Given(args) => args.at(index),
             Words::Made(argv) => &argv[index],
             Words::Borrowed(words) => words[index],
+            Words::Spliced(effect, args) => match index.checked_sub(effect.head.len()) {
+                Some(offset) => args.at(effect.tail.start + offset),
+                None => &effect.head[index],
+            },
         }
     }
 
@@ -146,6 +163,8 @@ pub struct Changes {
     pub effects: Vec<Effect>,
     /// The only effect of a command that sets one string, instead of `effects`.
     pub set_effect: Option<SetEffect>,
+    /// The command's first effect, which `effects` follow.
+    pub spliced_effect: Option<SplicedEffect>,
     /// Deletions of expired or evicted keys, which come before the command's own effects.
     pub removals: Vec<Effect>,
     /// Keyspace events in order.

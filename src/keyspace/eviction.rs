@@ -186,16 +186,22 @@ impl Keyspace {
     }
 
     /// Evicts the key that the policy ranks first among those with an allocation of more than `bytes`. Returns whether
-    /// there is one. With `only`, a database and a key, it considers no other. O(keys).
+    /// there is one. With `only`, a database and a key, it considers no other. Otherwise it is O(keys).
     pub fn evict_large(&mut self, bytes: usize, only: Option<(usize, &[u8])>) -> bool {
         let Some(order) = self.eviction.policy.order else { return false };
         let mut copier = self.changes.key_copier();
-        let candidates = self.evictable().filter(|&(db, entry)| {
+        let mut qualifies = |entry: &Entry| {
             let mut is_large = false;
             entry.visit_large_blocks(&mut |block| is_large |= block.len() > bytes);
-            is_large && only.is_none_or(|only| only == (db, entry.key())) && copier.admits(entry.key())
-        });
-        let victim = candidates.max_by_key(|(_, entry)| score(&self.access, entry, order, self.now, 0));
+            is_large && self.is_evictable(entry) && copier.admits(entry.key())
+        };
+        let victim = match only {
+            Some((db, key)) => self.find(db, key).filter(|entry| qualifies(entry)).map(|entry| (db, entry)),
+            None => {
+                let candidates = self.evictable().filter(|(_, entry)| qualifies(entry));
+                candidates.max_by_key(|(_, entry)| score(&self.access, entry, order, self.now, 0))
+            }
+        };
         let Some((db, entry)) = victim else { return false };
         let (key, is_due) = (Box::<[u8]>::from(entry.key()), entry.deadline() <= self.now);
         self.evict(db, &key, is_due);

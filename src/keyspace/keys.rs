@@ -463,6 +463,15 @@ impl Keys<'_> {
         }
     }
 
+    /// Records the command's first effect: `head`, followed by its arguments at the indexes `tail`.
+    pub fn spliced_effect(&mut self, head: &[&[u8]], tail: std::ops::Range<usize>) {
+        if self.records_effects() {
+            debug_assert!(self.space.changes.effects.is_empty());
+            let head = head.iter().map(|&word| word.into()).collect();
+            self.space.changes.spliced_effect = Some(super::SplicedEffect { head, tail });
+        }
+    }
+
     /// Replaces the running command by a SET of its first argument to the argument at `value_index`.
     #[inline]
     pub fn set_effect(&mut self, value_index: usize, expiry: Expiry) {

@@ -32,7 +32,7 @@ mod value;
 mod versions;
 
 pub use access::Used;
-pub use changes::{Changes, Class, Effect, EffectReader, Event, SetEffect, Words};
+pub use changes::{Changes, Class, Effect, EffectReader, Event, SetEffect, SplicedEffect, Words};
 pub use database::{Database, SEGMENTS};
 pub use entry::{Entry, StringMut};
 pub use eviction::{Order, Policy};

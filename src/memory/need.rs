@@ -38,6 +38,8 @@ pub struct Need {
     largest_scattered: usize,
     /// Bytes that must be free in addition, however fragmented.
     pub spare: usize,
+    /// Bytes in use now that the operation frees when it ends, besides its request.
+    pub released: usize,
     /// The size of the value that the operation leaves in the keyspace, or 0 if all its memory is temporary.
     pub stored: usize,
     /// The largest element of any collection once the value is stored, if that is known.

@@ -327,30 +327,6 @@ test("GETSET and SET GET replace a value of an eighth of the limit in a full cac
   }
 });
 
-// A hash may have other fields, so it stays in memory beside its new value.
-for (const [write, read, share] of [
-  [["SET", "large"], ["GET", "large"], 0.97],
-  [["MSET", "small", 1, "large"], ["GET", "large"], 0.97],
-  [["HSET", "large", "field"], ["HGET", "large", "field"], 0.25],
-]) {
-  test(`${write[0]} overwrites a large value without emptying the cache`, async (t) => {
-    const config = { maxmemory: 12 * MB, "maxmemory-policy": "allkeys-lfu" };
-    const db = await openStored({ memoryLimit: 24 * MB, seed: 1, now: () => 1e12, storage: memory(), config });
-    t.after(() => db.close());
-    db.call(...write, member(0, 3.625 * MB));
-    for (let at = 0; at < 14_000; at++) {
-      db.set(`key:${at}`, member(at, 1000));
-      db.touch("large");
-    }
-    const keys = db.dbsize();
-    for (const version of [1, 2, 3]) {
-      db.call(...write, member(version, 3.625 * MB));
-      assert.ok(db.call(...read) === member(version, 3.625 * MB));
-    }
-    assert.ok(db.dbsize() > share * keys, `${db.dbsize()} of ${keys} keys are left`);
-  });
-}
-
 test("GETSET evicts only for its request if the old value has no room in the reply", async (t) => {
   const db = await fullCacheWith(t, member(0, 3.5 * MB));
   const keys = db.dbsize();

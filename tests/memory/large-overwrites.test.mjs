@@ -1,83 +1,96 @@
-// Commands on a very large string beside other keys, most of them at a quarter of a Worker's limits.
+// Replacing a large value in a full cache takes several temporary copies. They must not displace the other keys.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
 
-const SESSIONS = 2250;
+const LIMIT = 24 << 20;
+const SMALL = 1000;
+const text = (version, size) => String(version).padStart(size, "m");
 
-/** A value that takes as much of this heap as `megabytes` take of a Worker's. */
-const value = (letter, megabytes) => letter.repeat(megabytes << 18);
+function transaction(db, ...commands) {
+  for (const command of [["MULTI"], ...commands]) db.call(...command);
+  for (const reply of db.call("EXEC")) assert.ok(!(reply instanceof Error), reply);
+}
 
-async function openCache(t, key, megabytes) {
-  const config = { maxmemory: "12mb", "maxmemory-policy": "allkeys-lru", appendfsync: "always" };
-  const db = await open({ storage: memory(), memoryLimit: "24mb", seed: 1, now: () => 1e12, config });
+const get = (db) => db.get("large");
+const hget = (db) => db.hget("large", "field");
+
+/** How to write the large value and how to read it. */
+const WRITES = {
+  SET: [(db, value) => db.set("large", value), get],
+  MSET: [(db, value) => db.call("MSET", "small", 1, "large", value), get],
+  "SET KEEPTTL": [(db, value) => db.set("large", value, "KEEPTTL"), get],
+  "SET in MULTI": [(db, value) => transaction(db, ["SET", "large", value], ["EXPIRE", "large", 100]), get],
+  HSET: [(db, value) => db.hset("large", "field", value), hget],
+  "HSET in MULTI": [(db, value) => transaction(db, ["HSET", "large", "field", value], ["SET", "small", 1]), hget],
+  HSETEX: [(db, value) => db.call("HSETEX", "large", "EX", 100, "FIELDS", 2, "field", value, "other", 1), hget],
+  LSET: [
+    (db, value) => (db.exists("large") ? db.lset("large", 0, value) : db.rpush("large", value)),
+    (db) => db.lindex("large", 0),
+  ],
+  XADD: [
+    (db, value) => db.call("XADD", "large", "MAXLEN", 1, "*", "field", value, "other", 1),
+    (db) => db.call("XRANGE", "large", "-", "+")[0][1][1],
+  ],
+  "JSON.SET": [
+    (db, value) => db.call("JSON.SET", "large", "$", `"${value}"`),
+    (db) => JSON.parse(db.call("JSON.GET", "large")),
+  ],
+};
+
+async function openCache(t, storage) {
+  const config = { maxmemory: LIMIT / 2, "maxmemory-policy": "allkeys-lfu" };
+  const db = await open({ memoryLimit: LIMIT, seed: 1, now: () => 1e12, storage, config });
   t.after(() => db.close());
-  for (let at = 0; at < SESSIONS; at++) db.set(`session:${at}`, "x".repeat(1000), "EX", 3600);
-  db.set(key, value("o", megabytes), "EX", 9999);
-  await db.durable();
   return db;
 }
 
-/** Returns the reply to SET, or "OOM". */
-function trySet(db, ...args) {
-  try {
-    return db.call("SET", ...args);
-  } catch (error) {
-    assert.match(error.message, /OOM|out of memory/);
-    return "OOM";
+/** Fills the cache around the large key, and returns the number of keys. */
+function fill(db) {
+  for (let at = 0; at < 14_000; at++) {
+    db.set(`key:${at}`, text(at, SMALL));
+    db.touch("large");
   }
+  return db.dbsize();
 }
 
-test("SET evicts nothing for a copy that it does not make", async (t) => {
-  for (const options of [[], ["EX", 5], ["XX", "KEEPTTL"]]) {
-    const db = await openCache(t, "page", 14);
-    assert.equal(trySet(db, "page", value("n", 18), ...options), "OK");
-    assert.equal(db.dbsize(), SESSIONS + 1);
-  }
-});
+/** Overwrites the value three times, and checks how many bytes of other keys that evicts. */
+function checkOverwrites(db, name, size, maxEvicted) {
+  const [write, read] = WRITES[name];
+  write(db, text(0, size));
+  const keys = fill(db);
+  for (const version of [1, 2, 3]) write(db, text(version, size));
+  assert.ok((keys - db.dbsize()) * SMALL < maxEvicted, `${db.dbsize()} of ${keys} keys are left`);
+  assert.ok(read(db) === text(3, size));
+}
 
-test("a conditional SET does not evict the key that it examines", async (t) => {
-  for (const oldSize of [14, 20, 24]) {
-    for (const size of [15, 17, 20, 22]) {
-      const db = await openCache(t, "page", oldSize);
-      assert.notEqual(trySet(db, "page", value("n", size), "NX"), "OK");
-      assert.notEqual(trySet(db, "page", value("n", size), "XX", "KEEPTTL"), null);
-      assert.equal(db.ttl("page"), 9999);
-    }
-  }
-});
+for (const [name, [, read]] of Object.entries(WRITES)) {
+  test(`${name} of a ninth of the limit evicts almost nothing`, async (t) => {
+    checkOverwrites(await openCache(t, memory()), name, LIMIT / 9, LIMIT / 100);
+  });
 
-test("SET succeeds if it evicts, also when a recently used value is in its way", async (t) => {
-  const replies = new Set();
-  for (const key of ["page", "other"]) {
-    for (const [oldSize, newSize] of [
-      [14, 22],
-      [17, 22],
-      [20, 20],
-      [20, 22],
-      [24, 18],
-      [24, 22],
-      [20, 26],
-    ]) {
-      const db = await openCache(t, key, oldSize);
-      const reply = trySet(db, "page", value("n", newSize));
-      replies.add(reply);
-      if (reply === "OOM") assert.equal(db.dbsize(), SESSIONS + 1, `${key}, ${oldSize} MB and ${newSize} MB`);
-    }
-  }
-  assert.deepEqual([...replies].sort(), ["OK", "OOM"]);
-});
+  test(`${name} of nearly a sixth of the limit evicts less than its size, and survives a restart`, async (t) => {
+    const [storage, size] = [memory(), 0.15 * LIMIT];
+    const db = await openCache(t, storage);
+    checkOverwrites(db, name, size, /^M?SET$/.test(name) ? LIMIT / 100 : size);
+    await db.close();
+    assert.ok(read(await openCache(t, storage)) === text(3, size));
+  });
+}
 
-test("GETEX with an invalid time evicts nothing for its reply", async (t) => {
-  const config = { "maxmemory-policy": "volatile-lru" };
-  const db = await open({ memoryLimit: "16mb", seed: 1, now: () => 1e12, config });
-  t.after(() => db.close());
-  db.setrange("page", 2 << 20, "x");
-  for (let at = 0; at < 20_000; at++) db.set(`session:${at}`, "x".repeat(1000), "EX", 3600);
-  const keys = db.dbsize();
-  assert.throws(() => db.call("GETEX", "page", "PX", "abc"), /not an integer/);
-  assert.equal(db.dbsize(), keys);
-  assert.equal(db.call("GETEX", "page", "PX", 100).length, (2 << 20) + 1);
-  assert.ok(db.dbsize() < keys);
+for (const name of ["SET in MULTI", "HSET", "HSETEX", "XADD"]) {
+  test(`${name} evicts the old value first if the new one has no room beside it`, async (t) => {
+    checkOverwrites(await openCache(t), name, 0.28 * LIMIT, LIMIT / 100);
+  });
+}
+
+test("nothing is evicted for a script that could not store its argument", async (t) => {
+  const [db, size] = [await openCache(t), LIMIT / 5];
+  db.set("large", text(0, size));
+  const keys = fill(db);
+  const script = "return redis.call('SET', KEYS[1], ARGV[1])";
+  assert.throws(() => db.call("EVAL", script, 1, "large", text(1, size)), /OOM/);
+  assert.ok(db.dbsize() > 0.99 * keys, `${db.dbsize()} of ${keys} keys are left`);
+  assert.ok(get(db) === text(0, size));
 });

@@ -146,13 +146,9 @@ fn record_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Resul
     if !ctx.keys.space().changes.record_effects {
         return Ok(());
     }
-    let mut argv: Vec<&[u8]> = vec![b"HSET", key];
-    argv.extend(options.words());
-    ctx.keys.effect(&argv);
-    argv.clear();
+    ctx.keys.spliced_effect(&[b"HSET", key], options.indexes());
     if let Some(at) = options.deadline {
-        argv.extend(options.fields());
-        record_deadline(ctx, key, at, &argv);
+        record_deadline(ctx, key, at, &options.fields().collect::<Vec<_>>());
         return Ok(());
     }
     for field in options.fields() {

@@ -133,6 +133,11 @@ impl<'a> FieldOptions<'a> {
         self.args.iter_from(self.first).take(self.end - self.first)
     }
 
+    /// The indexes of those words among the arguments.
+    pub(super) fn indexes(&self) -> std::ops::Range<usize> {
+        self.first..self.end
+    }
+
     /// The names of the fields.
     pub(super) fn fields(&self) -> impl Iterator<Item = &'a [u8]> + Clone {
         self.words().step_by(self.width)

@@ -237,8 +237,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
             effect.extend(args.iter_from(2).take(options.id_at - 2));
         }
         effect.push(&id);
-        effect.extend(args.iter_from(first));
-        ctx.keys.effect(&effect);
+        ctx.keys.spliced_effect(&effect, first..args.len());
     }
     if let Some((producer, name)) = once {
         record(ctx, key, producer, name, id)?;

@@ -118,8 +118,8 @@ impl Persistence {
             }) == Ok(true)
     }
 
-    /// Files the changes that are about to be logged, and adds their notes to the log. `own` is the running command, if
-    /// it is its own effect. With `is_muted`, only the removal of expired and evicted keys is logged.
+    /// Files the changes that are about to be logged, and adds their notes to the log. `own` is an effect that refers to
+    /// the command's arguments. With `is_muted`, only the removal of expired and evicted keys is logged.
     #[inline(never)]
     pub(in crate::engine) fn file_changes(
         &mut self,
@@ -132,11 +132,14 @@ impl Persistence {
         let (now, changes) = (keyspace.now(), &mut keyspace.changes);
         let (removals, effects) = (std::mem::take(&mut changes.removals), std::mem::take(&mut changes.effects));
         let mut is_complete = !is_muted;
-        for Effect { db, argv } in removals.iter().chain(effects.iter().filter(|_| !is_muted)) {
+        for Effect { db, argv } in &removals {
             is_complete &= self.file_words(keyspace, table, now, *db, Words::Made(argv));
         }
         if let Some(words) = own.filter(|_| !is_muted) {
             is_complete &= self.file_words(keyspace, table, now, db, words);
+        }
+        for Effect { db, argv } in effects.iter().filter(|_| !is_muted) {
+            is_complete &= self.file_words(keyspace, table, now, *db, Words::Made(argv));
         }
         (keyspace.changes.removals, keyspace.changes.effects) = (removals, effects);
         for change in keyspace.take_measured() {

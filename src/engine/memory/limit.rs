@@ -19,7 +19,6 @@ use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
 use super::working_set::WorkingSet;
 use crate::commands::spec::{flags, marks};
-use crate::commands::Room as _;
 use crate::engine::table::Command;
 use crate::engine::{EffectStream, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::{Handle, Keyspace};
@@ -84,6 +83,8 @@ pub struct Memory {
     /// The capacity of the buffers that are taken out of a session while its commands run.
     pub(in crate::engine) input_in_use: usize,
     pub(in crate::engine) output_in_use: usize,
+    /// The memory of the running transaction's commands.
+    pub(in crate::engine) queue_in_use: usize,
     host_buffers: usize,
     /// The count of changes when memory was last found within its limit, or `None` while a write is admitted.
     settled_changes: Option<u64>,
@@ -165,6 +166,7 @@ impl Default for Memory {
             evicting: false,
             tolerated_excess: 0,
             input_in_use: 0,
+            queue_in_use: 0,
             output_in_use: 0,
             host_buffers: 0,
             settled_changes: None,
@@ -502,7 +504,7 @@ impl Engine {
             _ if room == Room::None && grows && !(self.keyspace.has_garbage() && self.can_hold(0)) => false,
             Some(()) if !grows => true,
             Some(()) => self.memory.need_to_execute(self.sessions.get(id)).is_none_or(|(mut need, usage, written)| {
-                self.supply().add_effects(&mut need, written);
+                self.supply().add_logged(&mut need, written);
                 self.secure(&need, usage, Eviction::Any)
             }),
             None if is_queued => {

@@ -11,7 +11,7 @@ use super::supply::Eviction;
 use crate::bytes::number::I64_TEXT;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::{use_of_old_value, OldValue};
-use crate::commands::{Room, Size};
+use crate::commands::Size;
 use crate::engine::table::{Command, Run};
 use crate::engine::{EffectStream, Engine, Memory, Replication, Session, SessionId, Sessions};
 use crate::keyspace::{Database, Effect, EncodingLimits, Entry, Keyspace, ValueRef};
@@ -126,6 +126,42 @@ fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize
     (1..args.len()).rev().step_by(width).map(joined)
 }
 
+/// Whether a command is a large stream entry and little else. A long key or an idempotency ID would take more copies.
+fn is_large_entry(spec: &Spec, args: Args) -> bool {
+    let is_idempotent = |word: &[u8]| word.eq_ignore_ascii_case(b"IDMP") || word.eq_ignore_ascii_case(b"IDMPAUTO");
+    spec.is_marked(marks::ADDS_ENTRY)
+        && args.size() > SHORT + LARGE
+        && args.at(1).len() <= LARGE / 4
+        && !args.iter_from(2).any(is_idempotent)
+}
+
+/// Whether a command sets hash fields with a TTL, and every second argument from the end is a value or an option.
+fn ends_with_timed_fields(spec: &Spec, args: Args) -> bool {
+    let keyword = || args.iter_from(2).position(|word| word.eq_ignore_ascii_case(b"FIELDS"));
+    spec.is_marked(marks::TIMED_PAIRS)
+        && spec.group == "hash"
+        && args.at(1).len() <= LARGE / 4
+        && keyword().is_some_and(|at| at % 2 == args.len() % 2)
+}
+
+/// Divides a write's arguments into those that may be copied for its effects, and those that go straight to the log.
+fn logged_sizes(spec: &Spec, args: Args, limit: usize) -> [Size; 2] {
+    let size = Size::of_args(args);
+    // Room for a copy that is never made would evict many keys. Beyond the supported size it is still counted, so that
+    // such a write is refused instead of displacing the whole database.
+    let is_exact = size.longest > limit / UNWIELDY && size.bytes <= limit / LOGGED_SHARE;
+    if spec.is_marked(marks::SETS_STRING) || is_exact && spec.is_marked(marks::OWN_EFFECT) {
+        return [Size::default(), size];
+    }
+    if !(is_exact && (is_large_entry(spec, args) || ends_with_timed_fields(spec, args))) {
+        return [size, Size::default()];
+    }
+    // The effects of these commands refer to the values.
+    let mut sizes = [Size::default(); 2];
+    (0..args.len()).for_each(|at| sizes[(args.len() - at) % 2].add(args.at(at).len()));
+    sizes
+}
+
 /// The length of a key's string, or 0 for another type.
 fn string_length(entry: &Entry) -> usize {
     match entry.value() {
@@ -184,7 +220,7 @@ impl super::Memory {
             let packed = with_companion(size) + LISTED * args.len();
             // A stream's node is allocated in steps of up to an eighth of its size.
             let packed = packed + if spec.group == "stream" { packed / 8 } else { 0 };
-            need.piece(packed).piece(packed);
+            need.piece(packed).piece(if is_large_entry(spec, args) { 2 * LARGE } else { packed });
         }
     }
 
@@ -297,6 +333,7 @@ impl Memory {
         // A short transaction that only reads or deletes must work when memory is full.
         let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
         let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
+        need.released = queued + args.size();
         // The list of commands doubles.
         let queue = session.and_then(|session| session.transaction.as_ref());
         let (list, held, count) =
@@ -308,15 +345,16 @@ impl Memory {
         Some((need, usage, if may_run { Eviction::Any } else { Eviction::None }))
     }
 
-    /// The memory for the arguments of all commands of a transaction, so that it does not stop halfway, and the size of
-    /// its writes. Returns `None` if there is nothing to check.
-    pub(super) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, Size)> {
+    /// The memory for the arguments of all commands of a transaction, so that it does not stop halfway, and the sizes of
+    /// the writes that are logged with and without a copy. Returns `None` if there is nothing to check.
+    pub(super) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, [Size; 2])> {
         // A transaction that is about to be discarded needs nothing.
         let session = session.filter(|session| !session.watch_broken);
         let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.is_aborted);
         let (Some(usage), Some(queue)) = (self.usage(), queue) else { return None };
-        let (mut stored, mut written) = (Size::default(), Size::default());
+        let (mut stored, mut written) = (Size::default(), [Size::default(); 2]);
         let mut need = Need::default();
+        need.released = queue.heap_bytes();
         // Each command is checked again when it runs. Only one at a time needs working memory, so the largest counts.
         let sizes = queue.queue.iter().map(|(command, args)| if command.needs.keeps { args.args().size() } else { 0 });
         let largest = sizes.enumerate().max_by_key(|&(_, size)| size).filter(|&(_, size)| size > LARGE);
@@ -328,12 +366,16 @@ impl Memory {
                 // The commands before it allocate too.
                 need.piece(4 * LARGE);
             }
+            if is_largest && command.spec.has(flags::WRITE) {
+                let [copied, uncopied] = logged_sizes(command.spec, args.args(), usage.limit);
+                written = [written[0].plus(copied), uncopied];
+            }
             for length in args.args().iter_from(0).map(<[u8]>::len) {
                 if command.spec.has(flags::DENYOOM) && !is_largest {
                     stored.add(length);
                 }
-                if command.spec.has(flags::WRITE) {
-                    written.add(length);
+                if command.spec.has(flags::WRITE) && !is_largest {
+                    written[0].add(length);
                 }
             }
         }
@@ -377,6 +419,10 @@ impl Engine {
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
         }
+        if args.size() > usage.limit / UNWIELDY && command.spec.runs_script() && !self.could_store(&need, command, args)
+        {
+            return self.secure(&need, usage, Eviction::None);
+        }
         match (args.size() > LARGE).then(|| use_of_old_value(command.spec, args)).flatten() {
             None | Some(OldValue::Ignored) => {
                 let eviction = match replaced_key(command.spec, args) {
@@ -398,6 +444,20 @@ impl Engine {
                 fits
             }
         }
+    }
+
+    /// Whether eviction would let a script store its large arguments, as it most likely will try to.
+    #[cold]
+    fn could_store(&mut self, admitted: &Need, command: Command, args: Args) -> bool {
+        let (mut need, eviction) = (admitted.clone(), Eviction::SparingKeys(command, args));
+        let size = Size::of_args(args);
+        need.blocks(size.bytes, size.longest);
+        self.supply().add_logged(&mut need, [Size::default(), size]);
+        let need = self.supply().with_buffers(&need);
+        eviction.apply(&mut self.keyspace, &[]);
+        let fits = self.could_provide(&need, eviction);
+        self.keyspace.spare(Vec::new());
+        fits
     }
 
     /// Checks that there is memory to replay a logged command. The error is the number of bytes needed.
@@ -497,23 +557,15 @@ impl Engine {
             add_records(&self.keyspace, &self.sessions, need, id, spec, args);
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
-            let size = Size::of_args(args);
-            // Room for a copy that is never made would evict many keys. Beyond the supported size it is still counted,
-            // so that such a write is refused instead of displacing the whole database.
-            let limit = self.memory.usage().map_or(0, |usage| usage.limit);
-            let is_uncopied = spec.is_marked(marks::OWN_EFFECT)
-                && size.longest > limit / UNWIELDY
-                && args.size() <= limit / LOGGED_SHARE;
-            if is_uncopied || spec.is_marked(marks::BUILDS | marks::SETS_STRING) {
-                // The arguments are not copied, or the handler checks for an effect that differs from the command.
-                need.effect_bytes +=
-                    if self.effects.has_readers(&self.persist, &self.replication) { size.as_effects() } else { 0 };
-            } else if spec.is_marked(marks::TIMED_PAIRS) && self.effects.has_readers(&self.persist, &self.replication) {
-                let words = size.plus(add_deadline_effects(need, spec, args));
-                self.supply().add_effects(need, words);
-            } else {
-                self.supply().add_effects(need, size);
+            let [mut copied, uncopied] = match spec.is_marked(marks::BUILDS) {
+                // The handler checks for an effect that differs from the command.
+                true => [Size::default(), Size::of_args(args)],
+                false => logged_sizes(spec, args, self.memory.usage().map_or(0, |usage| usage.limit)),
+            };
+            if spec.is_marked(marks::TIMED_PAIRS) && self.effects.has_readers(&self.persist, &self.replication) {
+                copied = copied.plus(add_deadline_effects(need, spec, args));
             }
+            self.supply().add_logged(need, [copied, uncopied]);
         }
     }
 

@@ -5,7 +5,8 @@
 //!
 //! Eviction cannot be undone, so it starts only after a check that the whole need will fit once the evictable keys are
 //! gone. It stops as soon as the need fits. If the free memory is too fragmented, it evicts up to a fifth of the limit
-//! more, so that compaction can move blocks, and then keys that are too large to move.
+//! more, so that compaction can move blocks, and then keys that are too large to move. Those go first if the need
+//! has no room beside them.
 
 use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, BULK_BYTES, MAX_BULK};
@@ -111,7 +112,10 @@ impl Memory {
         let for_copy = if need.is_move { need.spare.saturating_add(need.pieces().next().unwrap_or(0)) } else { 0 };
         let for_values = for_values.saturating_sub(for_copy);
         let share = if need.halves_margin { base / 2 } else { base + for_values };
-        share + if largest > base / 4 { largest + largest / 8 } else { 0 }
+        let for_element = if largest > base / 4 { largest + largest / 8 } else { 0 };
+        // The element is copied only after the request has been freed, so both can use the same memory.
+        let released = self.pinned.len() + self.input_in_use + self.queue_in_use + need.released;
+        share + for_element.saturating_sub(if need.stored > 0 && released > RESERVE { released } else { 0 })
     }
 
     /// Gives up a value of the working set, unless the margin would only grow by as much. Returns whether it did.
@@ -207,6 +211,16 @@ impl Supply<'_> {
     /// Whether a log, a replica or the host receives the effects of writes.
     fn is_logged(&self) -> bool {
         self.persist.log.is_on() || self.replication.writes() || self.effects.has_host()
+    }
+
+    /// Adds effects, of which only some words are copied before they reach the log and the replication stream.
+    pub(super) fn add_logged(&self, need: &mut Need, [copied, uncopied]: [Size; 2]) {
+        if copied.count > 0 {
+            self.add_effects(need, copied);
+        }
+        if uncopied.count > 0 && self.is_logged() {
+            need.effect_bytes += uncopied.as_effects();
+        }
     }
 
     /// A handler's need, with the memory that it must leave free.
@@ -358,7 +372,7 @@ impl Engine {
         let has_failed = total >= self.memory.unplaced;
         let (mut extra, max_extra) =
             (0, if has_failed { ample } else { ample.max(self.memory.surplus(&need) + share + RESERVE) });
-        let mut may_evict = None;
+        let (mut may_evict, mut is_obstructed) = (None, !has_failed);
         let mut replaced = match eviction {
             Eviction::Replacing(db, key) if !has_failed && self.keyspace.find(db, key).is_some() => Some((db, key)),
             _ => None,
@@ -373,6 +387,12 @@ impl Engine {
                     continue;
                 }
                 if may_evict && replaced.is_some() && self.evict_obstacle(&need, replaced.take()) {
+                    (need, extra) = (self.supply().with_buffers(without_buffers), 0);
+                    continue;
+                }
+                // Small keys must not be evicted in vain, ahead of a large one that has to go anyway.
+                is_obstructed = is_obstructed && may_evict && self.is_obstructed(&need, max_extra);
+                if is_obstructed && self.evict_obstacle(&need, None) {
                     (need, extra) = (self.supply().with_buffers(without_buffers), 0);
                     continue;
                 }
@@ -430,6 +450,27 @@ impl Engine {
             }
             extra = (surplus + (surplus / 2).max(total / 8).max(RESERVE / 2)).min(max_extra);
         }
+    }
+
+    /// Whether a large need and `extra` have no room beside the evictable values that are too large to move. O(all blocks).
+    fn is_obstructed(&mut self, need: &Need, extra: usize) -> bool {
+        let unwieldy = self.memory.usage().map_or(usize::MAX, |usage| usage.limit / UNWIELDY);
+        if need.pieces().next().is_none_or(|piece| piece <= unwieldy) {
+            return false;
+        }
+        let mut large = Vec::new();
+        for (_, entry) in self.keyspace.evictable() {
+            entry.visit_large_blocks(&mut |block| {
+                if block.len() > unwieldy {
+                    large.push(block);
+                }
+            });
+        }
+        let held: usize = large.iter().map(|block| block.len()).sum();
+        let lacking = self.memory.lacking(&self.keyspace, need, extra);
+        held > 0
+            && !(self.keyspace.can_reclaim(held.saturating_add(lacking))
+                && self.with_owners(|memory, owners| memory.fits_between_fixed(need, owners, &large)))
     }
 
     /// Evicts a key that is too large to move out of the way of a large need. [`Engine::could_provide`] has counted on

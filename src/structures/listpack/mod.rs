@@ -93,6 +93,25 @@ impl Listpack {
         Listpack { buffer: Buffer::new(true) }
     }
 
+    /// A listpack with backlens that is allocated once, so that large entries are not copied as it grows. `visit` is
+    /// called twice, and must produce the same entries each time.
+    pub fn from_visitor(visit: impl Fn(&mut dyn FnMut(Item))) -> Self {
+        let (mut pack, mut bytes, mut count, mut at) = (Listpack::with_backlens(), 0, 0, 0);
+        visit(&mut |item| bytes += Encoded::new(item).size(true));
+        let place = pack.buffer.open(0, 0, bytes);
+        visit(&mut |item| {
+            let encoded = Encoded::new(item);
+            let size = encoded.size(true);
+            assert!(size <= bytes - at);
+            // SAFETY: `place` has space for `bytes`, and the entry ends within them.
+            unsafe { encoded.write_to(place.add(at), true) };
+            (at, count) = (at + size, count + 1);
+        });
+        assert!(at == bytes);
+        pack.buffer.set_count(count);
+        pack
+    }
+
     /// Parses an untrusted listpack in Redis' format, and validates every entry. `None` if it is malformed or larger
     /// than [`MAX_BYTES`]. O(bytes).
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {

@@ -278,18 +278,14 @@ pub(super) fn last_id(base: StreamId, pack: &Listpack) -> StreamId {
 
 /// Creates a node with one entry. The caller must have checked that it fits.
 pub(super) fn create<'f>(pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8])> + Clone) -> Listpack {
-    let mut pack = Listpack::with_backlens();
-    for number in [1, 0, pairs.len() as i64] {
-        pack.push_back(number);
-    }
-    pairs.clone().for_each(|(name, _)| pack.push_back(name));
-    for number in [0, SAME, 0, 0] {
-        pack.push_back(number);
-    }
-    let size = 3 + pairs.len() as i64;
-    pairs.for_each(|(_, value)| pack.push_back(value));
-    pack.push_back(size);
-    pack
+    let fields = pairs.len() as i64;
+    Listpack::from_visitor(|push| {
+        [1, 0, fields].iter().for_each(|&number| push(Item::Int(number)));
+        pairs.clone().for_each(|(name, _)| push(name.into()));
+        [0, SAME, 0, 0].iter().for_each(|&number| push(Item::Int(number)));
+        pairs.clone().for_each(|(_, value)| push(value.into()));
+        push(Item::Int(3 + fields));
+    })
 }
 
 /// Appends an entry to a node. The caller must have checked that it fits.
