@@ -214,3 +214,12 @@ for (const [name, runner] of [
     });
   });
 }
+
+test("CONFIG REWRITE with --workers names the reason, and leaves the file unchanged", async () => {
+  const path = file("workers.conf", "hz 11\n");
+  await served({ workers: 2, before: [path] }, async (ask) => {
+    assert.equal(await ask("CONFIG", "SET", "hz", "12"), "OK");
+    assert.match(await ask("CONFIG", "REWRITE"), /^ERR .*not supported with --workers/);
+  });
+  assert.equal(readFileSync(path, "utf8"), "hz 11\n");
+});

@@ -40,6 +40,8 @@ export interface HostContext {
   config: string;
   users: string;
   cluster: string;
+  /** Whether this is one of the threads of `--workers`, which share a configuration file. */
+  isWorker: boolean;
   /** The value of `process_supervised` in INFO. */
   supervisor: string;
   settings: HostSettings;
@@ -77,6 +79,7 @@ export function serverFiles(host: HostContext): (what: string, text: Uint8Array)
     if (what === "role") return void host.onRole(decoder.decode(text) as Role);
     if (what === "store claim") return host.claimStore() ?? new Uint8Array();
     if (what.startsWith("store")) return fromStore(host.store(), what, decoder.decode(text));
+    if (what === "config rewrite" && host.isWorker) return "not supported with --workers";
     const path = what === "config rewrite" ? config : what.startsWith("cluster") ? cluster : users;
     if (path === "") return undefined;
     try {

@@ -34,6 +34,8 @@ export interface ServerContext {
   signals?: typeof onSignals;
   /** Whether the store's previous owner is known to have exited, so that its lock may be taken over. */
   takeOver?: boolean;
+  /** Whether this is one of the threads of `--workers`. */
+  isWorker?: boolean;
 }
 
 /** Starts a server. The engine must already be configured. */
@@ -56,6 +58,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, context:
     config: settings.configFile,
     users,
     cluster,
+    isWorker: context.isWorker ?? false,
     supervisor: watcher,
     settings,
     canonicalName: (name) => instance.door.rarely((engine) => engine.canonical_name(name)) ?? name,

@@ -43,6 +43,7 @@ try {
     onRole: (next) => (role = next),
     onLocked: () => tell({ locked: true }),
     watcher: "no",
+    isWorker: true,
     takeOver,
     signals,
     onAborted: () => tell({ stays: true }),
