@@ -53,6 +53,17 @@ export function webSocketEndpoint(url: WebSocketUrl, options: RemoteOptions, fir
   };
 }
 
+/**
+ * The standard WebSocket reports a refused upgrade like an unreachable server, so a missing token is only a possible
+ * cause. An error with a code, such as ECONNREFUSED, rules it out.
+ */
+function withTokenHint(cause: Error): Error {
+  if ("code" in cause) return cause;
+  return new Error(`${cause.message} (check the URL, and whether the server needs a token: no token was given)`, {
+    cause,
+  });
+}
+
 class WebSocketConnection implements Connection {
   readonly ready: Promise<void>;
   readonly #events: ConnectionEvents;
@@ -119,9 +130,7 @@ class WebSocketConnection implements Connection {
         onData(bytes);
         if (this.#isRetiring) this.#retireIfIdle();
       };
-      // Browsers do not reveal the HTTP status of a refused upgrade.
-      const closed = (cause: Error) =>
-        this.#lost(wasHeard || token ? cause : new Error(`${cause.message} (no token was given)`, { cause }));
+      const closed = (cause: Error) => this.#lost(wasHeard || token ? cause : withTokenHint(cause));
       return (this.#socket = openWebSocket(url, [token ? TOKEN_PROTOCOL : RESP_PROTOCOL], { message, closed }));
     });
     if (!token) return;

@@ -12,6 +12,7 @@ import { connect } from "cachelet/remote";
 import { serve } from "cachelet/server";
 import { build } from "esbuild";
 import { cli } from "../clients/_server.mjs";
+import { freePort } from "../js/ports.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { until } from "../support/wait.mjs";
 
@@ -30,6 +31,12 @@ const runCli = (token, args, input = "") =>
     const done = (error, stdout, stderr) => resolve(`${error?.code ?? 0}: ${stdout}${stderr}`);
     execFile(process.execPath, [cli, "cli", ...args], { env }, done).stdin.end(input);
   });
+
+test("an unreachable server is not blamed on a missing token", async () => {
+  // The standard WebSocket, which Node has from version 22, hides the reason.
+  const message = typeof WebSocket === "function" ? /check the URL/ : /ECONNREFUSED [\d.:]+$/;
+  await assert.rejects(connect(`ws://127.0.0.1:${await freePort()}`), { message });
+});
 
 for (const kind of ["object", "cluster"]) {
   test(`${kind}: a wrong or missing token gives a clear error that does not contain it`, async () => {
