@@ -24,7 +24,7 @@ export class NextCacheObject<Env = unknown> extends CacheletObject<Env> {
   constructor(ctx: ObjectContext, env: Env) {
     super(ctx, env);
     // The history of revalidations has no TTL, so this policy never evicts it.
-    this.config = { maxstorage: "5gb", "maxmemory-policy": "volatile-lru" };
+    this.config = { maxstorage: "5gb", "maxmemory-policy": "volatile-auto" };
     // The object may share its isolate with Next.js.
     this.memoryLimit = 48 << 20;
   }
