@@ -22,8 +22,9 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } from "./internal/browser.js";
 import { after, check, closed } from "./internal/contract.js";
+import { ExitRecord } from "./internal/exit-record.js";
 import { connect, type Connection, type EndCause, failure, isOverQuota, nameOf, refused, remove, retrying } from "./internal/indexeddb-connection.js";
-import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor } from "./internal/indexeddb-fence.js";
+import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor, readVersion } from "./internal/indexeddb-fence.js";
 import { LastWrites, type Transaction } from "./internal/last-writes.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
 import { withTimeout } from "./internal/stalls.js";
@@ -112,7 +113,17 @@ class IndexedStore implements Store {
   #checking: Promise<void> | undefined;
   #creating: Promise<void> | undefined;
   readonly #listening = new AbortController();
-  readonly #lastWrites = new LastWrites((transaction) => this.#write(transaction), limits, this.#listening.signal);
+  readonly #lastWrites = new LastWrites(
+    {
+      transact: (transaction) => this.#write(transaction),
+      endsEarly: (operations) => this.#exitRecord?.save(this.#fence.pending, operations),
+      confirmed: () => this.#exitRecord?.removeUnlessNewer(),
+      left: () => this.#exitRecord?.exited(),
+    },
+    limits,
+    this.#listening.signal,
+  );
+  readonly #exitRecord: ExitRecord | undefined;
   /** The last of the writes in progress, and their number. */
   #writing: Promise<unknown> | undefined;
   #writes = 0;
@@ -126,6 +137,7 @@ class IndexedStore implements Store {
     this.#settings = settings;
     this.description = settings.description;
     this.#lock = lock;
+    this.#exitRecord = ExitRecord.ifNeeded(settings.name, this.#listening.signal);
     void lock?.stolen.then(() => this.#end(taken(this.description)));
   }
 
@@ -135,6 +147,8 @@ class IndexedStore implements Store {
     heldHere.set(description, store);
     store.#discards = discard;
     try {
+      // Other opens do not wait, because that would delay every start after the browser has killed the page.
+      if (takeOver) await store.#exitRecord?.waitForExit();
       const { connection, isNew, damage } = await retrying(() => connect(name, true));
       store.#use(connection!);
       if (damage !== undefined) {
@@ -142,6 +156,8 @@ class IndexedStore implements Store {
         if (!discard) throw failure(description, new DOMException(`${store.discarded}. Open it again to start with an empty database`, "DataError"));
       }
       await store.#claim(isNew).catch((error: unknown) => store.#postponeClaim(error));
+      const dropped = store.#exitRecord?.take();
+      if (dropped) await store.#storeDropped(dropped);
       return store;
     } catch (error) {
       await store.close();
@@ -152,6 +168,13 @@ class IndexedStore implements Store {
   async #claim(isNew: boolean): Promise<void> {
     let isOwner = isNew && (await this.#begin({ turn: 0 }));
     while (!isOwner) isOwner = await this.#begin(await this.#transact(readPredecessor));
+  }
+
+  /** Stores the former owner's last operations. They were never durable, so a store that refuses them opens without them. */
+  async #storeDropped(operations: readonly Operation[]): Promise<void> {
+    await this.#write({ operations, durable: true, overtakes: false, begun() {} }).catch(() => {});
+    const reading = handled(this.#readFrom(LOG));
+    this.#opening = new ReadAhead(await this.list(""), reading, (first) => this.#readFrom(first));
   }
 
   /** Continues without a turn if a claim has failed because of the quota. */
@@ -207,17 +230,19 @@ class IndexedStore implements Store {
     // Assigned at once, because a claim that seems to fail may have been stored.
     const fence = (this.#fence = new Fence(predecessor.turn + 1));
     const takeTurn = (objects: IDBObjectStore) => {
+      const version = this.#exitRecord && readVersion(objects, predecessor.turn);
       const escaped = block(objects, predecessor.position, 1);
       const names = objects.getAllKeys(IDBKeyRange.lowerBound("a")) as IDBRequest<string[]>;
       fence.claim(objects);
-      return () => ({ position: escaped(), names: names.result });
+      return () => ({ position: escaped(), names: names.result, version: version?.() });
     };
     // No flush is needed: a power failure ends all owners, and the first durable write flushes this too.
     const claiming = this.#transact(takeTurn, "relaxed");
     // Queued right behind it.
     const reading = handled(this.#readFrom(LOG));
     try {
-      const { position, names } = await claiming;
+      const { position, names, version } = await claiming;
+      this.#exitRecord?.claimed(predecessor.turn + 1, names, position ? undefined : version);
       // If the former owner is still writing, what was read is out of date.
       for (let seen = position; seen && seen.turn <= predecessor.turn; ) seen = await this.#transact((objects) => block(objects, seen), "relaxed");
       if (!position) this.#opening = new ReadAhead(names, reading, (first) => this.#readFrom(first));
@@ -254,6 +279,7 @@ class IndexedStore implements Store {
     this.#connection = this.#opening = this.#unclaimed = undefined;
     this.#deletions++;
     this.#lastWrites.forget();
+    this.#exitRecord?.remove();
     this.#needsRestore = isDamage || !this.#onEmptied;
     if (!this.#onEmptied) return;
     this.#gone = undefined;
@@ -432,6 +458,7 @@ class IndexedStore implements Store {
       await this.#deleteUnguarded(onlyDeletes ? work : () => {}, durability);
       if (!onlyDeletes) throw error;
     }
+    this.#exitRecord?.stored(operations);
   }
 
   /** Over quota, the browser refuses even the guards, but not a transaction that only deletes. */
@@ -447,6 +474,7 @@ class IndexedStore implements Store {
 
   async clear(): Promise<void> {
     this.#lastWrites.forget();
+    this.#exitRecord?.remove();
     if (this.#isAbsent && !this.#writing) return;
     if (this.#hasExceeded && this.#connection && !this.#writing) return this.#exclusively(() => this.#deleteDatabase());
     const { durability } = this.#settings;
@@ -457,6 +485,7 @@ class IndexedStore implements Store {
       if (this.#why ?? this.#gone) throw error;
       if (this.#connection) await this.#deleteUnguarded(work, durability);
     }
+    this.#exitRecord?.cleared();
   }
 
   /** Chromium counts small deleted values against the quota until their database is deleted. The next write creates it again. */
@@ -502,6 +531,7 @@ class IndexedStore implements Store {
 
   async close(): Promise<void> {
     this.#lastWrites.flush();
+    this.#exitRecord?.exited();
     this.#end(closed(this.description));
     this.#listening.abort();
     clearTimeout(this.#retry);

@@ -5,7 +5,10 @@
 //
 //   .turn.<turn>            the owner's random mark. Each owner adds the next turn
 //   .guard.<turn>.<0 or 1>  at most one of them, or both after a takeover
-//   .fence.<turn>.<number>  0 for a write of that owner, 1 if a successor has blocked the number
+//   .fence.<turn>.<number>  a write of that owner, or 1 if a successor has blocked the number
+//
+// An owner counts its writes, and stores the negated count as the value of their guard or fence key. That gives the
+// store a version without another request. Earlier releases store 0.
 //
 // A guarded write adds and deletes the next turn, deletes its guard and adds the other one. Every release's takeover
 // stops it, but the deletions make it twice as slow as a plain put.
@@ -70,6 +73,31 @@ export const readPredecessor: Query<Predecessor> = (objects) => {
   return () => ({ turn: turn().numbers[0] ?? 0, position: position() });
 };
 
+/** The mark of a store's owner, and the count of its last stored write. */
+export interface Version {
+  readonly mark: unknown;
+  readonly write: number;
+}
+
+/** An owner's writes with counts above `confirmed`, up to `begun`. */
+export interface PendingWrites {
+  readonly turn: number;
+  readonly mark: unknown;
+  readonly confirmed: number;
+  readonly begun: number;
+}
+
+/** Reads the version that the owner of `turn` has left. It must precede the requests of a takeover, which erase it. */
+export function readVersion(objects: IDBObjectStore, turn: number): () => Version {
+  const mark = objects.get(turnKey(turn));
+  const guards = objects.getAll(IDBKeyRange.bound(guardKey(turn, 0), guardKey(turn, 1))) as IDBRequest<number[]>;
+  const fence = readLast(objects, "fence");
+  return () => {
+    const { numbers, value } = fence();
+    return { mark: mark.result, write: -Math.min(numbers[0] === turn ? Number(value) : 0, ...guards.result) };
+  };
+}
+
 /** Blocks the numbers after `seen`. The result is the former owner's new position if it got past them first. */
 export function block(objects: IDBObjectStore, seen: Position | undefined, count = WINDOW): () => Position | undefined {
   const current = readPosition(objects);
@@ -106,6 +134,8 @@ export class Fence {
   /** The last fence number that is known to be stored. */
   #number = 0;
   #isFast = false;
+  #begun = 0;
+  #confirmed = 0;
 
   constructor(turn: number, mark: unknown = Math.random().toString(36)) {
     this.#turn = turn;
@@ -116,6 +146,10 @@ export class Fence {
   static borrow(objects: IDBObjectStore): () => Fence {
     const last = readLast(objects, "turn");
     return () => new Fence(last().numbers[0] ?? 0, last().value ?? null);
+  }
+
+  get pending(): PendingWrites {
+    return { turn: this.#turn, mark: this.#mark, confirmed: this.#confirmed, begun: this.#begun };
   }
 
   /** Takes the turn. The transaction fails with a `ConstraintError` if another owner has it. */
@@ -139,6 +173,7 @@ export class Fence {
   protect(objects: IDBObjectStore, work: () => void, locksOut: boolean | undefined, overtakes = false): () => void {
     const [turn, number, wasFast] = [this.#turn, this.#number + 1, this.#isFast];
     const isFast = !overtakes && (locksOut ?? wasFast);
+    const count = ++this.#begun;
     let guard = overtakes ? this.#expectedGuard : this.#guard;
     // A write that fails may have stored its number, so the next one is guarded.
     this.#isFast = false;
@@ -146,17 +181,18 @@ export class Fence {
       work();
       if (number % PRUNE_INTERVAL === 0)
         objects.delete(IDBKeyRange.bound(fenceKey(turn, 0), fenceKey(turn, number - 1)));
-      objects.add(0, fenceKey(turn, number));
+      objects.add(-count, fenceKey(turn, number));
     } else {
       objects.add(0, turnKey(turn + 1));
       objects.delete(turnKey(turn + 1));
       objects.delete(guardKey(turn, guard));
       work();
-      if (isFast) objects.put(0, fenceKey(turn, number));
-      objects.add(0, guardKey(turn, (guard = 1 - guard)));
+      if (isFast) objects.put(-count, fenceKey(turn, number));
+      objects.add(-count, guardKey(turn, (guard = 1 - guard)));
     }
     this.#expectedGuard = guard;
     return () => {
+      this.#confirmed = count;
       this.#guard = guard;
       this.#isFast = isFast;
       if (isFast) this.#number = number;

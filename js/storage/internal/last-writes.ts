@@ -7,6 +7,8 @@
 // When a page is destroyed, Chromium may drop a transaction that is queued behind another, even behind a read-only one.
 // So the writes of `pagehide` and `visibilitychange` listeners are gathered, and stored in one transaction after the last
 // listener. Reads wait until that transaction has begun.
+//
+// WebKit drops all of these transactions: see exit-record.ts.
 import type { Limits, Operation } from "../adapter.js";
 import { absorbShutdownInterrupt, busyWait } from "./page-exit.js";
 
@@ -24,11 +26,21 @@ export interface Transaction {
   begun(): void;
 }
 
-const sizeOf = (operations: readonly Operation[]): number =>
+export interface Writer {
+  transact(transaction: Transaction): Promise<void>;
+  /** Called before the latest transaction is reported as ended while it still runs. */
+  endsEarly(operations: readonly Operation[]): void;
+  /** Called when all writes that ended early are stored. */
+  confirmed(): void;
+  /** Called after the last listener of a page that is being left, once its writes have begun. */
+  left(): void;
+}
+
+export const sizeOf = (operations: readonly Operation[]): number =>
   operations.reduce((sum, operation) => sum + (operation.kind === "delete" ? 0 : operation.bytes.length), 0);
 
 export class LastWrites {
-  readonly #transact: (transaction: Transaction) => Promise<void>;
+  readonly #writer: Writer;
   readonly #limits: Limits;
   #isLeaving = false;
   /** The writes that were reported as ended, but are not known to be stored. Gathered ones have no transaction yet. */
@@ -43,8 +55,8 @@ export class LastWrites {
   /** Begins the transaction for the gathered writes now. */
   flush = (): void => {};
 
-  constructor(transact: (transaction: Transaction) => Promise<void>, limits: Limits, signal: AbortSignal) {
-    this.#transact = transact;
+  constructor(writer: Writer, limits: Limits, signal: AbortSignal) {
+    this.#writer = writer;
     this.#limits = limits;
     if (!globalThis.document) return;
     absorbShutdownInterrupt(signal);
@@ -94,10 +106,12 @@ export class LastWrites {
         listening.abort();
         this.#gathering = undefined;
         resolve();
-        if (!this.#unconfirmed?.isGathered) return;
-        // The next write, or confirm(), repeats the operations and reports a failure.
-        this.write([], true).catch(() => {});
-        busyWait(LINGER_MS);
+        if (this.#unconfirmed?.isGathered) {
+          // The next write, or confirm(), repeats the operations and reports a failure.
+          this.write([], true).catch(() => {});
+          busyWait(LINGER_MS);
+        }
+        this.#writer.left();
       };
       // Listeners that are added now run last. The event reaches the window unless a listener stops it.
       const options = { signal: listening.signal };
@@ -124,6 +138,7 @@ export class LastWrites {
       const release = (): void => {
         if (!mayEndEarly || !this.#mayRepeat(operations, own.writes)) return;
         this.#unconfirmed = own;
+        this.#writer.endsEarly(operations);
         resolve();
       };
       const begun = (): void => {
@@ -135,10 +150,18 @@ export class LastWrites {
       };
       const stored = (): void => {
         end();
-        if (this.#unconfirmed === own || this.#unconfirmed === earlier) this.#unconfirmed = undefined;
+        if (this.#unconfirmed === own || (earlier && this.#unconfirmed === earlier)) {
+          this.#unconfirmed = undefined;
+          this.#writer.confirmed();
+        }
         resolve();
       };
-      const transaction = this.#transact({ operations, durable: durable || earlier !== undefined, overtakes, begun });
+      const transaction = this.#writer.transact({
+        operations,
+        durable: durable || earlier !== undefined,
+        overtakes,
+        begun,
+      });
       const running = (this.#running = transaction.then(stored, (error: unknown) => (end(), reject(error))));
     });
   }

@@ -1,5 +1,6 @@
 // Writes that a page makes while the user leaves it. Playwright hides these events, so Chromium is driven directly.
 import { name as browserName } from "../browser.mjs";
+import { exitRecords } from "./exit-records.mjs";
 
 const EXITS = {
   link: (page) => page.evaluate(() => void setTimeout(() => location.assign("/app/?next"))),
@@ -59,8 +60,6 @@ export function leaving({ browser, context, url, only = [] }) {
 
     for (const role of ["open()", "the only tab", "the leader", "a follower"]) {
       test(`${role} stores what it writes in pagehide and visibilitychange`, async (t, tab, name) => {
-        if (browserName === "webkit" && role !== "a follower")
-          t.skip("WebKit drops every IndexedDB transaction that a page begins from pagehide on");
         const other = await tab();
         const open = role === "open()" ? openPlain : join;
         for (const [exit, leave] of Object.entries(EXITS)) {
@@ -74,6 +73,9 @@ export function leaving({ browser, context, url, only = [] }) {
           await t.pause(300);
           await leave(page);
           if (exit !== "close") await shows(t, page, false);
+          // WebKit runs `pagehide` after it has closed the tab, and only a failover waits for that.
+          else if (browserName === "webkit" && !(await other.evaluate(() => !!window.db)))
+            await t.until(() => other.evaluate((name) => !localStorage.getItem(`cachelet:${name}:open`), name));
           if (!(await other.evaluate(() => !!window.db))) {
             let failure;
             const opens = async () => !(failure = await open(other, name).catch(String));
@@ -120,13 +122,39 @@ export function leaving({ browser, context, url, only = [] }) {
       });
     }
 
+    exitRecords(test);
+
     // Firefox does not cache a page that holds a Web Lock.
-    if (!browser) return;
+    if (browserName === "firefox") return;
     const back = async (t, page) => {
       await page.evaluate(() => void setTimeout(() => history.back()));
       await shows(t, page, true);
     };
 
+    for (const [role, open] of Object.entries({ "the only tab": join })) {
+      test(`a write in pagehide counts once after the back/forward cache and a reload: ${role}`, async (t, tab, name) => {
+        const page = await tab();
+        await open(page, name);
+        await page.evaluate(async () => {
+          window.mark = true;
+          await window.db.incr("n");
+          await window.db.durable();
+          addEventListener("pagehide", () => Promise.resolve(window.db.incr("n")).catch(() => {}));
+        });
+        await EXITS.link(page);
+        await shows(t, page, false);
+        await back(t, page);
+        t.equal(await page.evaluate(() => window.db.incr("n")), 3);
+        await page.evaluate(() => window.db.durable());
+        t.equal(await page.evaluate((name) => localStorage.getItem(`cachelet:${name}:exit`), name), null);
+        await EXITS.reload(page);
+        await shows(t, page, false);
+        await open(page, name);
+        t.equal(await page.evaluate(() => window.db.get("n")), "4");
+      });
+    }
+
+    if (!browser) return;
     const transactions = (page) => page.evaluate(() => JSON.parse(sessionStorage.transactions));
     /** Creates the store, and waits until no transaction is running. */
     const settle = (page) => page.evaluate(async () => (await window.db.set("first", "1"), window.db.durable()));
