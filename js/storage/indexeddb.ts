@@ -95,7 +95,7 @@ class IndexedStore implements Store {
   readonly #settings: Settings;
   /** Undefined from a deletion until the next write. */
   #connection: Connection | undefined;
-  readonly #lock: Held | undefined;
+  #lock: Held | undefined;
   #fence!: Fence;
   /** Set until a postponed turn is taken: the previous owner's last write, as JSON. */
   #unclaimed: string | undefined;
@@ -136,9 +136,27 @@ class IndexedStore implements Store {
   private constructor(settings: Settings, lock: Held | undefined) {
     this.#settings = settings;
     this.description = settings.description;
-    this.#lock = lock;
     this.#exitRecord = ExitRecord.ifNeeded(settings.name, this.#listening.signal);
-    void lock?.stolen.then(() => this.#end(taken(this.description)));
+    this.#hold(lock);
+  }
+
+  #hold(lock: Held | undefined): void {
+    this.#lock = lock;
+    let wasCached = false;
+    if (globalThis.document) addEventListener("pagehide", ({ persisted }) => (wasCached = persisted), { signal: this.#listening.signal });
+    void lock?.stolen.then(() => (wasCached && !this.#why ? this.#relock() : this.#end(taken(this.description))));
+  }
+
+  /** WebKit revokes the lock of a page in the back/forward cache. The fence shows whether there has been another owner since. */
+  async #relock(): Promise<void> {
+    try {
+      this.#hold(await claim(this.#settings.name, this.description, false));
+    } catch {
+      return this.#end(taken(this.description));
+    }
+    // If the check fails, the next write finds out.
+    if (!this.#why) await this.#check().catch(() => {});
+    if (this.#why) await this.#lock?.release();
   }
 
   static async open(settings: Settings, takeOver: boolean, discard: boolean): Promise<Store> {
@@ -313,7 +331,8 @@ class IndexedStore implements Store {
     // The browser need not say that it has closed a connection.
     let found = this.#gone ? undefined : await old.run((objects) => this.#fence.check(objects, false)).catch(() => undefined);
     if (this.#connection !== old) return;
-    if (!found) {
+    // An earlier transaction may have failed during the check.
+    if (!found || this.#gone) {
       this.#gone ??= closed(this.description);
       old.close();
       const { connection, damage } = await connect(this.#settings.name, false);
@@ -435,7 +454,11 @@ class IndexedStore implements Store {
   }
 
   confirm(): Promise<void> | undefined {
-    return this.#lastWrites.confirm();
+    return this.#lastWrites.confirm()?.catch(async (error: unknown) => {
+      // After the back/forward cache, WebKit fails the dropped transaction as if the connection were closed.
+      if (!this.#why && this.#gone) await this.#check().catch(() => {});
+      await (this.#lastWrites.confirm() ?? Promise.reject(error));
+    });
   }
 
   async #write({ operations, durable, overtakes, begun }: Transaction): Promise<void> {

@@ -40,8 +40,12 @@ export function leaving({ browser, context, url, only = [] }) {
   const openPlain = (page, name) => page.evaluate((name) => window.openPlain(name), name);
   const call = (page, ...args) => page.evaluate((args) => window.call(...args), args);
   /** Waits until the page has another document, or the one that `mark` was set in. */
-  const shows = (t, page, mark) =>
-    t.until(() => page.evaluate((mark) => !!window.join && (window.mark ?? false) === mark, mark).catch(() => false));
+  const shows = (t, page, mark) => {
+    const ask = () =>
+      page.evaluate((mark) => !!window.join && (window.mark ?? false) === mark, mark).catch(() => false);
+    // WebKit gives no result if the document enters the back/forward cache first.
+    return t.until(() => Promise.race([ask(), t.pause(1_000)]));
+  };
 
   return (add) => {
     let count = 0;
@@ -131,7 +135,7 @@ export function leaving({ browser, context, url, only = [] }) {
       await shows(t, page, true);
     };
 
-    for (const [role, open] of Object.entries({ "the only tab": join })) {
+    for (const [role, open] of Object.entries({ "open()": openPlain, "the only tab": join })) {
       test(`a write in pagehide counts once after the back/forward cache and a reload: ${role}`, async (t, tab, name) => {
         const page = await tab();
         await open(page, name);
@@ -151,6 +155,31 @@ export function leaving({ browser, context, url, only = [] }) {
         await shows(t, page, false);
         await open(page, name);
         t.equal(await page.evaluate(() => window.db.get("n")), "4");
+      });
+    }
+
+    // Chromium discards the cached page instead.
+    for (const isReplaced of browserName === "webkit" ? [false, true] : []) {
+      test(`a cached page ${isReplaced ? "yields to an owner in between" : "gets its lock back"}`, async (t, tab, name) => {
+        const [other, page] = [await tab(), await tab()];
+        const write = (page, value) =>
+          page.evaluate((value) => (window.db.set("k", value), window.outcome(window.db.durable())), value);
+        await openPlain(page, name);
+        await write(page, "first");
+        await page.evaluate(() => void (window.mark = true));
+        await page.evaluate(listen, "link");
+        await EXITS.link(page);
+        await shows(t, page, false);
+        if (isReplaced) {
+          await openPlain(other, name);
+          await write(other, "between");
+          await other.evaluate(() => window.db.close());
+        }
+        await back(t, page);
+        t.equal((await write(page, "back")).error, isReplaced ? "StorageTakenError" : undefined);
+        const read = (name) => window.outcome(window.openPlain(name).then(() => window.db.get("k")));
+        const { value, error } = await other.evaluate(read, name);
+        t.equal(value ?? error, isReplaced ? "between" : "StorageTakenError");
       });
     }
 
