@@ -164,6 +164,12 @@ export interface Store {
    */
   present?(): Promise<boolean>;
 
+  /** @internal Whether the platform has lost the data, and {@link present} has yet to report that. */
+  readonly needsRestore?: boolean;
+
+  /** @internal Calls `restore` when the store finds by itself that it {@link needsRestore}, and again later if that rejects. */
+  onDataLost?(restore: () => Promise<unknown>): void;
+
   /**
    * @internal Resolves when the writes that have ended are stored, or returns undefined if they already are. Only a store
    * in a page that is being left ends writes before that.

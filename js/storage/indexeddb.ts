@@ -101,6 +101,7 @@ class IndexedStore implements Store {
   #unclaimed: string | undefined;
   #opening: ReadAhead | undefined;
   #onEmptied: ((done: Promise<void>) => void) | undefined;
+  #restore: (() => Promise<unknown>) | undefined;
   /** Counts deletions, so that a write from before one is not carried out after it. */
   #deletions = 0;
   /** The data is lost and has to be written again, which `present()` has not reported yet. */
@@ -283,10 +284,19 @@ class IndexedStore implements Store {
     if (this.#gone) queueMicrotask(() => (this.#connection ? this.#watch() : this.#onEmptied && this.#deleted(false)));
   }
 
+  get needsRestore(): boolean {
+    return this.#needsRestore && !this.#why;
+  }
+
+  onDataLost(restore: () => Promise<unknown>): void {
+    this.#restore = restore;
+  }
+
   /** Looks for a deletion without being asked, until it gets an answer. */
   #watch(delay = 1_000): void {
     if (!this.#onEmptied) return;
-    this.#check().catch(() => {
+    const checked = this.#check().then(() => (this.needsRestore ? this.#restore?.() : undefined));
+    checked.catch(() => {
       clearTimeout(this.#retry);
       if (this.#onEmptied) this.#retry = setTimeout(() => this.#watch(Math.min(2 * delay, MAX_RETRY_MS)), delay);
     });

@@ -220,6 +220,7 @@ export async function recorded(store: Store, { taken, lost, leaving }: Recorder,
     ...(inBrowser !== undefined && { inBrowser }),
     ...(store.clear && { clear }),
     ...(store.onEmptied && { onEmptied: (listener) => store.onEmptied!(listener) }),
+    ...(store.onDataLost && { onDataLost: (restore) => store.onDataLost!(restore) }),
     ...(store.confirm && { confirm: () => store.confirm!()?.catch(tell) }),
     get: (name) => store.get(name),
     list(prefix) {
@@ -232,7 +233,8 @@ export async function recorded(store: Store, { taken, lost, leaving }: Recorder,
     ...(store.present && {
       present: () =>
         store.present!().catch((error: unknown) => {
-          lost();
+          // This leader's memory may be the only copy of the data.
+          if (!store.needsRestore) lost();
           throw error;
         }),
     }),

@@ -49,6 +49,7 @@ export class AttachedStore {
       failure: (error) => this.#failure(error),
     });
     store.onEmptied?.((done) => this.#driver.isClosed || this.#empty("deleted", done).catch(ignore));
+    store.onDataLost?.(() => this.#driver.checkPresence());
   }
 
   /** Must follow every call that may have changed data. See {@link StoreDriver.act}. */

@@ -287,6 +287,68 @@ export function logout({ test, app, newApp, call, leads, clear }) {
     await checkSignedOut(t, name, [page, next], ["deleted"]);
   });
 
+  /** Returns a leader and a follower whose store is gone. The leader's next connection fails as on a full disk. */
+  async function deletedOnFullDisk(t, name) {
+    const leader = await app();
+    await leader.evaluate((name) => {
+      const { transaction } = IDBDatabase.prototype;
+      IDBDatabase.prototype.transaction = function (...args) {
+        window.connection = this;
+        return transaction.apply(this, args);
+      };
+      return window.join(name);
+    }, name);
+    const page = await app(name);
+    await signIn(t, [leader, page]);
+    await leader.evaluate(() => window.db.durable().then(() => window.connection.close()));
+    await deleteDatabase(leader, name);
+    await leader.evaluate(() => {
+      const { open } = IDBFactory.prototype;
+      IDBFactory.prototype.open = () => {
+        IDBFactory.prototype.open = open;
+        throw new DOMException("Encountered full disk while opening backing store", "QuotaExceededError");
+      };
+    });
+    return [leader, page];
+  }
+
+  const reportClose = (page) => page.evaluate(() => void window.connection.dispatchEvent(new Event("close")));
+  const AFTER_FULL_DISK = {
+    "a follower writes": async (t, leader, page) => t.equal(await call(page, "INCR", "n"), { value: 1 }),
+    "all tabs are idle": async (t, leader, page, name) => {
+      await call(leader, "CONFIG", "SET", "save", "");
+      await leader.evaluate(() => void (window.lost = window.connection));
+      await reportClose(leader);
+      await t.until(() => leader.evaluate(() => window.connection !== window.lost), "it does not reconnect");
+      const stored = () => page.evaluate((name) => window.storedText(name), name);
+      await t.until(async () => (await stored()).includes(TOKEN), "the store stays empty");
+    },
+    "the disk stays full for a while": async (t, leader, page) => {
+      await leader.evaluate(() => {
+        const { add } = IDBObjectStore.prototype;
+        window.freeSpace = () => void (IDBObjectStore.prototype.add = add);
+        IDBObjectStore.prototype.add = () => {
+          throw new DOMException("Encountered disk full while committing transaction", "QuotaExceededError");
+        };
+      });
+      await reportClose(leader);
+      await page.evaluate(() => void (window.pending = window.call("SET", "n", "1")));
+      await t.pause(500);
+      await leader.evaluate(() => window.freeSpace());
+      await t.until(async () => (await call(page, "SET", "n", "1")).value === "OK", "writes do not resume");
+    },
+  };
+
+  for (const [situation, proceed] of Object.entries(AFTER_FULL_DISK)) {
+    test(`the leader restores a store that is deleted on a full disk: ${situation}`, async (t, name) => {
+      const [leader, page] = await deletedOnFullDisk(t, name);
+      await proceed(t, leader, page, name);
+      await leader.close();
+      await t.until(() => leads(page), "the follower did not take over");
+      t.equal([await call(page, "GET", "token"), await page.evaluate(() => window.cleared)], [{ value: TOKEN }, []]);
+    });
+  }
+
   test("wipe() replaces a leader of 05911d7, which cannot wipe", async (t, name) => {
     const [old, ...pages] = [await app(name, { build: "05911d7" }), await app(name), await app(name)];
     await signIn(t, pages);
