@@ -513,7 +513,7 @@ class IndexedStore implements Store {
     const { durability } = this.#settings;
     const work = (objects: IDBObjectStore) => objects.delete(IDBKeyRange.lowerBound("a"));
     try {
-      await this.#change(durability, work, false);
+      await this.#change(durability, work, false, false, true);
     } catch (error) {
       if (this.#why ?? this.#gone) throw error;
       if (this.#connection) await this.#deleteUnguarded(work, durability);
@@ -532,7 +532,7 @@ class IndexedStore implements Store {
   }
 
   /** A write. It begins before this returns, unless another is under way. See {@link Fence.protect} for `locksOut` and `overtakes`. */
-  #change(durability: IDBTransactionDurability, work: (objects: IDBObjectStore) => void, locksOut?: boolean, overtakes = false): Promise<void> {
+  #change(durability: IDBTransactionDurability, work: (objects: IDBObjectStore) => void, locksOut?: boolean, overtakes = false, isClearing = false): Promise<void> {
     const deletions = this.#deletions;
     const begin = async () => {
       try {
@@ -540,8 +540,15 @@ class IndexedStore implements Store {
         if (deletions !== this.#deletions) throw this.#why ?? this.#gone ?? new StorageError(`${this.description} was deleted`);
         if (this.#unclaimed) await this.#claimLate();
         this.#opening = undefined;
+        // WebKit would fail the puts, including the fence, but commit the deletions. The exit record replaces the transaction.
+        const aborts = this.#exitRecord !== undefined && this.#lastWrites.isLeaving && !isClearing;
+        const fenced = (objects: IDBObjectStore) => {
+          const committed = this.#fence.protect(objects, () => work(objects), locksOut, overtakes);
+          if (aborts) objects.transaction.abort();
+          return committed;
+        };
         // The fence is also something to be flushed, with which what came before is.
-        await this.#transact((objects) => this.#fence.protect(objects, () => work(objects), locksOut, overtakes), durability);
+        await this.#transact(fenced, durability, aborts);
       } catch (error) {
         // A write that overtook a failed one has used the wrong guard.
         if (nameOf(error) !== "ConstraintError" || overtakes) {

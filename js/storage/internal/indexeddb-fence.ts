@@ -179,8 +179,9 @@ export class Fence {
     this.#isFast = false;
     if (wasFast && isFast) {
       work();
+      // The previous number stays, because WebKit commits only the deletions if the page is left now.
       if (number % PRUNE_INTERVAL === 0)
-        objects.delete(IDBKeyRange.bound(fenceKey(turn, 0), fenceKey(turn, number - 1)));
+        objects.delete(IDBKeyRange.bound(fenceKey(turn, 0), fenceKey(turn, number - 2)));
       objects.add(-count, fenceKey(turn, number));
     } else {
       objects.add(0, turnKey(turn + 1));

@@ -173,6 +173,10 @@ export class LastWrites {
     );
   }
 
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
   get hasUnconfirmed(): boolean {
     return this.#unconfirmed !== undefined;
   }

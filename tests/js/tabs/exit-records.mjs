@@ -14,14 +14,11 @@ function prepare(name) {
   });
   const result = (request) => new Promise((done) => request.addEventListener("success", () => done(request.result)));
 
-  /** Writes in `pagehide`, and returns the record. The transaction is dropped, and the page is shown again. */
+  /** Writes in `pagehide`, and returns the record. The transaction is aborted, and the page is shown again. */
   async function leave(store, operations) {
-    const { commit, abort } = IDBTransaction.prototype;
-    IDBTransaction.prototype.commit = abort;
     dispatchEvent(new Event("pagehide"));
     const written = store.write(operations, true);
     dispatchEvent(new Event("visibilitychange"));
-    IDBTransaction.prototype.commit = commit;
     dispatchEvent(new Event("pageshow"));
     await written;
     return localStorage.getItem(key);

@@ -126,6 +126,23 @@ export function leaving({ browser, context, url, only = [] }) {
       });
     }
 
+    test("a leaving page never stores a deletion without the write before it", async (t, tab, name) => {
+      const page = await tab();
+      await page.evaluate(async (name) => {
+        window.mark = true;
+        const store = await window.indexedDBStorage(name).open();
+        const put = (name) => store.write([{ kind: "put", name, bytes: Uint8Array.of(1) }], true);
+        await put("old");
+        // An exit record would hide the damage.
+        Storage.prototype.setItem = () => {};
+        addEventListener("pagehide", () => put("new").then(() => store.write([{ kind: "delete", name: "old" }], true)));
+      }, name);
+      await EXITS.reload(page);
+      await shows(t, page, false);
+      const names = await page.evaluate(async (name) => (await window.indexedDBStorage(name).open()).list(""), name);
+      t.ok(names.length > 0, "both objects are gone");
+    });
+
     exitRecords(test);
 
     // Firefox does not cache a page that holds a Web Lock.
