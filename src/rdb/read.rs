@@ -262,7 +262,7 @@ impl<'b> Reader<'b> {
         let (at, text, mut buffer) = (self.at, self.string()?, [0; I64_TEXT]);
         let bytes = text.bytes(&mut buffer);
         // Conversion makes a temporary copy.
-        self.reserve(2 * bytes.len())?;
+        self.reserve(bytes.len().saturating_add(Listpack::max_heap_bytes(bytes.len())))?;
         match open(bytes) {
             Some(opened) => Ok(opened),
             None => self.damage_at(at, Kind::Nested(name)),

@@ -254,8 +254,9 @@ impl StreamDecoder {
     fn node(&mut self, reader: &mut Reader) -> Read<bool> {
         reader.index_bytes = self.stream.log.node_count();
         let Ok(key) = <[u8; 16]>::try_from(reader.string()?.bytes(&mut [0; I64_TEXT])) else { return Ok(false) };
-        let (at, text, mut buffer) = (reader.position(), reader.element()?, [0; I64_TEXT]);
+        let (at, text, mut buffer) = (reader.position(), reader.string()?, [0; I64_TEXT]);
         let bytes = text.bytes(&mut buffer);
+        reader.reserve(Listpack::max_heap_bytes(bytes.len()))?;
         let pack = if bytes.len() > HUGE_NODE {
             Listpack::from_bytes_with_backlens(bytes)
         } else {

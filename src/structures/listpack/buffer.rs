@@ -159,7 +159,7 @@ impl Buffer {
     /// The block size for this gap and length. Listpacks with backlens, such as lists, change often and grow in larger
     /// steps. The others use smaller steps to save memory.
     #[inline]
-    fn size(&self, gap: usize, len: usize) -> usize {
+    pub(super) fn size(&self, gap: usize, len: usize) -> usize {
         block_size(HEADER + gap + len, if self.has_backlens() { 4 } else { 6 })
     }
 

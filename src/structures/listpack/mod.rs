@@ -239,6 +239,11 @@ impl Listpack {
         self.buffer.heap_bytes()
     }
 
+    /// A bound on the heap bytes of a listpack that is parsed from `bytes`. Its allocation is rounded up by up to an eighth.
+    pub fn max_heap_bytes(bytes: usize) -> usize {
+        Buffer::new(true).size(0, bytes.saturating_sub(HEADER + 1))
+    }
+
     /// Number of entries. O(1) below 65,535, else O(entries).
     #[inline]
     pub fn len(&self) -> usize {
