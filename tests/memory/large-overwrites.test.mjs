@@ -33,14 +33,18 @@ const WRITES = {
     (db, value) => db.call("XADD", "large", "MAXLEN", 1, "*", "field", value, "other", 1),
     (db) => db.call("XRANGE", "large", "-", "+")[0][1][1],
   ],
+  "XADD IDMP": [
+    (db, value) => db.call("XADD", "large", "IDMP", "producer", value.slice(-2), "MAXLEN", 1, "*", "field", value),
+    (db) => db.call("XRANGE", "large", "-", "+")[0][1][1],
+  ],
   "JSON.SET": [
     (db, value) => db.call("JSON.SET", "large", "$", `"${value}"`),
     (db) => JSON.parse(db.call("JSON.GET", "large")),
   ],
 };
 
-async function openCache(t, storage) {
-  const config = { maxmemory: LIMIT / 2, "maxmemory-policy": "allkeys-lfu" };
+async function openCache(t, storage, more) {
+  const config = { maxmemory: LIMIT / 2, "maxmemory-policy": "allkeys-lfu", ...more };
   const db = await open({ memoryLimit: LIMIT, seed: 1, now: () => 1e12, storage, config });
   t.after(() => db.close());
   return db;
@@ -93,4 +97,41 @@ test("nothing is evicted for a script that could not store its argument", async 
   assert.throws(() => db.call("EVAL", script, 1, "large", text(1, size)), /OOM/);
   assert.ok(db.dbsize() > 0.99 * keys, `${db.dbsize()} of ${keys} keys are left`);
   assert.ok(get(db) === text(0, size));
+});
+
+/** Runs a command, and returns false if it lacked memory. */
+function attempt(db, ...command) {
+  try {
+    db.call(...command);
+    return true;
+  } catch (error) {
+    assert.match(error.message, /^OOM/);
+    return false;
+  }
+}
+
+test("the copies of a write that has many steps evict about a fifth of the limit at most", async (t) => {
+  const script = "return redis.call('XADD', KEYS[1], 'IDMPAUTO', 'producer', 'MAXLEN', 1, '*', 'field', ARGV[1])";
+  for (const share of [0.07, 0.08, 0.09, 0.1]) {
+    const db = await openCache(t, memory());
+    const write = (version) => attempt(db, "EVAL", script, 1, "large", text(version, share * LIMIT));
+    assert.ok(write(0));
+    const keys = fill(db);
+    for (const version of [1, 2, 3]) write(version);
+    assert.ok((keys - db.dbsize()) * SMALL < 0.22 * LIMIT, `${share}: ${db.dbsize()} of ${keys} keys are left`);
+  }
+});
+
+test("loading a stream of large entries from storage never stops the engine", async (t) => {
+  for (const first of [7, 8, 9, 10]) {
+    const db = await openCache(t, memory(), { maxstorage: 2 * LIMIT, "maxmemory-policy": "noeviction" });
+    for (let at = 0; at < 10_000; at++) db.set(`key:${at}`, text(at, 500));
+    let added = 0;
+    for (const parts of [first, 7, 10, 14, 11, 10, 14, 2]) {
+      if (attempt(db, "XADD", "large", "MAXLEN", 3, "*", "field", text(parts, (parts * LIMIT) / 96))) added++;
+      await db.durable();
+    }
+    assert.ok(added >= 3);
+    assert.equal(db.xlen("large"), 3);
+  }
 });

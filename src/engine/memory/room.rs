@@ -126,13 +126,17 @@ fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize
     (1..args.len()).rev().step_by(width).map(joined)
 }
 
-/// Whether a command is a large stream entry and little else. A long key or an idempotency ID would take more copies.
+/// Whether a command is a large stream entry and little else. A long key or idempotency ID would take more copies.
 fn is_large_entry(spec: &Spec, args: Args) -> bool {
-    let is_idempotent = |word: &[u8]| word.eq_ignore_ascii_case(b"IDMP") || word.eq_ignore_ascii_case(b"IDMPAUTO");
+    let is_short = |at: usize| args.get(at).is_none_or(|word| word.len() <= LARGE / 16);
+    let has_short_ids = |at: usize| match args.at(at) {
+        word if word.eq_ignore_ascii_case(b"IDMP") => is_short(at + 1) && is_short(at + 2),
+        word => !word.eq_ignore_ascii_case(b"IDMPAUTO"),
+    };
     spec.is_marked(marks::ADDS_ENTRY)
         && args.size() > SHORT + LARGE
-        && args.at(1).len() <= LARGE / 4
-        && !args.iter_from(2).any(is_idempotent)
+        && is_short(1)
+        && (2..args.len()).all(has_short_ids)
 }
 
 /// Whether a command sets hash fields with a TTL, and every second argument from the end is a value or an option.

@@ -503,6 +503,9 @@ impl Engine {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
+        if self.memory.required(need, usage, 0).saturating_sub(available) > self.eviction_budget(need) {
+            return false;
+        }
         if self.memory.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
             return false;
         }
@@ -581,6 +584,7 @@ impl Engine {
             let is_futile = written > freed.saturating_mul(2).max(UNCHECKED)
                 && pending > lacking.max(limit / 32).max(2 * RESERVE)
                 && (self.keyspace.stats.evicted - was_evicted >= FEW_EVICTIONS || longest_name() > 0);
+            let budget = if evicts { self.eviction_budget(need) } else { 0 };
             let goes_on = match self.keyspace.has_garbage() {
                 true => {
                     self.keyspace.free_some(GARBAGE_BATCH);
@@ -588,12 +592,12 @@ impl Engine {
                 }
                 false if may_shrink_margin && self.memory.shrink_room_for_values(&self.keyspace) => true,
                 false if offloader(self).shed() || self.memory.shrink_working_set(need) => true,
-                false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
+                false if budget == 0 || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
                 false if lacking > BULK_BYTES && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
-                    self.keyspace.evict_many(lacking, MAX_BULK) > 0 || self.keyspace.evict_one() > 0
+                    self.keyspace.evict_many(lacking.min(budget), MAX_BULK) > 0 || self.keyspace.evict_one() > 0
                 }
                 false => self.keyspace.evict_one() > 0,
             };
