@@ -279,11 +279,13 @@ export function logout({ test, app, newApp, call, leads, clear }) {
       const { open } = IDBFactory.prototype;
       IDBFactory.prototype.open = function (name, version) {
         IDBFactory.prototype.open = open;
-        this.deleteDatabase(name);
+        this.deleteDatabase(name).onsuccess = () => (window.isDeleted = true);
         return open.call(this, name, version);
       };
     });
     await leader.close();
+    // A closing leader may still answer, and in WebKit its successor waits for it.
+    await t.until(() => next.evaluate(() => window.isDeleted), "the store is not deleted");
     await checkSignedOut(t, name, [page, next], ["deleted"]);
   });
 
