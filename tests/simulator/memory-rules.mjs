@@ -145,7 +145,8 @@ export class MemoryRules {
   checkSpared(request, used, victims) {
     const isShortRead = !request.writes && request.wire.length === 1 && request.bytes < 1024;
     if (!isShortRead || this.#overMaxmemory(used, 0) > 0 || this.#overLimit(used, NO_COST) > 0) return;
-    const own = victims.find(({ key }) => request.keyNames.includes(key));
+    // The scripts declare no keys, so the engine cannot know those of later commands when it evicts for an earlier one.
+    const own = victims.find(({ key }) => request.keyNames.includes(key) && request.commands[0].includes(key));
     if (own)
       this.report(new Failure(`a read evicts its key: ${request.label}`, `${own.key}, ${kilobytes(used)} in use`));
   }
