@@ -122,8 +122,8 @@ impl Engine {
         let muted = if is_storing { stored_values::end_command(self, id, db, command, args) } else { None };
         if let Some(set) = self.keyspace.changes.set_effect.take() {
             set.with_words(args, |words| self.record(db, Some(words), false));
-        } else if self.keyspace.changes.spliced_effect.is_some() {
-            self.record_spliced(db, args);
+        } else if let Some(effect) = self.keyspace.changes.spliced_effect.take() {
+            self.record(db, Some(Words::Spliced(&effect, &args)), false);
         } else if command.spec.is_marked(marks::DELETES_KEYS) && has_succeeded && self.persist.may_drop_deletions() {
             // The store may still have a key that memory does not, so the deletion is logged in any case.
             self.record(db, Some(Words::Given(args)), true);
@@ -139,12 +139,6 @@ impl Engine {
             self.effects.mute(muted);
         }
         outcome
-    }
-
-    #[inline(never)]
-    fn record_spliced(&mut self, db: usize, args: Args) {
-        let effect = self.keyspace.changes.spliced_effect.take();
-        self.record(db, effect.as_ref().map(|effect| Words::Spliced(effect, &args)), false);
     }
 
     /// Calls a command's handler.

@@ -14,7 +14,7 @@
 
 use super::buffers::pending_effect_bytes;
 use super::offload::offloader;
-use super::piece::{Moves, UNWIELDY};
+use super::piece::Moves;
 use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
 use super::working_set::WorkingSet;
@@ -22,7 +22,7 @@ use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{EffectStream, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::{Handle, Keyspace};
-use crate::memory::{CompactableHeap, Need, Usage, RESERVE, UNCHECKED};
+use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
 use std::ops::Range;
@@ -33,9 +33,6 @@ const SLACK: usize = 16;
 /// Large writes may exceed `maxmemory` by a quarter, if the heap has room. Evicting the small keys that such a write
 /// displaces takes far longer than the write, so it is left to later slices.
 const LARGE_WRITE_SLACK: usize = 4;
-
-/// The copies of a large request may displace this fraction of the memory limit in data below `maxmemory`.
-const COPIES_SHARE: usize = 5;
 
 /// A large write may exceed `maxmemory` in that way only if this multiple of its size is free.
 const FREE_FACTOR: usize = 2;
@@ -224,7 +221,7 @@ impl Memory {
 
     /// By how many bytes memory is over the limit, if `incoming` bytes are added.
     #[inline]
-    fn excess(&self, not_counted: usize, incoming: usize) -> usize {
+    pub(super) fn excess(&self, not_counted: usize, incoming: usize) -> usize {
         let Some(source) = self.source.filter(|_| self.limit > 0) else { return 0 };
         (source().used + self.unloaded).saturating_add(incoming).saturating_sub(self.limit).saturating_sub(not_counted)
     }
@@ -422,27 +419,6 @@ impl Engine {
         let Engine { memory, keyspace, persist, replication, effects, sessions, .. } = self;
         let held = (self.scripts.heap_bytes(), self.clients().bytes());
         memory.excess(memory.not_counted(keyspace, persist, replication, effects, sessions, held), incoming)
-    }
-
-    /// The bytes of data that may still be evicted for the copies of a large request.
-    ///
-    /// Such a request states its needs in steps, each of which looks affordable. If `maxmemory` leaves room for copies,
-    /// all steps together may take the data below it only by the request's size, or by a share of the memory limit.
-    pub(super) fn eviction_budget(&self, need: &Need) -> usize {
-        let memory = &self.memory;
-        let limit = memory.usage().map_or(0, |usage| usage.limit.saturating_add(memory.unloaded));
-        let queue = memory.queue_in_use;
-        let request = memory.pinned.len().max(memory.input_in_use).max(queue).max(need.released);
-        let is_bounded = request > (limit / UNWIELDY).max(RESERVE)
-            && (1..=limit / 2 + limit / 64).contains(&memory.limit)
-            && !self.keyspace.is_repeated()
-            && !self.loading.is_recovering();
-        // A running transaction's queue and the arguments of a script's call are counted as data.
-        let copies = queue + if self.scripts.is_executing() { request } else { 0 };
-        match is_bounded {
-            true => self.excess_after(request.max(need.stored).max(limit / COPIES_SHARE)).saturating_sub(copies),
-            false => usize::MAX,
-        }
     }
 
     /// Whether `incoming` bytes of data fit below `maxmemory`, now or after eviction.

@@ -7,6 +7,7 @@
 //!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
+mod budget;
 mod buffers;
 mod clients;
 mod compaction;

@@ -388,6 +388,20 @@ impl Memory {
     }
 }
 
+/// Whether eviction would let a script store its large arguments, as it most likely will try to.
+#[cold]
+fn could_store(engine: &mut Engine, admitted: &Need, command: Command, args: Args) -> bool {
+    let (mut need, eviction) = (admitted.clone(), Eviction::SparingKeys(command, args));
+    let size = Size::of_args(args);
+    need.blocks(size.bytes, size.longest);
+    engine.supply().add_logged(&mut need, [Size::default(), size]);
+    let need = engine.supply().with_buffers(&need);
+    eviction.apply(&mut engine.keyspace, &[]);
+    let fits = engine.could_provide(&need, eviction);
+    engine.keyspace.spare(Vec::new());
+    fits
+}
+
 impl Engine {
     /// Refuses a command for which there is no memory. `maxmemory` is not checked here.
     #[inline]
@@ -423,7 +437,9 @@ impl Engine {
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
         }
-        if args.size() > usage.limit / UNWIELDY && command.spec.runs_script() && !self.could_store(&need, command, args)
+        if args.size() > usage.limit / UNWIELDY
+            && command.spec.runs_script()
+            && !could_store(self, &need, command, args)
         {
             return self.secure(&need, usage, Eviction::None);
         }
@@ -448,20 +464,6 @@ impl Engine {
                 fits
             }
         }
-    }
-
-    /// Whether eviction would let a script store its large arguments, as it most likely will try to.
-    #[cold]
-    fn could_store(&mut self, admitted: &Need, command: Command, args: Args) -> bool {
-        let (mut need, eviction) = (admitted.clone(), Eviction::SparingKeys(command, args));
-        let size = Size::of_args(args);
-        need.blocks(size.bytes, size.longest);
-        self.supply().add_logged(&mut need, [Size::default(), size]);
-        let need = self.supply().with_buffers(&need);
-        eviction.apply(&mut self.keyspace, &[]);
-        let fits = self.could_provide(&need, eviction);
-        self.keyspace.spare(Vec::new());
-        fits
     }
 
     /// Checks that there is memory to replay a logged command. The error is the number of bytes needed.

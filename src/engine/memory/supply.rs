@@ -8,6 +8,7 @@
 //! more, so that compaction can move blocks, and then keys that are too large to move. Those go first if the need
 //! has no room beside them.
 
+use super::budget::eviction_budget;
 use super::buffers::{effect_length, pending_effect_bytes};
 use super::limit::{Memory, BULK_BYTES, MAX_BULK};
 use super::offload::offloader;
@@ -313,6 +314,27 @@ fn is_crowded(sessions: &Sessions, need: &Need, usage: Usage) -> bool {
         && buffers - sessions.largest_buffer_bytes() > usage.limit / 16
 }
 
+/// Whether a large need and `extra` have no room beside the evictable values that are too large to move. O(all blocks).
+fn lacks_room_beside_large_values(engine: &mut Engine, need: &Need, extra: usize) -> bool {
+    let unwieldy = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit / UNWIELDY);
+    if need.pieces().next().is_none_or(|piece| piece <= unwieldy) {
+        return false;
+    }
+    let mut large = Vec::new();
+    for (_, entry) in engine.keyspace.evictable() {
+        entry.visit_large_blocks(&mut |block| {
+            if block.len() > unwieldy {
+                large.push(block);
+            }
+        });
+    }
+    let held: usize = large.iter().map(|block| block.len()).sum();
+    let lacking = engine.memory.lacking(&engine.keyspace, need, extra);
+    held > 0
+        && !(engine.keyspace.can_reclaim(held.saturating_add(lacking))
+            && engine.with_owners(|memory, owners| memory.fits_between_fixed(need, owners, &large)))
+}
+
 impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
@@ -391,7 +413,7 @@ impl Engine {
                     continue;
                 }
                 // Small keys must not be evicted in vain, ahead of a large one that has to go anyway.
-                is_obstructed = is_obstructed && may_evict && self.is_obstructed(&need, max_extra);
+                is_obstructed = is_obstructed && may_evict && lacks_room_beside_large_values(self, &need, max_extra);
                 if is_obstructed && self.evict_obstacle(&need, None) {
                     (need, extra) = (self.supply().with_buffers(without_buffers), 0);
                     continue;
@@ -452,27 +474,6 @@ impl Engine {
         }
     }
 
-    /// Whether a large need and `extra` have no room beside the evictable values that are too large to move. O(all blocks).
-    fn is_obstructed(&mut self, need: &Need, extra: usize) -> bool {
-        let unwieldy = self.memory.usage().map_or(usize::MAX, |usage| usage.limit / UNWIELDY);
-        if need.pieces().next().is_none_or(|piece| piece <= unwieldy) {
-            return false;
-        }
-        let mut large = Vec::new();
-        for (_, entry) in self.keyspace.evictable() {
-            entry.visit_large_blocks(&mut |block| {
-                if block.len() > unwieldy {
-                    large.push(block);
-                }
-            });
-        }
-        let held: usize = large.iter().map(|block| block.len()).sum();
-        let lacking = self.memory.lacking(&self.keyspace, need, extra);
-        held > 0
-            && !(self.keyspace.can_reclaim(held.saturating_add(lacking))
-                && self.with_owners(|memory, owners| memory.fits_between_fixed(need, owners, &large)))
-    }
-
     /// Evicts a key that is too large to move out of the way of a large need. [`Engine::could_provide`] has counted on
     /// that, but the policy may rank the key last. Returns whether there was one.
     fn evict_obstacle(&mut self, need: &Need, only: Option<(usize, &[u8])>) -> bool {
@@ -503,7 +504,7 @@ impl Engine {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
-        if self.memory.required(need, usage, 0).saturating_sub(available) > self.eviction_budget(need) {
+        if self.memory.required(need, usage, 0).saturating_sub(available) > eviction_budget(self, need) {
             return false;
         }
         if self.memory.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
@@ -584,7 +585,7 @@ impl Engine {
             let is_futile = written > freed.saturating_mul(2).max(UNCHECKED)
                 && pending > lacking.max(limit / 32).max(2 * RESERVE)
                 && (self.keyspace.stats.evicted - was_evicted >= FEW_EVICTIONS || longest_name() > 0);
-            let budget = if evicts { self.eviction_budget(need) } else { 0 };
+            let budget = if evicts { eviction_budget(self, need) } else { 0 };
             let goes_on = match self.keyspace.has_garbage() {
                 true => {
                     self.keyspace.free_some(GARBAGE_BATCH);
