@@ -110,7 +110,7 @@ test("a transaction near the memory limit runs completely or not at all", () => 
 
 test("deno: a transaction whose effects do not fit in memory is discarded as a whole", async () => {
   const outcomes = [];
-  for (const size of [0.6e6, 1.2e6, 1.5e6, 1.8e6, 2.1e6]) {
+  for (const size of [0.6e6, 1.8e6, 2.4e6, 2.5e6, 2.6e6]) {
     const db = await openShared("effects", { kv: new FakeKv().handle(), module, memoryLimit: "6mb" });
     const transaction = db.multi().incr("n").set("big", "x".repeat(size));
     const outcome = await transaction.exec().then(String, (error) => error.code);
