@@ -109,7 +109,11 @@ impl Door {
     pub fn import_keys(&mut self, id: u32, batch: &Uint8Array, now: f64) -> Result<(), JsError> {
         self.inner.engine.set_clock(super::micros(now));
         let bytes = self.copy_in(batch)?;
-        self.inner.engine.import_keys(id, &bytes).map_err(to_js_error)
+        let engine = &mut self.inner.engine;
+        engine.memory.set_host_input(bytes.len());
+        let imported = engine.import_keys(id, &bytes);
+        engine.memory.set_host_input(0);
+        imported.map_err(to_js_error)
     }
 
     /// Ends an import.

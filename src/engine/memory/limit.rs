@@ -238,6 +238,12 @@ impl Memory {
         self.host_buffers = bytes;
     }
 
+    /// Records the size of input that the host has copied outside its request buffer. Like any request, it then does
+    /// not count towards `maxmemory`. The host calls this only while no session is processing input.
+    pub fn set_host_input(&mut self, bytes: usize) {
+        self.input_in_use = bytes;
+    }
+
     /// Gives the engine a place for log frames that its own memory cannot hold.
     pub fn set_spill(&mut self, spill: &'static dyn Spill) {
         self.spill = Some(spill);
