@@ -702,5 +702,7 @@ export interface Stats {
   misses: number;
   /** Keys that expired. */
   expired: number;
+  /** Bytes in use, including an estimate for keys that have not been loaded. */
+  usedMemory: number;
 }
 

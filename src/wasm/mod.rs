@@ -313,6 +313,7 @@ impl Door {
             hits: space.stats.hits as f64,
             misses: space.stats.misses as f64,
             expired: space.stats.expired as f64,
+            used_memory: engine.memory.data_bytes() as f64,
         })
     }
 }

@@ -30,6 +30,7 @@ pub(super) struct Directive<'a> {
 
 /// Statistics: `Figures` of js/engine/door.ts.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Figures {
     pub keys: f64,
     pub commands: f64,
@@ -37,6 +38,7 @@ pub(super) struct Figures {
     pub hits: f64,
     pub misses: f64,
     pub expired: f64,
+    pub used_memory: f64,
 }
 
 /// One command of the effect stream.

@@ -78,6 +78,20 @@ const scenarios = {
     same([failure, shards.length, (await cache.dbsize()) < before], [undefined, 1, true]);
   },
 
+  async usedMemory(env) {
+    const cache = cluster(env.CACHE, { name: "used", shards: 1 });
+    const used = async () => (await cache.status()).shards[0].usedMemory;
+    // The values take 20 MB, and buffers add a few.
+    const checkIsFull = async () => same(Math.floor((await used()) / 10e6), 2);
+    await fill(cache, names(400));
+    await checkIsFull();
+    await cache.call("SAVE");
+    await env.CACHE.getByName("used:0").restart().catch(() => {});
+    await checkIsFull();
+    await cache.call("FLUSHALL", "SYNC");
+    same((await used()) < 5e6, true);
+  },
+
   async unreachable(env) {
     const cache = cluster(env.CACHE, { name: "down", shards: 1 });
     await cache.mset({ a: 1, b: 2 });
@@ -143,6 +157,7 @@ const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTI
 
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
+test("status() reports the memory that the data needs, also after waking and deleting", () => run("usedMemory"));
 test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
 test("a map whose storage was deleted is rebuilt once all shards answer", () =>
   run("deletedMap", "erased", [4, 5, 3, 2]));

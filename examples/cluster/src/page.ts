@@ -38,7 +38,7 @@ export const page = (player: string, visits: number, best: readonly [string, num
     const answer = await fetch("/shards" + (count ? "?count=" + count : ""), { method: count ? "POST" : "GET", headers: { authorization: "Bearer " + token.value } });
     if (!answer.ok) return (at("moves").textContent = await answer.text());
     const { shards, moves, isBusy } = await answer.json();
-    at("shards").innerHTML = "<tr><th>shard<th>slots<th>keys<th>memory</tr>" + shards.map((one) => "<tr><td>" + one.shard + "<td><meter max=16384 value=" + one.slots + "></meter> " + one.slots + "<td>" + one.keys + "<td>" + (one.memory / 2 ** 20).toFixed(1) + " MB</tr>").join("");
+    at("shards").innerHTML = "<tr><th>shard<th>slots<th>keys<th>memory</tr>" + shards.map((one) => "<tr><td>" + one.shard + "<td><meter max=16384 value=" + one.slots + "></meter> " + one.slots + "<td>" + one.keys + "<td>" + (one.usedMemory / 2 ** 20).toFixed(1) + " MB</tr>").join("");
     at("moves").textContent = moves.map(({ from, to, slots, problem }) => slots + " slots are migrating from " + from + " to " + to + (problem ? " (" + problem + ")" : "")).join(", ") || (isBusy ? "Deleting migrated keys from their old shards." : "No migration in progress.");
     if (isBusy) timer = setTimeout(show, 500);
   }

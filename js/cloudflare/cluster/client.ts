@@ -64,7 +64,15 @@ export interface ClusterStatus {
   epoch: number;
   /** Whether slots are moving, or shards are still deleting the keys that have moved away. */
   isBusy: boolean;
-  shards: { shard: number; slots: number; keys: number; memory: number }[];
+  shards: {
+    shard: number;
+    slots: number;
+    keys: number;
+    /** The size of the shard's WebAssembly memory in bytes. It includes free space, and omits keys that are not loaded. */
+    memory: number;
+    /** The bytes in use, like `used_memory` in `INFO`. A shard that still runs an earlier release omits it. */
+    usedMemory?: number;
+  }[];
   /** The pending slot migrations. `problem` is the latest error that keeps one from progressing. */
   moves: { from: number; to: number; slots: number; problem?: string }[];
   /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
@@ -154,14 +162,14 @@ export class Cluster extends AsyncClient {
     const shards = await Promise.all(
       shardsOf(table).map(async (shard) => {
         cost.requests++;
-        const { keys, memory, isRestored } = await stubOf(namespace, cluster, shard)
+        const { keys, memory, usedMemory, isRestored } = await stubOf(namespace, cluster, shard)
           .cacheletCluster(cluster, "figures", shard)
           .catch((error: Error) => {
             throw Object.assign(error, { message: `${error.message} (status of shard ${shard})` });
           });
         // During a resharding, a shard can also learn of a move before the map delivers it.
         if (isRestored && !isBusy) restored.push(shard);
-        return { shard, slots: count(rangesOf(table, shard)), keys, memory };
+        return { shard, slots: count(rangesOf(table, shard)), keys, memory, ...(usedMemory && { usedMemory }) };
       }),
     );
     const problem = mapProblem ?? (restored.length > 0 ? restoredWithoutMap(restored) : undefined);

@@ -476,9 +476,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async figures(index: number): ReturnType<MemberCalls["figures"]> {
     const shard = await this.#forClient(index);
     const { door } = this.#host.instance;
-    const keys = shard.hasOthers ? this.#slots!.count(rangesOf(shard.table, index)) : door.figures().keys;
+    const { keys: allKeys, usedMemory } = door.figures();
+    const keys = shard.hasOthers ? this.#slots!.count(rangesOf(shard.table, index)) : allKeys;
     const isRestored = shard.hasProvisionalSlots && shard.report().confirmedEpoch >= 0;
-    return { keys, memory: door.memory, ...(isRestored ? { isRestored } : {}) };
+    return { keys, memory: door.memory, usedMemory, ...(isRestored ? { isRestored } : {}) };
   }
 
   async learn(index: number, table: SlotTable): Promise<boolean> {

@@ -67,6 +67,8 @@ export interface ShardFigures {
   readonly keys: number;
   /** The size of the engine's memory in bytes, including free space. */
   readonly memory: number;
+  /** The bytes in use. Earlier releases omit it. */
+  readonly usedMemory?: number;
 }
 
 /** The state of a resharding. */

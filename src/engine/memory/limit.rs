@@ -321,7 +321,7 @@ impl Memory {
     }
 
     /// The size of the data, including the keys that have not been loaded.
-    pub(in crate::engine) fn data_bytes(&self) -> usize {
+    pub fn data_bytes(&self) -> usize {
         self.usage().map_or(0, |usage| usage.used).saturating_add(self.unloaded)
     }
 
