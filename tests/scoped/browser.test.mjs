@@ -259,6 +259,29 @@ test("named storage is separate, and another user's token drops values without t
   assert.equal(await tab.evaluate(() => window.own.data), undefined);
 });
 
+test("only the 1,000 most recently saved keys stay in IndexedDB", async (t) => {
+  const tab = await openTab(await browser.newContext());
+  t.after(() => tab.context().close());
+  const token = await tokenFor("Fay", { read: ["item:*"], expiresIn: "2h" });
+  await tab.evaluate(followAlone, { key: "item:first", token, offline: true });
+  await hasSaved(tab, "item:first");
+  await tab.evaluate(async () => {
+    const { liveKey } = await import("/src/stdin.js");
+    const load = (key) =>
+      new Promise((resolve) => {
+        const stop = liveKey(window.db, key).subscribe(({ loading }) => loading || resolve(stop));
+      });
+    for (let batch = 0; batch < 11; batch++) {
+      const stops = await Promise.all(Array.from({ length: 100 }, (_, at) => load(`item:${100 * batch + at}`)));
+      for (const stop of stops) stop();
+    }
+  });
+  await hasSaved(tab, "item:1099");
+  const saved = await tab.evaluate(readSaved);
+  assert.equal(saved.match(/item:/g).length, 1_000);
+  assert.ok(!saved.includes("item:first"));
+});
+
 test("useKey() reads again when its deps change", async (t) => {
   const tab = await openTab(await browser.newContext());
   t.after(() => tab.context().close());

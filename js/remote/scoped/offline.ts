@@ -29,6 +29,12 @@ const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
 /** The client works without its offline copy. */
 const warn = (error: unknown): undefined => void warnOnce(`offline values are unavailable: ${String(error)}`);
 
+async function deleteOldest(store: IDBObjectStore): Promise<void> {
+  const byTime = store.index(BY_TIME);
+  const excess = (await resultOf(byTime.count())) - MAX_KEYS;
+  if (excess > 0) for (const key of await resultOf(byTime.getAllKeys(null, excess))) store.delete(key);
+}
+
 export class OfflineStore {
   readonly #name: string;
   #database: Promise<IDBDatabase | undefined> | undefined;
@@ -101,7 +107,10 @@ export class OfflineStore {
     const saving = this.#transact("readwrite", (store, isOwn) => {
       if (!isOwn && this.#unsaved.size > 0)
         warn('a client of another user has replaced them. Give each client a name, as in offline: "shared"');
-      if (isOwn) for (const [name, one] of this.#unsaved) store.put({ savedAt: Date.now(), replies: one }, name);
+      if (isOwn) {
+        for (const [name, one] of this.#unsaved) store.put({ savedAt: Date.now(), replies: one }, name);
+        deleteOldest(store).catch(warn);
+      }
       this.#unsaved.clear();
       return true;
     });
@@ -113,10 +122,9 @@ export class OfflineStore {
     const hasChanged = (this.#owner ?? owner) !== owner;
     if (hasChanged) this.#unsaved.clear();
     this.#owner = owner;
-    void this.#transact("readwrite", async (store, isOwn) => {
+    void this.#transact("readwrite", (store, isOwn) => {
       if (!isOwn) store.clear();
       store.put(owner, OWNER);
-      for (const key of (await resultOf(store.index(BY_TIME).getAllKeys())).slice(0, -MAX_KEYS)) store.delete(key);
     });
     return hasChanged;
   }
