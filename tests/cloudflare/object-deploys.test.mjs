@@ -1,5 +1,5 @@
-// Deploys: during a rollout, clients and objects of two releases call each other. The earlier release is the complete
-// build of 05911d7 from tests/released/builds.
+// Deploys: during a rollout, clients and objects of two releases call each other. The earlier releases are the
+// complete builds in tests/released/builds.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,12 +10,14 @@ import { scenarioRunner } from "./cluster-worker.mjs";
 const released = (file) => brotliDecompressSync(readFileSync(`tests/released/builds/${file}.br`));
 const directory = mkdtempSync(join(tmpdir(), "cachelet-release-"));
 after(() => rmSync(directory, { recursive: true, force: true }));
-writeFileSync(join(directory, "old.mjs"), released("05911d7.js"));
 
-const source = `
+const sourceFor = (commit) => `
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, withSyncToken } from "cachelet/durable-object";
-import * as old from ${JSON.stringify(join(directory, "old.mjs"))};
+import * as old from ${JSON.stringify(join(directory, `${commit}.mjs`))};
+
+/** Whether the earlier release can import a large key in parts. */
+const importsParts = ${commit !== "05911d7"};
 
 const clients = { old, new: { cluster, cacheletClient } };
 
@@ -152,24 +154,27 @@ const scenarios = {
       await verify(caches[at]);
       // One tag is on shard 0, and the other on shard 2.
       for (const tag of [["b", "h"], ["f", "l"]][at]) await exercise(caches[at], tag);
-      // The replica of shard 2 cannot import the list, so it forwards reads. The others eventually answer by themselves.
+      // If the replica of shard 2 cannot import the list, it forwards reads. The others eventually answer by themselves.
       await until(async () => {
         const reader = cluster(env.CACHE, { name, shards: 2, readFrom: "apac" });
         same(await reader.mget(...keys), keys);
         const { requests } = reader.cost();
         await verifyList(reader);
-        return requests === 5;
+        return requests === (importsParts ? 4 : 5);
       });
     }
 
-    // The list cannot move back until shard 0 has been upgraded.
     await caches[1].reshard(1);
-    const problem = await until(async () => (await caches[1].status()).moves.find(({ problem }) => problem)?.problem);
-    if (map === "new") same(/until it runs the current release/.test(problem), true);
-    await verifyList(caches[0]);
-    await deploy(env, name + ":0", "new");
+    if (!importsParts) {
+      // The list cannot move back until shard 0 has been upgraded.
+      const problem = await until(async () => (await caches[1].status()).moves.find(({ problem }) => problem)?.problem);
+      if (map === "new") same(/until it runs the current release/.test(problem), true);
+      await verifyList(caches[0]);
+      await deploy(env, name + ":0", "new");
+    }
     const { shards: left, failure } = await idle(caches[1]);
     same([left.length, failure], [1, undefined]);
+    await deploy(env, name + ":0", "new");
     await deploy(env, name + ":map", "new");
     for (const { cluster } of Object.values(clients)) {
       await verify(cluster(env.CACHE, { name, shards: 2 }));
@@ -264,18 +269,22 @@ const scenarios = {
 };
 `;
 
-const run = scenarioRunner(
-  "object-deploys",
-  source,
-  { CACHE: "Cache" },
-  { modules: [{ type: "CompiledWasm", path: "wasm/05911d7.wasm", contents: released("05911d7.wasm") }] },
-);
+const runners = {};
+for (const commit of ["05911d7", "371eb1d"]) {
+  writeFileSync(join(directory, `${commit}.mjs`), released(`${commit}.js`));
+  const modules = [{ type: "CompiledWasm", path: `wasm/${commit}.wasm`, contents: released(`${commit}.wasm`) }];
+  runners[commit] = scenarioRunner("object-deploys", sourceFor(commit), { CACHE: "Cache" }, { modules });
+}
 
-test("a client of 05911d7 uses a current object", () => run("single", "old", "new"));
-test("a current client uses an object of 05911d7", () => run("single", "new", "old"));
-test("a client keeps working when its object is upgraded", () => run("upgrade"));
-test("a mixed cluster serves both clients and reshards, with a map of 05911d7", () => run("mixed", "old"));
-test("a mixed cluster serves both clients and reshards, with a current map", () => run("mixed", "new"));
+for (const [commit, run] of Object.entries(runners)) {
+  test(`a client of ${commit} uses a current object`, () => run("single", "old", "new"));
+  test(`a current client uses an object of ${commit}`, () => run("single", "new", "old"));
+  test(`a client keeps working when its object of ${commit} is upgraded`, () => run("upgrade"));
+  test(`a mixed cluster serves both clients and reshards, with a map of ${commit}`, () => run("mixed", "old"));
+  test(`a cluster with shards of ${commit} and a current map does the same`, () => run("mixed", "new"));
+}
+
+const run = runners["05911d7"];
 test("sync tokens work with shards and replicas of 05911d7", () => run("syncToken"));
 test("05911d7 refuses a current store and leaves its rows untouched", () => run("rollback"));
 test("a caller with a newer cluster version is refused and changes nothing", () => run("newerCaller"));
