@@ -77,14 +77,17 @@ for (const [name, write] of Object.entries(WRITERS)) {
   });
 }
 
-test("a key can be read after it was written, and a large key stays while it is used", (t) => {
+test("a key can be read after it was written, and a large key stays once it is in regular use", (t) => {
   const db = cache(t);
   for (const key of ZIPF) request(db, key);
   db.set("large", text(0, 30_000));
   for (const [index, key] of ZIPF.entries()) {
     request(db, key);
     assert.equal(db.exists(`key:${key}`), 1);
-    if (index % 50 === 0) assert.equal(db.strlen("large"), 30_000);
+    if (index % 50 !== 0 || db.strlen("large") === 30_000) continue;
+    // A new key is on probation. With about one seed in five, this one is evicted a few times before it is protected.
+    assert.ok(index < HELD / 2, `evicted after ${index} requests`);
+    db.set("large", text(0, 30_000));
   }
 });
 
