@@ -71,6 +71,17 @@ const methods = {
         : (await (slim ? openSlim : open)(options)).portable();
     return "OK";
   },
+  /** Wipes the database, and returns the names of the IndexedDB databases that this deleted. */
+  async deletedByWipe() {
+    const { deleteDatabase } = IDBFactory.prototype;
+    const names = [];
+    IDBFactory.prototype.deleteDatabase = function (name) {
+      names.push(name);
+      return deleteDatabase.call(this, name);
+    };
+    await db.wipe();
+    return names;
+  },
   wipe: () => db.wipe().then(() => "OK"),
   call: (...args) => db.call(...args),
   set: (key, size, ...rest) => db.call("SET", key, bytesOf(size), ...rest),
