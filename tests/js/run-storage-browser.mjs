@@ -15,7 +15,8 @@ import { stalls } from "./storage/stalls.mjs";
 import { takenAway } from "./storage/taken-away.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
 
-const folder = prepared(`storage-${name}`);
+// storage-cleared.test.mjs runs this file with arguments, possibly at the same time.
+const folder = prepared(`storage-${name}${process.argv.length > 2 ? "-selected" : ""}`);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(
   join(folder, "database.mjs"),
