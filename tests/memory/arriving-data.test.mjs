@@ -1,18 +1,18 @@
 // Data that fits below `maxmemory` must arrive complete. The buffers that carry it are no reason to evict or refuse keys.
-import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { exportRdb, importRdb } from "../../dist/rdb.js";
 import { memory } from "../../dist/storage/memory.js";
 import { Migration } from "./support/migration.mjs";
+import { assertState, stateOf } from "./support/state.mjs";
+import { noise } from "./support/values.mjs";
 
 const MAXMEMORY = 8 << 20;
 const LARGE = 3_800_000;
 const SMALL_KEYS = 3_300;
 
 /** Incompressible text, so that it is as large in transit as in memory. */
-const text = (size) => randomBytes(size / 2).toString("hex");
+const text = (id, size) => noise(id, size / 2).toString("hex");
 
 /** Commands that replace the key with one that has a single large element. */
 const WRITES = {
@@ -25,9 +25,9 @@ const WRITES = {
   JSON: (key, value) => ["JSON.SET", key, "$", `"${value}"`],
 };
 
-async function openCache(t, policy, storage) {
+async function openCache(t, policy) {
   const config = { maxmemory: MAXMEMORY, "maxmemory-policy": policy, "enable-debug-command": "yes" };
-  const db = await open({ memoryLimit: "48mb", storage, config });
+  const db = await open({ memoryLimit: "48mb", storage: memory(), config });
   t.after(() => db.close());
   return db;
 }
@@ -36,32 +36,27 @@ async function openCache(t, policy, storage) {
 async function openSource(t, type, key) {
   const db = await open({ config: { "enable-debug-command": "yes" } });
   t.after(() => db.close());
-  const overwrite = () => {
+  const overwrite = (version) => {
     db.del(key);
-    db.call(...WRITES[type](key, text(LARGE)));
+    db.call(...WRITES[type](key, text(version, LARGE)));
   };
-  overwrite();
-  for (let at = 0; at < SMALL_KEYS; at++) db.set(`key:${at}`, text(1_000));
+  overwrite(0);
+  for (let at = 0; at < SMALL_KEYS; at++) db.set(`key:${at}`, text(at, 1_000));
   return { db, overwrite };
-}
-
-function assertSame(target, source) {
-  assert.equal(target.dbsize(), source.dbsize());
-  assert.equal(target.call("DEBUG", "DIGEST"), source.call("DEBUG", "DIGEST"));
 }
 
 for (const [type, policy] of [...Object.keys(WRITES).map((type) => [type, "allkeys-auto"]), ["hash", "noeviction"]]) {
   test(`slot migration under ${policy} keeps every key while a large ${type} is sent again`, async (t) => {
     const { db: source, overwrite } = await openSource(t, type, "large");
-    const target = await openCache(t, policy, memory());
+    const target = await openCache(t, policy);
     const migration = new Migration(source, target);
     for (let round = 0; round < 3; round++) {
-      if (round > 0) overwrite();
+      if (round > 0) overwrite(round);
       do migration.transfer();
       while (!migration.isCaughtUp);
     }
     migration.commit();
-    assertSame(target, source);
+    assertState(target, stateOf(source));
   });
 }
 
@@ -72,8 +67,8 @@ for (const [name, clientOf] of [
   test(`${name} keeps every key beside a large hash`, async (t) => {
     // A file lists keys by segment, and this one is in the last.
     const { db: source } = await openSource(t, "hash", "large:411");
-    const target = await openCache(t, "allkeys-auto", memory());
+    const target = await openCache(t, "allkeys-auto");
     await importRdb(clientOf(target), exportRdb(source));
-    assertSame(target, source);
+    assertState(target, stateOf(source));
   });
 }
