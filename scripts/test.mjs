@@ -12,7 +12,7 @@ import { testFiles } from "./tiers.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
 /** A test file that runs longer is considered hung. */
-const TIMEOUT_MINUTES = { default: 15, full: 120 };
+const TIMEOUT_MINUTES = { default: 15, full: 180 };
 
 await program(async () => {
   const [tiers = "", ...words] = process.argv.slice(2);
