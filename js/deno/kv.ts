@@ -1,5 +1,5 @@
 // The part of Deno KV that a shared database uses, its limits, and retries of its transient errors.
-import { after, timeoutError } from "../client/core/watchdog.js";
+import { after, afterTicks, timeoutError } from "../client/core/watchdog.js";
 import { ClosedError, StorageError } from "../errors/index.js";
 import type { Read, ReadAhead } from "./read-ahead.js";
 
@@ -79,33 +79,45 @@ export class Retrier {
 
   /** `work` must be safe to repeat, even if it has taken effect. Rejects with a {@link KvError} in the end. */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    // Delays are added up rather than measured, so that time spent suspended does not count.
-    for (let spent = 0, mayHaveRun = false; ;) {
-      let delay: number;
-      try {
-        return await this.#attempt(work);
-      } catch (error) {
-        if (this.#isClosed || error instanceof StorageError) throw error;
-        const { name = "", message = String(error) } = (error ?? {}) as Partial<Error>;
-        if (PERMANENT.test(name))
-          throw new KvError(name === "BadResource" ? "the kv handle is closed" : message, error, false, mayHaveRun);
-        const isLocked = LOCKED.test(message);
-        mayHaveRun ||= !isLocked;
-        if (spent >= this.#timeout / 2) throw new KvError(message, error, true, mayHaveRun);
-        delay = Math.min(isLocked ? 1 + spent / 32 : FIRST_DELAY_MS + spent, MAX_DELAY_MS) * (0.5 + Math.random() / 2);
-        spent += name === "TimeoutError" ? this.#timeout / 2 : Math.max(1, delay);
+    let [waited, mayHaveRun, isLastAttempt] = [0, false, false];
+    let cancelDeadline: (() => void) | undefined;
+    let endPause: (() => void) | undefined;
+    try {
+      for (;;) {
+        let delay: number;
+        try {
+          return await this.#attempt(work);
+        } catch (error) {
+          if (this.#isClosed || error instanceof StorageError) throw error;
+          const { name = "", message = String(error) } = (error ?? {}) as Partial<Error>;
+          if (PERMANENT.test(name))
+            throw new KvError(name === "BadResource" ? "the kv handle is closed" : message, error, false, mayHaveRun);
+          const isLocked = LOCKED.test(message);
+          mayHaveRun ||= !isLocked;
+          if (isLastAttempt) throw new KvError(message, error, true, mayHaveRun);
+          delay = Math.min(isLocked ? 1 + waited / 32 : FIRST_DELAY_MS + waited, MAX_DELAY_MS);
+        }
+        // The client's watchdog counts ticks of the same length. So even on a busy thread, the command fails with KV's
+        // error before it times out with an unknown outcome.
+        cancelDeadline ??= afterTicks(this.#timeout / 2, () => {
+          isLastAttempt = true;
+          endPause?.();
+        });
+        delay *= 0.5 + Math.random() / 2;
+        waited += Math.max(1, delay);
+        await new Promise<void>((resolve) => (endPause = this.#pause(delay, resolve)));
       }
-      await this.#pause(delay);
+    } finally {
+      cancelDeadline?.();
     }
   }
 
-  /** Ends early on `close()`, which leaves no timer behind. */
-  #pause(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = () => (cancel(), this.#pending.delete(wake), resolve());
-      const cancel = after(milliseconds, wake);
-      this.#pending.add(wake);
-    });
+  /** Calls `resume` after a delay, or earlier on `close()` or a call of the returned function. */
+  #pause(milliseconds: number, resume: () => void): () => void {
+    const wake = () => (cancel(), this.#pending.delete(wake), resume());
+    const cancel = after(milliseconds, wake);
+    this.#pending.add(wake);
+    return wake;
   }
 
   /** Rejects the calls in progress, and all later ones. */

@@ -120,11 +120,17 @@ describe("exactly once", () => {
     assert.deepEqual([await a.incr("k"), await b.incr("k")], [1, 2]);
   });
 
-  test("a write to a file that stays locked is known to have had no effect", async (t) => {
-    const [a] = await pair(t, { commandTimeout: 100 });
-    a.hooks.before = (op) => op.kind === "commit" && Promise.reject(new TypeError("database is locked"));
-    await assert.rejects(a.set("k", 1), { name: "ClosedError", message: /database is locked/ });
-  });
+  for (const attemptMs of [0, 10]) {
+    test(`a write to a file that stays locked is known to have had no effect, at ${attemptMs} ms per attempt`, async (t) => {
+      const [a] = await pair(t, { commandTimeout: 400 });
+      a.hooks.before = async (op) => {
+        if (op.kind !== "commit") return;
+        if (attemptMs > 0) await sleep(attemptMs);
+        throw new TypeError("database is locked");
+      };
+      await assert.rejects(a.set("k", 1), { name: "ClosedError", message: /database is locked/ });
+    });
+  }
 
   test("a commit that arrives after the instance gave up is not mistaken for a later one", async (t) => {
     const [a, b, fleet] = await pair(t, { commandTimeout: 400 });
