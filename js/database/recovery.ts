@@ -2,7 +2,7 @@
 import { later } from "../engine/timers.js";
 import { ClosedError, EngineLostError, StorageError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
-import { erase } from "./erase.js";
+import { erase, listObjects } from "./erase.js";
 import { inTime, isPromise, now, type Steps } from "./steps.js";
 import { AttachedStore, type Cleared, isInBrowser } from "./store/attached.js";
 import type { StoreOwner } from "./store/driver.js";
@@ -75,7 +75,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     if (!store.logs && String(config["appendonly"]).toLowerCase() === "yes") {
       throw new StorageError(`${store.description} supports only snapshots. Omit appendonly or set it to "no"`);
     }
-    listed = (store.eventual ? [] : yield store.list("")) as string[];
+    listed = store.eventual ? [] : yield* listObjects(store);
     begin();
     if (onLoading) yield onLoading();
     let yieldedAt = Date.now();

@@ -147,9 +147,12 @@ export interface Store {
 
   /**
    * Deletes all objects, durably and atomically, even if the store is full. Without this method, `wipe()` replaces the manifest and then
-   * deletes the other objects.
+   * deletes the other objects. Implement it if the store is not {@link Store.atomic}, and cannot replace an object with a smaller one while it is full.
    */
   clear?(): Awaitable<void>;
+
+  /** @internal Renames an object if it exists, durably and atomically, without space for a copy. It must not have been appended to. */
+  rename?(from: string, to: string): Awaitable<void>;
 
   /**
    * Makes durable what was written so far. An object for which that failed, here or in a durable write, takes no append

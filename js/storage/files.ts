@@ -404,6 +404,20 @@ class FileStore implements Store {
     this.#isDirty = true;
   }
 
+  rename(from: string, to: string): void {
+    this.#checkMine();
+    this.#settle();
+    this.#do("rename", this.#file(from), () => {
+      try {
+        renameSync(this.#file(from), this.#file(to));
+      } catch (error) {
+        if (codeOf(error) !== "ENOENT") throw error;
+      }
+    });
+    this.#isDirty = this.#hasNew = true;
+    this.#syncDirectory();
+  }
+
   #unlink(path: string): void {
     this.#do("delete", path, () => {
       try {

@@ -8,6 +8,7 @@
 //!
 //! ```text
 //! manifest                    lists the snapshot's chunks. It is written last, and so commits the snapshot
+//! manifest.erased             the former manifest, while the host erases a full store (js/database/erase.ts)
 //! chunk/<snapshot>.<number>   adjacent segments of the keyspace at one moment. Immutable. In a store with several
 //!                             writers, the numbers start at a random value, so that names do not collide
 //! chunk/<snapshot>.patch      for each chunk, the effects between its own snapshot and this one. Always in parts
@@ -15,6 +16,8 @@
 //! ballast/<number>            only in browsers: random bytes, deleted to make room when the quota is reached
 //! <name>.<part>               a part of an object that exceeds the store's size limit
 //! ```
+//!
+//! The host ignores other names, so a new kind of object must be added to `js/storage/internal/object-names.ts`.
 //!
 //! All but the ballast consist of frames:
 //!

@@ -22,12 +22,11 @@ import {
   save,
   toDatabase,
 } from "../transfer/copy.js";
-import { hasStoredValues, type WorkerDirectory } from "../transfer/layout.js";
+import { hasStoredValues, storeFiles, type WorkerDirectory } from "../transfer/layout.js";
 import { isMyself, parseNodes, slotOwners } from "../transfer/nodes.js";
 import { NOTICE, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
 import { flushDirectory, replaceFile } from "../../server/replace-file.js";
-import { storeFiles } from "./server-store.js";
 import type { Source, Startup } from "./startup.js";
 import { abandonSwap, beginSwap, commitSwap, type Rename } from "./swap.js";
 

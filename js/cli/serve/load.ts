@@ -3,9 +3,10 @@ import type { Cachelet } from "../../client/client.js";
 import { openStore } from "../../database/recovery.js";
 import { StorageError } from "../../errors/index.js";
 import type { HostSettings } from "../options.js";
+import { storeFiles } from "../transfer/layout.js";
 import { type Say, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
-import { holdsData, type ServerStore, storeFiles } from "./server-store.js";
+import { holdsData, type ServerStore } from "./server-store.js";
 
 /** What loading needs besides the database. */
 export interface Loading {

@@ -1,25 +1,19 @@
 // The server's data directory. A server that does not save creates and locks it only when it is first asked to.
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Door } from "../../engine/door.js";
 import { StorageError } from "../../errors/index.js";
 import type { Operation, Store, ValueStore } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { limits } from "../../storage/internal/file-limits.js";
-import { layoutOf } from "../transfer/layout.js";
+import { isDatabaseObject } from "../../storage/internal/object-names.js";
+import { storeFiles } from "../transfer/layout.js";
 import { type Say, WARNING } from "./log.js";
 
 const MANIFEST = "manifest";
 
 /** Failed writes are retried every second, and logged less often. */
 const LOG_INTERVAL_MS = 30_000;
-
-/** The files of the store in a directory, the manifest first. */
-export function storeFiles(directory: string): string[] {
-  if (!layoutOf(directory).hasStore) return [];
-  const objects = readdirSync(directory).filter((name) => /^(?:chunk|log)_[\da-f]/.test(name));
-  return [...(existsSync(join(directory, MANIFEST)) ? [MANIFEST] : []), ...objects.sort()];
-}
 
 /** Whether a directory holds a store that has completed a snapshot. A corrupt one counts, so that loading reports it. */
 export function holdsData(directory: string, door: Door): boolean {
@@ -130,7 +124,9 @@ export class ServerStore implements Store {
 
   /** Deletes what an interrupted first snapshot has left. The manifest goes last, or the rest would look corrupt. */
   discardUnfinished(): void {
-    const names = this.list("").sort((a, b) => Number(a === MANIFEST) - Number(b === MANIFEST));
+    const names = this.list("")
+      .filter(isDatabaseObject)
+      .sort((a, b) => Number(a === MANIFEST) - Number(b === MANIFEST));
     for (const name of names) this.write([{ kind: "delete", name }], true);
     this.values.clear();
   }
@@ -157,6 +153,10 @@ export class ServerStore implements Store {
 
   write(operations: readonly Operation[], durable: boolean): void {
     this.#logged(() => this.#claim().write(operations, durable));
+  }
+
+  rename(from: string, to: string): void {
+    this.#logged(() => this.#claim().rename!(from, to));
   }
 
   sync(): void {

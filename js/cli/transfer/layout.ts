@@ -6,6 +6,8 @@
 //   worker-1/data/              that worker's store
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { MANIFEST_NAME } from "../../generated/numbers.js";
+import { isDatabaseObject } from "../../storage/internal/object-names.js";
 
 /** One `worker-N` directory. */
 export interface WorkerDirectory {
@@ -35,13 +37,22 @@ function namesIn(directory: string): string[] {
   }
 }
 
+const databaseFiles = (directory: string): string[] =>
+  namesIn(directory).filter((name) => isDatabaseObject(name.replaceAll("_", "/")));
+
+const isPack = (name: string): boolean => name.startsWith("value_");
+
+/** The files of the store in a directory, without its values. A manifest comes first. */
+export const storeFiles = (directory: string): string[] =>
+  databaseFiles(directory)
+    .filter((name) => !isPack(name))
+    .sort((a, b) => Number(b === MANIFEST_NAME) - Number(a === MANIFEST_NAME) || (a < b ? -1 : 1));
+
 /** A store that has lost its manifest still counts, so that opening it reports the damage. */
-const hasStore = (directory: string): boolean =>
-  namesIn(directory).some((name) => /^(?:manifest$|(?:chunk|log)_[\da-f])/.test(name));
+const hasStore = (directory: string): boolean => storeFiles(directory).length > 0;
 
 /** Whether a store keeps values outside memory, with `maxstorage`. */
-export const hasStoredValues = (directory: string): boolean =>
-  namesIn(directory).some((name) => name.startsWith("value_"));
+export const hasStoredValues = (directory: string): boolean => databaseFiles(directory).some(isPack);
 
 /** A directory that does not exist has no store and no workers. */
 export function layoutOf(directory: string): Layout {

@@ -18,7 +18,7 @@ import {
 } from "../../generated/numbers.js";
 import type { Awaitable, Operation, Store } from "../../storage/adapter.js";
 import { erase } from "../erase.js";
-import { inTime, isPromise } from "../steps.js";
+import { inTime, isPromise, type Steps } from "../steps.js";
 import { isOverQuota, messageOf } from "./errors.js";
 
 /** The part of `Instance` that a store needs. */
@@ -151,8 +151,8 @@ export class StoreDriver {
 
   /** Deletes everything in the store. The engine must have dropped its unwritten data. */
   erase(): Promise<void> {
+    if (this.#store.synchronous) return inTime(this.#eraseOrRewrite());
     const attempt = () => inTime(erase(this.#store));
-    if (this.#store.synchronous) return attempt();
     // The write in progress must not land afterwards.
     const first = this.#pending?.result.then(attempt, attempt) ?? attempt();
     const erased = first.catch((error: unknown) => this.#retry(error, attempt));
@@ -160,6 +160,16 @@ export class StoreDriver {
     // Starts the log now, so that the next write needs only one transaction.
     this.#rewrite();
     return erased;
+  }
+
+  /** If the old data stays in the store, a snapshot must replace it before anything counts as durable. */
+  *#eraseOrRewrite(): Steps<void> {
+    try {
+      yield* erase(this.#store);
+    } catch (error) {
+      if (!this.isClosed) this.#rewrite();
+      throw error;
+    }
   }
 
   /** Whether the store still has its data. If the platform has emptied it, everything is written again. */

@@ -11,6 +11,7 @@
 //   could replace packs that have changed since.
 import { StorageError, StorageTakenError } from "../../errors/index.js";
 import type { ValueStore } from "../adapter.js";
+import { isDatabaseObject } from "./object-names.js";
 import { planCompaction } from "./pack-compaction.js";
 import {
   encodeIndex,
@@ -397,7 +398,7 @@ export class PackedValues implements ValueStore {
   clear(): void {
     // If a deletion fails, the next call finds the remaining packs.
     this.#loaded = undefined;
-    this.#deleteObjects(this.#store.list(PACK_PREFIX));
+    this.#deleteObjects(this.#store.list(PACK_PREFIX).filter(isDatabaseObject));
     this.#failure = undefined;
   }
 

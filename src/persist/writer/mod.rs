@@ -186,6 +186,10 @@ impl Persistence {
             space.drop_where(&|entry| entry.reference().is_some());
         }
         self.become_dormant(space);
+        if space.stored.is_active() {
+            // An erasure that failed has left its values.
+            space.stored.request_sweep();
+        }
         (self.log.written, self.log.durable, self.changes, self.is_dormant) = (written, durable, 1, false);
         self.snapshots.queued = had_data.then_some(reason);
     }

@@ -69,6 +69,49 @@ export const clearing = (test) => {
       t.equal([hasSecret(disk.crash()), cleared], [false, ["wiped"]]);
       await t.rejects(db.wipe(), { name: "ClosedError" });
     });
+
+    for (const appendonly of ["yes", "no"]) {
+      test(`${kind}: after a failed wipe(), durable() stores the empty database, appendonly ${appendonly}`, async (t) => {
+        const disk = new Disk({ synchronous });
+        const db = await filled(disk.storage, { config: { ...config, appendonly } });
+        disk.faults = new Proxy({}, { get: () => "fail" });
+        await t.rejects(db.wipe(), { name: "StorageError" });
+        await t.rejects(db.durable(), { name: "StorageError" });
+        disk.faults = {};
+        // The log is retried after a second.
+        await t.until(() =>
+          db.durable().then(
+            () => true,
+            () => false,
+          ),
+        );
+        db.instance.close();
+        disk.crash();
+        const again = await open({ storage: disk.storage });
+        t.equal(again.dbsize(), 0);
+        await again.close();
+      });
+    }
+
+    test(`${kind}: a crash in wipe() leaves a full, atomic store intact or empty, despite small writes`, async (t) => {
+      const sizes = new Set();
+      for (let seed = 0; seed < 12; seed++) {
+        const limits = { object: 1 << 20, operations: 3, bytes: 4 << 20 };
+        const disk = new Disk({ seed, synchronous, atomic: true, appends: false, limits });
+        const db = await filled(disk.storage);
+        for (let at = 0; at < 6; at++) await db.portable().set("logged", at);
+        // The first write replaces the manifest.
+        disk.faults = { [disk.count]: "fail", [disk.count + 1 + (seed % 3)]: "crash" };
+        await t.rejects(db.wipe(), { name: "Crashed" });
+        db.instance.close();
+        disk.faults = {};
+        disk.crash();
+        const again = await open({ storage: disk.storage, config });
+        sizes.add(again.dbsize());
+        await again.close();
+      }
+      t.equal([...sizes].sort(), [0, 2]);
+    });
   }
 
   test("wipe() waits for a running script, and stores none of its writes", async (t) => {
