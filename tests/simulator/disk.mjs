@@ -57,6 +57,8 @@ export class Disk {
   remains;
   /** "full" refuses every write that needs space, and "broken" every write. */
   outage;
+  /** The disk becomes "broken" after this many more writes. */
+  writesUntilBroken = Infinity;
   /** The percentage of calls to the value store that fail. */
   failurePercent = 0;
   /** The number of errors so far. */
@@ -77,7 +79,13 @@ export class Disk {
 
   #reset(objects) {
     [this.objects, this.#durable, this.#pending] = [new Map(objects), new Map(objects), []];
-    this.remains = this.#crash = this.outage = undefined;
+    this.remains = this.#crash = undefined;
+    this.repair();
+  }
+
+  /** Ends an outage, including one that has yet to begin. */
+  repair() {
+    [this.outage, this.writesUntilBroken] = [undefined, Infinity];
   }
 
   /** Crashes before the operation that follows this many others. */
@@ -127,8 +135,22 @@ export class Disk {
     throw new StorageError(`simulated disk: ${reason}`);
   }
 
-  #write(operations, isDurable) {
+  #checkIntact() {
+    if (this.writesUntilBroken-- === 0) this.outage = "broken";
     if (this.outage === "broken") this.#fail("I/O error");
+  }
+
+  /** Atomic and durable, as in files(). */
+  #rename(from, to) {
+    this.#checkIntact();
+    if (!this.objects.has(from)) return;
+    this.#countOperation();
+    this.#flush(new Set());
+    for (const objects of [this.objects, this.#durable]) objects.set(to, objects.get(from)).delete(from);
+  }
+
+  #write(operations, isDurable) {
+    this.#checkIntact();
     if (this.outage === "full" && operations.some(({ bytes }) => bytes?.length > 0)) this.#fail("no space left");
     const write = {};
     for (const { kind, name, bytes } of operations) {
@@ -191,7 +213,7 @@ export class Disk {
       },
       sync: () => this.#write([], true),
       close() {},
-      ...(this.#hasRows && { hold() {} }),
+      ...(this.#hasRows ? { hold() {} } : { rename: (from, to) => this.#rename(from, to) }),
     };
     const values = this.#hasRows ? valueRows(this, (rows) => this.#write(rows, false)) : new PackedValues(store);
     this.#values = values;

@@ -1,15 +1,10 @@
-// The steps that only seeds with `maxstorage` have: crashes, a failing store, slot migration and the search for leaks.
-import { built } from "../memory/support/build.mjs";
+// The steps that only seeds with `maxstorage` have: crashes, a failing store, wipe() and the search for leaks.
 import { assertContents, contentsOf, targetOf } from "./contents.mjs";
 import { DATABASES, expand } from "./data.mjs";
 import { Disk } from "./disk.mjs";
 import { Failure, kilobytes } from "./failure.mjs";
-import { Request } from "./request.mjs";
+import { LIBRARY, Request } from "./request.mjs";
 import { ask, EngineConnection, infoOf } from "./wire.mjs";
-
-const { Slots } = await built("database/slots.js");
-
-const ALL_SLOTS = [[0, 16383]];
 
 /** Background work has this many rounds to finish. A failed sweep is repeated after a minute. */
 const MAX_ROUNDS = 400;
@@ -82,16 +77,21 @@ export class Crash {
 }
 
 /** Drops the database without warning, and opens what the disk has kept. */
-async function recover(world, started, compare) {
-  const { subject, crash, simulation } = world;
-  await world.absorbEvictions("background work");
-  world.crash = undefined;
-  subject.db.instance.close();
-  subject.disk.restart();
+async function reopenAfterCrash(world) {
+  world.subject.db.instance.close();
+  world.subject.disk.restart();
   await world.openSubject();
   world.history.isReloaded = true;
   world.count("crashes");
   await world.expiry.follow();
+}
+
+/** Ends a crash, and checks what it has left. */
+async function recover(world, started, compare) {
+  const { crash, simulation } = world;
+  await world.absorbEvictions("background work");
+  world.crash = undefined;
+  await reopenAfterCrash(world);
   await crash.check(simulation.now !== started);
   world.expiry.noteRestart();
   await world.expiry.settle();
@@ -203,7 +203,7 @@ export const MAXSTORAGE_STEPS = {
     for (let round = 0; round < rounds; round++) await simulation.step();
     await model.run(requestOf(accepted));
     if (outage === "broken") return recover(world, NaN, true);
-    subject.disk.outage = undefined;
+    subject.disk.repair();
     const isWritable = async () => {
       const [reply] = await subject.control.send([["DEL", "no such key"]]);
       if (/snapshot/.test(reply.text)) await subject.control.send([["BGSAVE"]]);
@@ -217,41 +217,31 @@ export const MAXSTORAGE_STEPS = {
     world.count("outages");
   },
 
-  /** Copies database 0 to another node with the same limits, as a slot migration does, while it is being written. */
-  async migrate(world, { batchBytes, during }, run) {
-    const { subject, simulation, settings, model } = world;
-    const storage = new Disk("packs", settings.seed).storage;
-    const config = { maxstorage: "1gb" };
-    const target = await simulation.open({ databases: DATABASES, memoryLimit: settings.memoryLimit, storage, config });
-    const [source, sink] = [
-      new Slots(subject.db.instance).export(ALL_SLOTS),
-      new Slots(target.instance).import(ALL_SLOTS),
-    ];
-    const steps = [...during];
-    try {
-      for (let batches = 0; source.left > 0 || steps.length > 0; batches++) {
-        sink.apply(source.next(batches, batchBytes));
-        if (steps.length > 0) await run(steps.shift());
-        await world.expiry.settle();
-        await world.absorbEvictions("migration");
-      }
-      sink.end();
-      // A node that does not own the slots yet deletes their old keys in the background.
-      for (let round = 0; round < 20; round++) await simulation.step();
-      await world.expiry.settle();
-      const control = new EngineConnection(target);
-      const others = [...(await model.contents())].filter(([id]) => targetOf(id).db > 0);
-      await world.compare("migration", {
-        contents: async (options) => new Map([...(await contentsOf(control, options)), ...others]),
-      });
-      world.count("migrations");
-    } catch (error) {
-      if (!error.message.startsWith("OOM") || (await world.hasOnlySmallKeys())) throw error;
-      world.count("migrations that did not fit");
-    } finally {
-      source.end();
-      target.instance.close();
+  /** Calls wipe() on a disk that may be full, may break after some writes, or may crash after some operations. */
+  async wipe(world, { isFull, breaksAfter, crash }) {
+    const { subject, simulation } = world;
+    await simulation.finish("durable()", subject.db.durable());
+    await world.expiry.settle();
+    await world.absorbEvictions("background work");
+    await simulation.turn();
+    if (crash) subject.disk.scheduleCrash(crash.operations, crash.losesPower);
+    Object.assign(subject.disk, { outage: isFull ? "full" : undefined, writesUntilBroken: breaksAfter ?? Infinity });
+    const error = await subject.db.wipe().catch((thrown) => thrown);
+    if (error && subject.disk.outage !== "broken") throw error;
+    const mustBeEmpty = !crash || (!error && !subject.disk.remains);
+    subject.disk.commit();
+    subject.disk.repair();
+    if (crash) await reopenAfterCrash(world);
+    const { size } = await subject.contents({});
+    if (size > 0 && mustBeEmpty) throw new Failure("wipe() leaves keys", `${size} keys`);
+    if (size === 0) {
+      await world.forgetMissingKeys();
+      await ask(subject.control, "FUNCTION", "LOAD", "REPLACE", LIBRARY);
     }
+    world.count(size > 0 ? "wipes that a crash undid" : "wipes");
+    if (crash) world.expiry.noteRestart();
+    await world.expiry.settle();
+    await world.compare("wipe");
   },
 
   /** With `deletes`, it first deletes each key, after which no value may remain. */

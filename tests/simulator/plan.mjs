@@ -38,6 +38,9 @@ import { Random } from "./random.mjs";
 const POLICIES = ["lru", "lfu", "lrm", "random"].flatMap((name) => [`allkeys-${name}`, `volatile-${name}`]);
 POLICIES.push("volatile-ttl", "allkeys-lru", "allkeys-lru");
 
+/** The policies of a new shard that is only just large enough. */
+const SHARD_POLICIES = ["allkeys-auto", "allkeys-lru", "noeviction"];
+
 /** Consecutive seeds take turns through the command table, this many commands at a time. */
 const FEATURED_COMMANDS = 4;
 
@@ -258,6 +261,16 @@ class Planner {
       delay: this.#downtime(),
     };
   }
+
+  shard() {
+    const { random } = this;
+    const value = `<bytes:${random.below(1000)}:${Math.ceil(this.capacity * random.pick([0.02, 0.1, 0.25]))}>`;
+    const write = random.pick([
+      ["SET", "shard:large", value],
+      ["HSET", "shard:large", "field", value],
+    ]);
+    return { kind: "shard", batchBytes: random.pick([30_000, 300_000]), policy: random.pick(SHARD_POLICIES), write };
+  }
 }
 
 /** Adds the steps of maxstorage.mjs. */
@@ -346,9 +359,21 @@ class MaxstoragePlanner extends Planner {
     };
   }
 
+  /** Later writes must survive a restart, however the wipe has ended. */
+  #wipeAndRefill() {
+    const { random } = this;
+    const crash = random.percent(60) && { operations: random.logUniform(1, 20) - 1, losesPower: random.percent(60) };
+    const breaksAfter = random.percent(crash ? 20 : 70) ? random.logUniform(1, 8) - 1 : null;
+    const wipe = { kind: "wipe", isFull: random.percent(60), breaksAfter, crash };
+    const writes = random.percent(70) ? [this.values(0.2), this.unload()] : [];
+    return [wipe, ...writes, { ...this.restart(), compare: true }];
+  }
+
   lastSteps() {
     if (!this.settings.disk) return [];
-    return [...(this.random.percent(25) ? [{ kind: "disable" }] : []), this.leaks(), this.leaks(true)];
+    const disable = this.random.percent(25) ? [{ kind: "disable" }] : [];
+    const wipe = this.random.percent(60) ? this.#wipeAndRefill() : [];
+    return [...disable, this.leaks(), ...wipe, this.leaks(true)];
   }
 }
 
@@ -430,5 +455,6 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   if (hasMaxstorage) steps.push(...planner.lastSteps());
   else if (hasStore && settings.store !== "shared log" && random.percent(50))
     steps.push({ kind: "restart", downtime: 0, compare: true, squeeze: random.pick([0.3, 0.6, 0.9, 1.1]) });
+  if (!hasMaxstorage && settings.store !== "shared log" && random.percent(30)) steps.push(planner.shard());
   return { settings, steps };
 }

@@ -2,6 +2,7 @@
 import { contentsOfBackup } from "./backup.mjs";
 import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
 import { MAXSTORAGE_STEPS } from "./maxstorage.mjs";
+import { MIGRATION_STEPS } from "./migration.mjs";
 import { ask } from "./wire.mjs";
 
 /** Filling stops after this many pipelines that a limit has interfered with. */
@@ -67,6 +68,7 @@ export const runStep = (world, step) => STEPS[step.kind](world, step, (inner) =>
 
 const STEPS = {
   ...MAXSTORAGE_STEPS,
+  ...MIGRATION_STEPS,
 
   async request(world, { form, commands }) {
     if (world.statistics["reply bytes"] > MAX_REPLY_BYTES || world.statistics["reply lines"] > MAX_REPLY_LINES) return;
