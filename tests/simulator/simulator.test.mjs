@@ -11,7 +11,7 @@ import { Supervisor } from "./supervisor.mjs";
 
 /** These run only in the full tier. The remaining seeds still generate every data command. */
 const SLOW_SEEDS = [
-  1, 2, 3, 4, 5, 7, 8, 12, 14, 16, 17, 19, 22, 28, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 51, 54, 110, 227,
+  1, 2, 3, 4, 5, 7, 8, 12, 14, 15, 16, 17, 19, 22, 28, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 51, 54, 110, 227,
   324, 371, 407, 516, 568,
 ];
 
@@ -19,11 +19,15 @@ const SLOW_SEEDS = [
 const SLOW_PLANS = [
   "DUMP-does-not-need-its-compressor-for-a-shorter-reply.json",
   "a-large-request-arrives-in-a-full-cache.json",
+  "a-retry-keeps-room-for-its-reply.json",
+  "a-retry-keeps-the-room-in-its-log.json",
   "a-value-that-is-no-longer-stored-causes-no-eviction.json",
+  "a-write-keeps-the-reply-to-its-changes.json",
   "dump-finds-room-for-its-compressor.json",
   "json-set-counts-a-new-stream-buffer-before-it-evicts.json",
   "restore-asks-for-more-after-a-futile-retry.json",
   "script-headroom-evicts-nothing-in-a-half-full-cache.json",
+  "sort-evicts-nothing-for-too-many-keymiss-events.json",
   "tiny-keys-are-evicted-after-a-replica-has-left.json",
   "tiny-keys-are-evicted-with-a-replica.json",
 ];
