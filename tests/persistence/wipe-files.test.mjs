@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
+import { until } from "../support/wait.mjs";
 
 const parent = fs.mkdtempSync(join(tmpdir(), "cachelet-wipe-"));
 after(() => fs.rmSync(parent, { recursive: true }));
@@ -96,6 +97,29 @@ test("wipe() fails and deletes nothing if the disk is too full even for a rename
   assert.equal(await countKeys(directory), KEYS);
 });
 
+test("a store on a full disk opens for reading and erasing, and stays locked", async () => {
+  const directory = newDirectory();
+  await (await filled(directory)).close();
+  const lock = () =>
+    join(
+      directory,
+      fs.readdirSync(directory).find((name) => name.startsWith(".lock-")),
+    );
+  const db = await withFs({ writeSync: noSpace }, async () => {
+    const opened = await openIn(directory);
+    assert.equal(opened.keys("*").filter((key) => opened.get(key).startsWith("SECRET")).length, KEYS);
+    fs.utimesSync(lock(), 1, 1);
+    await until("a heartbeat", () => fs.statSync(lock()).mtimeMs > 1000);
+    await assert.rejects(openIn(directory), { name: "StorageTakenError", message: /disk full/ });
+    await opened.wipe();
+    return opened;
+  });
+  await until("the lock names its owner", () => fs.readFileSync(lock(), "utf8").includes(`"pid":${process.pid}`));
+  db.set("new", "1");
+  await db.close();
+  assert.equal(await countKeys(directory), 1);
+});
+
 function kill(db) {
   const { store } = db.instance.persistence;
   db.instance.close();
@@ -117,7 +141,17 @@ test("writes after a wipe() that failed halfway are stored, and the old manifest
   assert.ok(!namesIn(directory).includes("manifest.erased"));
 });
 
-const FOREIGN = ["backup.rdb", "package.json", "manifest.json", "log_2026", "log_error.txt", "chunk_1.js", "value_a"];
+const FOREIGN = [
+  "backup.rdb",
+  "package.json",
+  "manifest.json",
+  "log_2026",
+  "log_error.txt",
+  "chunk_1.js",
+  "value_a",
+  "value_2027-10-11",
+  "log_20270101120000",
+];
 
 const ERASURES = {
   "wipe()": async (db) => {

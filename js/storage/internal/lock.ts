@@ -13,6 +13,9 @@
 // age: its owner touches it every few seconds.
 //
 // A copy of a directory includes the lock, and names a live owner. The lock therefore records its own device and inode.
+//
+// A full disk has no space for the owner's record, but its store must still open, to be read or erased. Until the record
+// fits, the owner touches the file so often that others take it for one that is still being written.
 import { closeSync, fstatSync, ftruncateSync, futimesSync, openSync, readdirSync, readFileSync, statSync, unlinkSync, writeSync } from "node:fs";
 import { hostname } from "node:os";
 import process from "node:process";
@@ -24,6 +27,8 @@ const BEAT = 5_000;
 const GONE = 20_000;
 /** How long a file may be there before it says whose it is. */
 const WRITING = 2_000;
+/** The interval of the heartbeat if the record did not fit at first. */
+const FULL_DISK_BEAT_MS = WRITING / 8;
 
 interface Owner {
   pid: number;
@@ -54,7 +59,7 @@ export class Lock {
   readonly #held: DenoFile | undefined;
   readonly #beat: NodeJS.Timeout;
 
-  private constructor(number: number, isAbandoned: boolean, fd: number, held: DenoFile | undefined) {
+  private constructor(number: number, isAbandoned: boolean, fd: number, held: DenoFile | undefined, unwritten: Owner | undefined) {
     this.number = number;
     this.isAbandoned = isAbandoned;
     this.#fd = fd;
@@ -62,10 +67,11 @@ export class Lock {
     this.#beat = setInterval(() => {
       try {
         futimesSync(fd, new Date(), new Date());
+        if (unwritten && tryWriteOwner(fd, unwritten)) unwritten = undefined;
       } catch {
         // Only others' guess whether this program is there depends on it.
       }
-    }, BEAT);
+    }, unwritten ? FULL_DISK_BEAT_MS : BEAT);
     this.#beat.unref();
   }
 
@@ -87,12 +93,12 @@ export class Lock {
         held = hold(path, true);
         const { dev: device, ino: inode } = fstatSync(fd);
         const owner: Owner = { pid: process.pid, started: startOf(statOf(process.pid)), host: host(), locked: held !== undefined, device, inode };
-        writeSync(fd, new TextEncoder().encode(JSON.stringify(owner)));
+        const isWritten = tryWriteOwner(fd, owner);
         // A number that was made and deleted since the directory was read can be made again; then there is a higher one.
         const present = numbers(directory);
         if (Math.max(...present) === highest + 1) {
           for (const number of present) if (number <= highest) remove(fileOf(directory, number));
-          return new Lock(highest + 1, isAbandoned, fd, held);
+          return new Lock(highest + 1, isAbandoned, fd, held, isWritten ? undefined : owner);
         }
       } catch (error) {
         held?.close();
@@ -137,6 +143,19 @@ export class Lock {
 
 const fileOf = (directory: string, number: number) => `${directory}/.lock-${number}`;
 
+/** Writes the owner's record. Returns false if the disk is full. */
+function tryWriteOwner(fd: number, owner: Owner): boolean {
+  const record = new TextEncoder().encode(JSON.stringify(owner));
+  try {
+    return writeSync(fd, record, 0, record.length, 0) === record.length;
+  } catch (error) {
+    if (!/^(?:ENOSPC|EDQUOT)$/.test(String((error as { code?: unknown }).code))) throw error;
+    // A hole takes no space. An empty file would mean that the directory was closed cleanly.
+    ftruncateSync(fd, 1);
+    return false;
+  }
+}
+
 function numbers(directory: string): number[] {
   return readdirSync(directory).flatMap((name) => (/^\.lock-\d+$/.test(name) ? [Number(name.slice(6))] : []));
 }
@@ -168,7 +187,7 @@ function presentOwner(path: string): string | undefined {
   try {
     owner = JSON.parse(text) as Owner;
   } catch {
-    return age < WRITING ? "another process that is still starting" : undefined;
+    return age < WRITING ? "another process that is still starting, or that found the disk full" : undefined;
   }
   const name = `process ${owner.pid}`;
   if (owner.locked) {

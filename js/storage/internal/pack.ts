@@ -1,4 +1,5 @@
 // The in-memory index of a pack: one object that holds parts of values in ascending order.
+import { packNumbers } from "./object-names.js";
 
 /** A part's key is `id * MAX_PARTS + part`, so keys sort by ID and then by part. */
 export const MAX_PARTS = 4096;
@@ -20,8 +21,6 @@ export const PACK_OVERHEAD = HEADER_BYTES + TRAILER_BYTES;
 
 /** The bit of an offset that marks its entry as dead. */
 export const DEAD = 2 ** 31;
-
-const NAME = /^value\/([1-9]\d{0,14})-([1-9]\d{0,14})-([1-9]\d{0,14})$/;
 
 /**
  * Every pack has a new serial number. One that is appended to has `first = last = serial`. One that replaces others
@@ -54,8 +53,8 @@ export class Pack {
 
   /** Returns an empty index for the object, or undefined if the name is not that of a pack. */
   static named(name: string): Pack | undefined {
-    const [first = 0, last = 0, serial = 0] = NAME.exec(name)?.slice(1).map(Number) ?? [];
-    return first > 0 && first <= last && last <= serial ? new Pack(first, last, serial) : undefined;
+    const numbers = packNumbers(name);
+    return numbers && new Pack(...numbers);
   }
 
   get lastKey(): number {
