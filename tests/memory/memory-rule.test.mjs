@@ -19,7 +19,7 @@ const WORKLOAD_NAMES = Object.keys(WORKLOADS);
 const STORE_NAMES = Object.keys(STORES);
 const FIRST_SEED = Number(CACHELET_SEED ?? 1);
 /** The simulator covers saving, reopening and replication in CI. tests/soak/memory.test.mjs runs every workload. */
-const SAMPLE_SEEDS = 2;
+const SAMPLE_SEEDS = 4;
 const SEEDS = Number(CACHELET_SEEDS ?? (CACHELET_SEED ? 1 : SAMPLE_SEEDS));
 
 /** A database counts as full after this many refused writes. One is not enough, because a smaller write may fit. */

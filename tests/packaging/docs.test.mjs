@@ -3,7 +3,7 @@
 //   in Deno if it says `ts deno`, in Chromium if it says `ts browser` or the block is JSX, and otherwise in Node.
 // - A result is shown on one line as `expression; // => value`, and is compared.
 // - Relative links resolve. Those of a shipped page resolve inside the package.
-// Only the README's examples run in the integration tier. tests/soak/docs.test.mjs runs all of them.
+// Only the README's examples run here. tests/soak/docs.test.mjs runs all of them.
 // To test one page: CACHELET_ALL_CASES=1 node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
 // needs: chromium
 import { strict as assert } from "node:assert";
