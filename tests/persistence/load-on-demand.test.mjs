@@ -22,6 +22,7 @@ class Place {
   chunks = new Set();
   bytes = 0;
   failure;
+  #wakes = 0;
 
   constructor(options = {}, objects = new Map()) {
     this.options = options;
@@ -49,7 +50,9 @@ class Place {
     const storage = { description: "memory", open: () => store };
     const config = { appendfsync: "always", ...this.options.config, ...options?.config };
     const prepared = (instance) => (instance.onSchedule = () => {});
-    const all = { loadOnDemand: true, ...this.options, ...options, config, storage, prepared, now: () => this.now };
+    // Eviction samples at random, so the chunks that it reads depend on the seed.
+    const defaults = { loadOnDemand: true, seed: [1, ++this.#wakes] };
+    const all = { ...defaults, ...this.options, ...options, config, storage, prepared, now: () => this.now };
     return (this.db = openSync(all));
   }
 
