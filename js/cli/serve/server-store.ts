@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Door } from "../../engine/door.js";
 import { StorageError } from "../../errors/index.js";
+import { MANIFEST_NAME } from "../../generated/numbers.js";
 import type { Operation, Store, ValueStore } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { limits } from "../../storage/internal/file-limits.js";
@@ -10,16 +11,14 @@ import { isDatabaseObject } from "../../storage/internal/object-names.js";
 import { storeFiles } from "../transfer/layout.js";
 import { type Say, WARNING } from "./log.js";
 
-const MANIFEST = "manifest";
-
 /** Failed writes are retried every second, and logged less often. */
 const LOG_INTERVAL_MS = 30_000;
 
 /** Whether a directory holds a store that has completed a snapshot. A corrupt one counts, so that loading reports it. */
 export function holdsData(directory: string, door: Door): boolean {
   const [first] = storeFiles(directory);
-  if (first !== MANIFEST) return first !== undefined;
-  const manifest = readFileSync(join(directory, MANIFEST));
+  if (first !== MANIFEST_NAME) return first !== undefined;
+  const manifest = readFileSync(join(directory, MANIFEST_NAME));
   return !door.rarely((engine) => engine.is_blank_manifest(manifest));
 }
 
@@ -28,7 +27,7 @@ const fingerprint = (directory: string): string =>
   storeFiles(directory)
     .map((name) => {
       const path = join(directory, name);
-      return name === MANIFEST ? readFileSync(path, "hex") : `${name} ${statSync(path).size}`;
+      return name === MANIFEST_NAME ? readFileSync(path, "hex") : `${name} ${statSync(path).size}`;
     })
     .join();
 
@@ -126,7 +125,7 @@ export class ServerStore implements Store {
   discardUnfinished(): void {
     const names = this.list("")
       .filter(isDatabaseObject)
-      .sort((a, b) => Number(a === MANIFEST) - Number(b === MANIFEST));
+      .sort((a, b) => Number(a === MANIFEST_NAME) - Number(b === MANIFEST_NAME));
     for (const name of names) this.write([{ kind: "delete", name }], true);
     this.values.clear();
   }
