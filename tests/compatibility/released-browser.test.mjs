@@ -1,47 +1,13 @@
 // Opens the IndexedDB and OPFS stores of earlier releases (tests/released) in Chromium, and runs their browser programs.
 // needs: chromium
-import { once } from "node:events";
-import { createServer } from "node:http";
 import { join } from "node:path";
 import { after } from "node:test";
-import { launch } from "../js/chromium.mjs";
+import { browser, callInPage } from "../js/released/browser.mjs";
 import { check } from "../js/released/check.mjs";
 import { RELEASES, STORE_SETS } from "../js/released/releases.mjs";
-import { bundle, wasm } from "../js/released/runtimes.mjs";
-import { fixture, helper, packageDirectory, readJson } from "../js/released/workspace.mjs";
+import { fixture, helper, readJson } from "../js/released/workspace.mjs";
 
-const HTML =
-  '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><script type="module" src="/page.js"></script>';
-
-const script = async (entry) => ["text/javascript", await bundle(entry, { conditions: ["browser"] })];
-// Unlike Vite and webpack, esbuild does not follow `new Worker(new URL(...))`.
-const clusterWorker = await script(join(packageDirectory, "dist/threads/browser-worker.js"));
-
-const browser = await launch();
 after(() => browser.close());
-
-/** Loads `entry` in a page with empty storage, and calls the function `page` that it defines. */
-async function callInPage(entry, ...args) {
-  const routes = {
-    "/page.js": await script(entry),
-    "/browser-worker.js": clusterWorker,
-    "/cachelet.wasm": ["application/wasm", wasm],
-  };
-  const tab = await browser.newPage();
-  const server = createServer((request, response) => {
-    const [type, body] = routes[request.url] ?? ["text/html", HTML];
-    response.setHeader("content-type", type).end(body);
-  });
-  try {
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    await tab.goto(`http://127.0.0.1:${server.address().port}/`);
-    await tab.waitForFunction(() => "page" in window);
-    return await tab.evaluate((json) => window.page(...JSON.parse(json)), JSON.stringify(args));
-  } finally {
-    server.close();
-    await tab.close();
-  }
-}
 
 for (const { name, directory, isSynchronous, expected } of STORE_SETS) {
   for (const kind of isSynchronous ? ["opfs"] : ["indexeddb", "opfs"]) {
