@@ -1,9 +1,11 @@
 // All that a database holds, as data that can be compared: of every key its type, encoding, expiry and value. Runs wherever the
 // engine does. Bytes stand as texts of one character for each.
 
+const MAX_ARGUMENTS = 8192;
+
 const latin = (bytes) => {
   let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
+  for (let at = 0; at < bytes.length; at += MAX_ARGUMENTS) text += String.fromCharCode.apply(null, bytes.subarray(at, at + MAX_ARGUMENTS));
   return text;
 };
 /** A text of bytes as bytes. */

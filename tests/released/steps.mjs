@@ -4,7 +4,7 @@ import { connect, contentsOf, leftAt } from "./read.mjs";
 import { sleep } from "../support/wait.mjs";
 
 /** A fixture's snapshot is old, so the database may already have started a background save. Waits for it. */
-async function save(call) {
+export async function save(call) {
   for (let tries = 0; ; tries++) {
     try {
       return await call("SAVE");
@@ -91,6 +91,7 @@ export async function step(db, contents, number, { logs = true } = {}) {
 export function unpacked({ length, base64, value }) {
   if (base64 === undefined) return value;
   const bytes = new Uint8Array(length);
-  bytes.set(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+  const text = atob(base64);
+  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
   return bytes;
 }
