@@ -5,7 +5,7 @@ import { after } from "node:test";
 import { browser, callInPage } from "../js/released/browser.mjs";
 import { check } from "../js/released/check.mjs";
 import { RELEASES, STORE_SETS } from "../js/released/releases.mjs";
-import { fixture, helper, readJson } from "../js/released/workspace.mjs";
+import { fixture, helper, load, readCompressed, readJson } from "../js/released/workspace.mjs";
 
 after(() => browser.close());
 
@@ -28,3 +28,18 @@ for (const release of RELEASES) {
 }
 
 check("05911d7: an IndexedDB store that is deleted while open", () => callInPage(helper("deleted-store.mjs")));
+
+const scenario = (name) => fixture("d66b8d7/scenarios", `${name}.mjs`);
+const dump = (name) => readCompressed(fixture("d66b8d7/stores", `${name}.json.br`));
+
+check("d66b8d7: maxstorage in OPFS", () => {
+  const { opfs, contents } = dump("maxstorage");
+  return callInPage(scenario("values-opfs"), "verify", opfs, contents);
+});
+
+check("d66b8d7: offline values", async () => {
+  const { withScopedServer } = await load(scenario("scoped-server"));
+  return withScopedServer((server) => callInPage(scenario("offline"), "verify", server, dump("offline")));
+});
+
+check("d66b8d7: a signed-in session", () => callInPage(scenario("session"), "verify", dump("session")));

@@ -7,7 +7,15 @@ import { freePort } from "../js/ports.mjs";
 import { check } from "../js/released/check.mjs";
 import { STORE_SETS } from "../js/released/releases.mjs";
 import { callIn, cli, withWorker } from "../js/released/runtimes.mjs";
-import { copyStore, emptyDirectory, fixture, helper, load, readJson } from "../js/released/workspace.mjs";
+import {
+  copyStore,
+  emptyDirectory,
+  fixture,
+  helper,
+  load,
+  readCompressed,
+  readJson,
+} from "../js/released/workspace.mjs";
 
 const onDisk = helper("stores-on-disk.mjs");
 const inNode = await load(onDisk);
@@ -94,21 +102,22 @@ for (const name of ["plain", "on-demand"]) {
 const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`);
 const recorded = (release) => readJson(fixture(release, "recorded.json"));
 
-const SCENARIO_RELEASES = ["05911d7", "371eb1d"];
+/** For each release, the one whose scenarios it ran. */
+const SCENARIO_SOURCES = { "05911d7": "05911d7", "371eb1d": "371eb1d", d66b8d7: "371eb1d" };
 
-for (const release of SCENARIO_RELEASES) {
+for (const [release, source] of Object.entries(SCENARIO_SOURCES)) {
   check(`${release}: cache, Keyv, unstorage, Next.js and Hono entries`, () =>
-    callIn("Node", scenario(release, "entries"), "verify", store(release, "entries"), recorded(release).entries),
+    callIn("Node", scenario(source, "entries"), "verify", store(release, "entries"), recorded(release).entries),
   );
 
   check(`${release}: openCluster directory`, () =>
-    callIn("Node", scenario(release, "threads"), "verify", store(release, "threads")),
+    callIn("Node", scenario(source, "threads"), "verify", store(release, "threads")),
   );
 }
 
-// These tests run at once, because they mostly wait for timers. Both releases wrote the stores with 05911d7's scenarios.
+// These tests run at once, because they mostly wait for timers. All releases wrote the stores with 05911d7's scenarios.
 describe("replicas and workers", { concurrency: true }, () => {
-  for (const release of SCENARIO_RELEASES) {
+  for (const release of Object.keys(SCENARIO_SOURCES)) {
     check(`${release}: master and replica directories`, () =>
       callIn("Node", scenario("05911d7", "replication"), "verify", store(release, "replication")),
     );
@@ -150,19 +159,57 @@ check("05911d7: Durable Object cluster", async () => {
   ];
 });
 
-check("371eb1d: Durable Object settings and cluster", async () => {
-  const state = emptyDirectory();
-  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", readJson(fixture("371eb1d/stores/objects.json")));
-  return requestOnce(scenario("371eb1d", "objects"), state, "/verify", recorded("371eb1d").objects);
-});
+const inDeno = (name, release, file, ...args) =>
+  callIn("Deno", scenario("371eb1d", "deno"), name, fixture(release, "stores", file), ...args);
 
-const inDeno = (name, file, ...args) =>
-  callIn("Deno", scenario("371eb1d", "deno"), name, fixture("371eb1d/stores", file), ...args);
+for (const release of ["371eb1d", "d66b8d7"]) {
+  check(`${release}: Durable Object settings and cluster`, async () => {
+    const state = emptyDirectory();
+    await requestOnce(
+      helper("restore-worker.mjs"),
+      state,
+      "/cluster",
+      readJson(fixture(release, "stores/objects.json")),
+    );
+    return requestOnce(scenario("371eb1d", "objects"), state, "/verify", recorded(release).objects);
+  });
 
-check("371eb1d: cachelet/deno", () =>
-  inDeno("verify", "shared.json.br", readJson(fixture("371eb1d/shared-contents.json"))),
-);
+  check(`${release}: cachelet/deno`, () =>
+    inDeno("verify", release, "shared.json.br", readJson(fixture("371eb1d/shared-contents.json"))),
+  );
+}
 
 check("371eb1d: cachelet/deno opens a snapshot with a hash of 100,000 fields", () =>
-  inDeno("verifyLargeHash", "shared-large-hash.json.br"),
+  inDeno("verifyLargeHash", "371eb1d", "shared-large-hash.json.br"),
 );
+
+const compressedStore = (name) => readCompressed(fixture("d66b8d7/stores", `${name}.json.br`));
+
+check("d66b8d7: maxstorage in files", async () => {
+  const { files, contents } = compressedStore("maxstorage");
+  const { verify } = await load(scenario("d66b8d7", "values-files"));
+  return verify(emptyDirectory(), files, contents);
+});
+
+check("d66b8d7: a full pack of stored values", async () => {
+  const { verifyFullPack } = await load(scenario("d66b8d7", "values-files"));
+  return verifyFullPack(emptyDirectory(), compressedStore("full-pack"));
+});
+
+check("d66b8d7: maxstorage in a Durable Object", () => {
+  const { object, contents } = compressedStore("maxstorage");
+  return requestOnce(scenario("d66b8d7", "values-object"), undefined, "/verify", { dumps: object, contents });
+});
+
+check("d66b8d7: the witness of a restored cluster, and Better Auth entries", async () => {
+  const { objects, epochs } = compressedStore("witness");
+  const state = emptyDirectory();
+  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", objects);
+  return requestOnce(scenario("d66b8d7", "witness"), state, "/verify", epochs);
+});
+
+check("d66b8d7: NextCacheObject", async () => {
+  const state = emptyDirectory();
+  await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "next", ...compressedStore("open-next") });
+  return requestOnce(scenario("d66b8d7", "open-next"), state, "/verify");
+});

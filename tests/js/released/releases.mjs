@@ -3,7 +3,7 @@ import { replies } from "../../released/371eb1d/scenarios/data.mjs";
 import { fixture, readJson } from "./workspace.mjs";
 
 /** Releases with declarations and programs. */
-export const RELEASES = ["653a8b7", "05911d7", "371eb1d"];
+export const RELEASES = ["653a8b7", "05911d7", "371eb1d", "d66b8d7"];
 
 const contents = readJson(fixture("05911d7/contents.json"));
 const functions = { in_snapshot: "snapshot", replaced: "new", added: "added" };
@@ -45,17 +45,20 @@ export const STORE_SETS = [
     exports: [],
     expected: { format: 4, hasLog: true, contents, functions },
   },
-  {
-    name: "371eb1d",
-    directory: fixture("371eb1d/stores/plain"),
-    exports: ["dump.rdb", "appendonly.aof"],
-    expected: format6,
-  },
-  {
-    name: "371eb1d, on demand",
-    directory: fixture("371eb1d/stores/on-demand"),
-    exports: [],
-    isSynchronous: true,
-    expected: { ...format6, loadOnDemand: true },
-  },
+  // Both releases wrote the same data.
+  ...["371eb1d", "d66b8d7"].flatMap((release) => [
+    {
+      name: release,
+      directory: fixture(release, "stores/plain"),
+      exports: ["dump.rdb", "appendonly.aof"],
+      expected: format6,
+    },
+    {
+      name: `${release}, on demand`,
+      directory: fixture(release, "stores/on-demand"),
+      exports: [],
+      isSynchronous: true,
+      expected: { ...format6, loadOnDemand: true },
+    },
+  ]),
 ];

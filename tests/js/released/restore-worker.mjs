@@ -6,8 +6,9 @@ import { unpacked } from "../../released/steps.mjs";
 import { verifyFormat } from "./verify-store.mjs";
 
 export class Cache extends DurableObject {
-  restore(tables) {
-    const { sql } = this.ctx.storage;
+  restore(tables, entries = []) {
+    const { sql, kv } = this.ctx.storage;
+    for (const [key, value] of entries) kv.put(key, value);
     for (const [name, { schema, records }] of Object.entries(tables)) {
       sql.exec(schema);
       for (const row of records) {
@@ -31,6 +32,10 @@ const routes = {
   async "/workers-kv"(env, { dump, expected }) {
     for (const [name, record] of dump.records) await env.KV.put(name, unpacked(record));
     return verifyFormat(workersKV(env.KV), expected);
+  },
+  async "/object"(env, { name, tables, entries }) {
+    await env.CACHE.getByName(name).restore(tables, entries);
+    return [];
   },
   async "/cluster"(env, objects) {
     for (const [name, tables] of Object.entries(objects)) await env.CACHE.getByName(name).restore(tables);

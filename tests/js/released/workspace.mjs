@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utim
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { brotliDecompressSync } from "node:zlib";
 import { root } from "../../../scripts/shell.mjs";
 import { installed } from "../package.mjs";
 
@@ -37,6 +38,7 @@ export const fixture = (...parts) => join(workspace, "released", ...parts);
 export const helper = (name) => join(workspace, "js/released", name);
 export const load = (path) => import(pathToFileURL(path));
 export const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
+export const readCompressed = (path) => JSON.parse(brotliDecompressSync(readFileSync(path)).toString());
 
 // Outside the workspace, whose path is too long for Unix sockets.
 const scratch = temporary(tmpdir());
