@@ -1,7 +1,9 @@
 // Opens the IndexedDB and OPFS stores of earlier releases (tests/released) in Chromium, and runs their browser programs.
 // needs: chromium
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after } from "node:test";
+import { brotliDecompressSync } from "node:zlib";
 import { browser, callInPage } from "../js/released/browser.mjs";
 import { check } from "../js/released/check.mjs";
 import { RELEASES, STORE_SETS } from "../js/released/releases.mjs";
@@ -43,3 +45,12 @@ check("d66b8d7: offline values", async () => {
 });
 
 check("d66b8d7: a signed-in session", () => callInPage(scenario("session"), "verify", dump("session")));
+
+check("d66b8d7: its scoped client uses a current server", async () => {
+  const source = brotliDecompressSync(readFileSync(fixture("builds/d66b8d7.remote.js.br"))).toString();
+  const { withScopedServer } = await load(scenario("scoped-server"));
+  return withScopedServer((server, db) => {
+    const writer = setInterval(() => db.pipeline().incr("user:7:count").publish("news", "hello").exec(), 50);
+    return callInPage(helper("scoped-page.mjs"), source, server).finally(() => clearInterval(writer));
+  });
+});

@@ -1,10 +1,10 @@
-// Overlapped reads and the compaction of dead data in `cachelet/deno`: under faults, and beside release 371eb1d.
+// Overlapped reads and the compaction of dead data in `cachelet/deno`: under faults, and beside earlier releases.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { ReadAhead } from "../../dist/deno/read-ahead.js";
 import { fail, Fleet } from "./fleet.mjs";
-import { RELEASED } from "./released.mjs";
+import { loadRelease, RELEASED } from "./released.mjs";
 import { until } from "../support/wait.mjs";
 
 const MIB = 1 << 20;
@@ -157,4 +157,16 @@ test("instances of release 371eb1d and current ones read and replace each other'
   for (const at of range(200)) await old.rpush("order", at);
   assert.deepEqual(await current.lrange("order", 0, -1), range(200).map(String));
   assert.deepEqual([await current.incr("n"), await old.incr("n"), await (await fleet.open()).dbsize()], [4, 5, 2]);
+});
+
+test("instances of release d66b8d7 and current ones read each other's logs and snapshots", async (t) => {
+  const fleet = new Fleet(t);
+  const builds = [await loadRelease("d66b8d7"), undefined];
+  const instances = [await fleet.open(builds[0]), await fleet.open(builds[1])];
+  let count = 0;
+  for (const compactor of instances) {
+    for (const db of instances) assert.equal(await db.incr("n"), ++count);
+    await compactor.compact();
+    for (const build of builds) assert.equal(await (await fleet.open(build)).incr("n"), ++count);
+  }
 });

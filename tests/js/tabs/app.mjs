@@ -11,6 +11,7 @@ const builds = {
   slim: () => ({ ...slim, indexedDB }),
   "05911d7": () => import(new URL("/app/05911d7.js", location.href).href),
   "371eb1d": () => import(new URL("/app/371eb1d.js", location.href).href),
+  d66b8d7: () => import(new URL("/app/d66b8d7.js", location.href).href),
 };
 
 /** The reasons that `onCleared` has received. */

@@ -235,14 +235,16 @@ export function failover({ test, app, call, leads, crash }) {
     t.equal(await call(ada, "MGET", "token", "cart"), { value: ["ada", null] });
   });
 
-  test("a tab of 371eb1d follows a current leader, takes over, and hands back", async (t, name) => {
-    const first = await app(name);
-    const [old, last] = [await app(name, { build: "371eb1d" }), await app(name)];
-    let count = 0;
-    for (const pages of [[first, old, last], [old, last], [last]]) {
-      await t.until(() => leads(pages[0]), "the next tab did not take over");
-      for (const page of pages) t.equal(await call(page, "INCR", "n"), { value: ++count });
-      await pages[0].close();
-    }
-  });
+  for (const build of ["371eb1d", "d66b8d7"]) {
+    test(`a tab of ${build} follows a current leader, takes over, and hands back`, async (t, name) => {
+      const first = await app(name);
+      const [old, last] = [await app(name, { build }), await app(name)];
+      let count = 0;
+      for (const pages of [[first, old, last], [old, last], [last]]) {
+        await t.until(() => leads(pages[0]), "the next tab did not take over");
+        for (const page of pages) t.equal(await call(page, "INCR", "n"), { value: ++count });
+        await pages[0].close();
+      }
+    });
+  }
 }

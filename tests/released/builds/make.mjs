@@ -1,5 +1,5 @@
 // @ts-check
-// Stores a release's `cachelet/durable-object`, its `cachelet/tabs`, its `cachelet/deno` and its engine, because
+// Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote` and engine, because
 // compiling an old engine takes minutes.
 //
 //   CACHELET_RELEASE_BUILD=<built checkout> node tests/released/builds/make.mjs <commit>
@@ -35,6 +35,9 @@ const files = {
   js: bundle('export * from "cachelet/durable-object";', "workerd"),
   "tabs.js": bundle('export * from "cachelet/tabs"; export * from "cachelet/storage/indexeddb";', "browser"),
   ...(commit !== "05911d7" && { "deno.js": bundle('export * from "cachelet/deno";', "deno") }),
+  ...(!["05911d7", "371eb1d"].includes(commit) && {
+    "remote.js": bundle('export * from "cachelet/remote"; export * from "cachelet/live";', "browser"),
+  }),
   wasm: readFileSync(join(checkout, "dist/wasm/cachelet.wasm")),
 };
 for (const [extension, contents] of Object.entries(files))
