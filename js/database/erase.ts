@@ -18,6 +18,7 @@ export function* erase(store: Store): Steps<void> {
   const leftovers = yield* invalidateManifest(store, others);
   // The value store has its objects open, so it must be the one that deletes them.
   store.values?.clear();
+  if (store.reclaimer) store.reclaimer.lacking = 0;
   yield* deleteLeftovers(store, leftovers);
 }
 

@@ -68,7 +68,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     // The defaults depend on the store, and must be set before recovery, or the stored log could not be continued.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in config)) door.configure(name, [value]);
     if (loadOnDemand) readOnDemand(door, store);
-    provideValues(door, store.values);
+    provideValues(door, store);
     door.beginRecovery(store, listed, recover === "salvage", recover === "evict", isInBrowser(store));
   };
   try {

@@ -55,6 +55,14 @@ export interface ValueStore {
   clear(): void;
 }
 
+/** @internal Lets the engine free space in a full store that has transactions. See `database/store/full-store.ts`. */
+export interface Reclaimer {
+  /** The size of the last write that did not fit, or 0. The caller resets it. */
+  lacking: number;
+  /** Commits all changes that `work` makes, or none. If it throws, the database must restart. */
+  transaction(work: () => void): void;
+}
+
 /** A store that is open, and this program's until it is closed. */
 export interface Store {
   /** What it is, for messages: `IndexedDB "app"`. */
@@ -88,6 +96,8 @@ export interface Store {
 
   /** @internal Present if the store supports `maxstorage`. */
   readonly values?: ValueStore;
+  /** @internal Present if deleting values can make room for a write that did not fit. */
+  readonly reclaimer?: Reclaimer;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;

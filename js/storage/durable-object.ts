@@ -11,15 +11,18 @@
 // a second open within the instance has to be refused here. Alarms and all other keys and tables are left alone.
 //
 // A turn's transaction can fail after its writes have returned, as on a full disk, and workerd may commit the next turn before it ends the
-// object. That would leave a hole in the log. So each write first looks whether the row that was written last is there.
+// object. That would leave a hole in the log. The application can roll rows back too. internal/rollback-guard.ts detects both,
+// and internal/redo-log.ts repairs the rollback of a synchronous transaction.
 //
 // An object ceases to exist while nothing is in its storage, so the table is made with the first write. `deleteAll` takes it
 // along; the database must then forget what it holds, and nothing else says so: the method is watched.
-import { checkOptions } from "../errors/options.js";
+import { checkOptions, warnOnce } from "../errors/options.js";
 import { StorageError } from "../errors/index.js";
-import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
+import type { InstantStorage, Limits, Operation, Reclaimer, Store } from "./adapter.js";
 import { check, closed, Owners } from "./internal/contract.js";
 import { HEAD, ObjectTable } from "./internal/object-table.js";
+import { RedoLog } from "./internal/redo-log.js";
+import { ROLLED_BACK, RollbackGuard } from "./internal/rollback-guard.js";
 import { RowReader } from "./internal/row-reader.js";
 import { ValueTable } from "./internal/value-table.js";
 
@@ -86,22 +89,28 @@ class SqlStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly values: ValueTable;
+  readonly reclaimer: Reclaimer = { lacking: 0, transaction: (work) => this.#reclaim(work) };
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
   /** The last part of objects that were appended to. */
   readonly #tails = new Map<string, { part: number; bytes: Uint8Array }>();
-  /** The row that was written last, unless it was deleted since. */
-  #last: [name: string, part: number, length: number, start: Uint8Array] | undefined;
-  readonly #onRollback: ((why: string) => void) | undefined;
+  readonly #sql: RedoLog;
+  readonly #guard: RollbackGuard;
+  /** Whether a write to a full database fails by itself. Otherwise SQLite rolls back the turn, and the object restarts. */
+  readonly #survivesFull: boolean;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
   #isClosed = false;
 
   constructor(storage: ObjectStorage, onRollback: ((why: string) => void) | undefined) {
-    this.#onRollback = onRollback;
     this.#storage = storage;
-    this.#table = new ObjectTable(storage.sql);
-    this.values = new ValueTable(storage.sql, (work) => (this.sync(), this.#try(work)));
+    this.#guard = new RollbackGuard(this.description, onRollback);
+    this.#sql = RedoLog.of(storage);
+    this.#sql.onLost = () => this.#isClosed || this.#guard.fail(ROLLED_BACK);
+    // If deleting values frees too little, only a restart can withdraw the replies of the turn.
+    this.#survivesFull = onRollback !== undefined;
+    this.#table = new ObjectTable(this.#sql, this.#survivesFull);
+    this.values = new ValueTable(this.#sql, this.#guard, (work, bytes) => (this.sync(), this.#try(work, bytes)));
     // What `deleteAll` takes was not rolled back.
     this.onEmptied(() => {});
   }
@@ -111,7 +120,8 @@ class SqlStore implements Store {
       if (this.#isClosed) return;
       this.#tails.clear();
       this.#table.reset();
-      this.#last = this.#reader = undefined;
+      this.#guard.reset();
+      this.#reader = undefined;
       listener(done);
     });
   }
@@ -121,7 +131,17 @@ class SqlStore implements Store {
     this.#try(() => this.#table.beginWriting());
   }
 
-  #try<T>(work: () => T): T {
+  #reclaim(work: () => void): void {
+    warnOnce(`${this.description} is full. Delete data, or lower maxstorage`);
+    try {
+      this.#sql.transaction(work);
+    } catch (error) {
+      this.#guard.fail((error as Error).message.replace(`${this.description}: `, ""));
+    }
+  }
+
+  /** `bytes` is the size of the data that `work` writes. */
+  #try<T>(work: () => T, bytes = 0): T {
     if (this.#isClosed) throw closed(this.description);
     try {
       try {
@@ -136,7 +156,9 @@ class SqlStore implements Store {
     } catch (error) {
       this.#table.reset();
       const text = error instanceof Error ? error.message : String(error);
-      throw new StorageError(`${this.description}: ${/SQLITE_FULL/.test(text) ? "storage is full" : text}`, error);
+      const isFull = /SQLITE_FULL/.test(text);
+      if (isFull && this.#survivesFull) this.reclaimer.lacking = Math.max(bytes, 1);
+      throw new StorageError(`${this.description}: ${isFull ? "storage is full" : text}`, error);
     }
   }
 
@@ -150,7 +172,9 @@ class SqlStore implements Store {
       });
     }
     try {
-      return this.#try(() => (this.#reader ??= new RowReader(this.#table)).read(name, offset, target));
+      const length = this.#try(() => (this.#reader ??= new RowReader(this.#table)).read(name, offset, target));
+      if (length === undefined) this.#guard.check();
+      return length;
     } catch (error) {
       this.#dropReader();
       throw error;
@@ -191,47 +215,42 @@ class SqlStore implements Store {
     this.sync();
     check(this, operations);
     this.#dropReader();
-    if (operations.length === 1 && this.#try(() => this.#extendLast(operations[0]!))) return;
-    this.#checkLast();
-    const last = this.#last;
+    if (operations.length === 1 && this.#extendLast(operations[0]!)) return;
+    this.#guard.check();
     const work = () => {
       this.#table.prepare();
       for (const operation of operations) {
         if (operation.kind === "append") this.#append(operation.name, operation.bytes);
         else {
           this.#tails.delete(operation.name);
-          if (this.#last?.[0] === operation.name) this.#last = undefined;
-          this.#table.truncate(operation.name, operation.kind === "put" ? this.#insert(operation.name, 0, operation.bytes) : 0);
+          if (operation.kind === "put") this.#table.truncate(operation.name, this.#insert(operation.name, 0, operation.bytes));
+          else this.#delete(operation.name);
         }
       }
     };
-    try {
-      this.#try(() => this.#storage.transactionSync(work));
-    } catch (error) {
-      this.#last = last;
-      throw error;
-    }
+    const bytes = operations.reduce((sum, operation) => sum + (operation.kind === "delete" ? 0 : operation.bytes.length), 0);
+    this.#guard.attempt(() => this.#try(() => this.#sql.transaction(work), bytes));
   }
 
   /** The usual write: an append to the row that was written last. One statement checks for a rollback and extends it. */
   #extendLast(operation: Operation): boolean {
     const tail = this.#tails.get(operation.name);
-    const last = this.#last;
-    if (operation.kind !== "append" || !tail || last?.[0] !== operation.name || last[1] !== tail.part) return false;
-    if (tail.bytes.length + operation.bytes.length > TAIL) return false;
+    if (operation.kind !== "append" || !tail?.bytes.length || tail.bytes.length + operation.bytes.length > TAIL) return false;
+    this.#guard.check(operation.name);
     const grown = joined(tail.bytes, operation.bytes);
-    if (!this.#table.extend(operation.name, tail.part, tail.bytes.length, grown)) return false;
+    if (!this.#try(() => this.#table.extend(operation.name, tail.part, tail.bytes.length, grown), grown.length)) return false;
     tail.bytes = grown;
-    this.#last = [operation.name, tail.part, grown.length, grown];
+    this.#wrote(operation.name, tail.part, grown.length, grown);
     return true;
   }
 
-  #checkLast(): void {
-    const last = this.#last;
-    if (!last || this.#try(() => this.#table.has(...last))) return;
-    const why = `${this.description}: an earlier write was rolled back, so the object must restart`;
-    this.#onRollback?.(why);
-    throw new StorageError(why);
+  #wrote(name: string, part: number, length: number, start: Uint8Array): void {
+    this.#guard.wrote(name, () => this.#try(() => this.#table.has(name, part, length, start)));
+  }
+
+  #delete(name: string): void {
+    const id = this.#table.truncate(name, 0);
+    if (id !== undefined) this.#guard.deleted((subject) => subject === name, () => this.#try(() => this.#table.lacks(id)));
   }
 
   /** Writes bytes as parts from `first` on; the number of the part behind them. */
@@ -241,7 +260,7 @@ class SqlStore implements Store {
     do {
       const piece = bytes.subarray(at, at + PART);
       this.#table.put(name, part, piece);
-      this.#last = [name, part++, piece.length, piece.slice(0, HEAD)];
+      this.#wrote(name, part++, piece.length, piece.slice(0, HEAD));
       at += PART;
     } while (at < bytes.length);
     return part;

@@ -134,6 +134,8 @@ numbers! {
         LAST = 5,
         /// Returns the size of all values, or -1.
         SIZE = 6,
+        /// Returns 1 if the store is full, and the host will call `free_storage`.
+        LACKS_SPACE = 7,
     }
     /// Steps of `door_file`.
     file: u32 {

@@ -2,7 +2,7 @@
 //! Redis in both directions.
 
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
-use crate::keyspace::{Class, ValueRef};
+use crate::keyspace::{Class, Value, ValueRef};
 use crate::memory::{grow_buffer, note_progress, note_shortage, room_for, Need, RESERVE, UNCHECKED};
 use crate::rdb;
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
@@ -142,6 +142,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let space = ctx.keys.space();
     // A client could otherwise make a key refer to the value of another.
     let reference = (space.replays && space.stored.disk().is_some()).then(|| rdb::restore_reference(body)).flatten();
+    let reference = reference.map(|reference| Value::Stored(space.stored.resolve_logged(reference)));
     let value = reference.map_or_else(|| rdb::restore_version(body, version, &space.limits), Ok);
     // Validating the rest of an expired value is not worth an eviction.
     let is_corrupt = value.as_ref().is_err_and(|error| error.kind != rdb::Kind::NoMemory);

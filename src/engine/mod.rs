@@ -84,6 +84,7 @@ mod server;
 mod session;
 mod shared;
 mod shutdown;
+mod storage_eviction;
 mod store_requests;
 mod stored_values;
 mod value_loading;

@@ -59,6 +59,15 @@ impl Engine {
         }
     }
 
+    /// Replaces [`Engine::wrote`] for a write that a full Durable Object has refused. Returns false if a client's change
+    /// depends on that write, so that the object must restart.
+    pub fn postpone_write(&mut self, error: String) -> bool {
+        let is_postponed = self.persist.postpone_write(&mut self.keyspace, error);
+        self.serve_store_waits(None);
+        self.finish();
+        is_postponed
+    }
+
     /// Takes the result of the reads that [`crate::persist::Persistence::next_read`] has requested.
     pub fn store_was_read(&mut self, result: Result<ReadResult, String>) {
         self.persist.was_read(&mut self.keyspace, result);

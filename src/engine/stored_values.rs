@@ -68,6 +68,10 @@ pub(super) fn end_command(engine: &mut Engine, id: SessionId, db: usize, command
     let changes = &engine.keyspace.changes;
     let has_changed = changes.dirty > 0 || !changes.effects.is_empty();
     engine.memory.note_use(&engine.keyspace, command.spec, if has_changed { args.size() } else { 0 });
+    let reads = engine.keyspace.reads_of_replay().filter(|_| has_changed);
+    if let Some((state, (position, bytes))) = engine.persist.on_demand.as_mut().zip(reads) {
+        state.count_value_reads(position, bytes, &mut engine.keyspace);
+    }
     end_use(&mut engine.keyspace, db, command.spec, args, has_changed);
     if engine.effects.mutes(LOG) || !engine.persist.log.is_on() {
         engine.keyspace.stored.orphan_released();
@@ -115,7 +119,7 @@ pub(super) fn next_sweep(engine: &Engine) -> Option<i64> {
     }
     let is_due = persist.is_attached() && !loading.is_active() && keyspace.stored.is_sweep_due(persist.sizes().1);
     // The clock may have been set back.
-    is_due.then(|| loading.next_sweep.clamp(now, now + SWEEP_RETRY_MS))
+    persist.after_postponement(loading.next_sweep.clamp(now, now + SWEEP_RETRY_MS)).filter(|_| is_due)
 }
 
 /// Begins a sweep that is due, or runs its next step.
@@ -131,7 +135,8 @@ pub(super) fn sweep(engine: &mut Engine) {
 #[inline(never)]
 pub(super) fn catch_up(engine: &mut Engine) {
     let Engine { keyspace, persist, loading, replication, .. } = engine;
-    let has_failed = loading.next_sweep > keyspace.now() + SWEEP_INTERVAL_MS;
+    let now = keyspace.now();
+    let has_failed = loading.next_sweep > now + SWEEP_INTERVAL_MS || persist.after_postponement(now) != Some(now);
     if !keyspace.stored.is_sweep_overdue(persist.sizes().1) || has_failed {
         return;
     }

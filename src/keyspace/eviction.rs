@@ -12,7 +12,7 @@
 use super::access::Access;
 use super::database::{Database, Place, Segment};
 use super::entry::{Entry, NEVER};
-use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS};
+use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS, STORES_VALUES};
 use crate::bytes::{hash_bytes, Rng};
 use crate::memory::room_for;
 use crate::structures::order::sort_indices;
@@ -57,6 +57,28 @@ pub enum Order {
     Auto,
 }
 
+/// The keys whose eviction helps with a limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Victims {
+    /// Every key takes memory.
+    #[default]
+    All,
+    /// The keys whose values count towards `maxstorage`.
+    Stored,
+    /// Those of them whose values can be deleted without a sweep.
+    Deletable,
+}
+
+impl Victims {
+    fn are_stored(self) -> bool {
+        STORES_VALUES && self != Victims::All
+    }
+
+    fn include(self, entry: &Entry) -> bool {
+        !self.are_stored() || entry.reference().is_some_and(|one| self == Victims::Stored || !one.is_read_by_log())
+    }
+}
+
 /// A key in the eviction pool. It is identified by segment and hash, so a colliding key may be evicted instead.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
@@ -74,6 +96,8 @@ pub(crate) struct Eviction {
     pub(super) samples: usize,
     /// Candidates, the best last.
     pool: Vec<Candidate>,
+    /// The keys from which the pool was sampled.
+    pooled: Victims,
     /// The database and segment at which [`Keyspace::evict_many`] continues.
     next: (usize, usize),
     /// The sorted hashes of the keys that must not be evicted for now.
@@ -111,6 +135,9 @@ impl Keyspace {
     pub fn set_policy(&mut self, policy: Policy) {
         self.eviction.policy = policy;
         self.eviction.pool.clear();
+        if self.stored.is_active() {
+            self.stored.evictable.flag_all();
+        }
         // Access data is misread until the key is used again. Invalidate the read cache, whose hits would not update
         // it.
         self.will_write_all();
@@ -141,28 +168,39 @@ impl Keyspace {
     /// Evicts one key by the policy, or removes an expired one. Returns the number of keys examined, or 0 if none can
     /// be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
     pub fn evict_one(&mut self) -> usize {
+        self.evict_among(Victims::All)
+    }
+
+    /// Like [`Keyspace::evict_one`], for a limit that only some keys count towards.
+    pub fn evict_among(&mut self, victims: Victims) -> usize {
+        if STORES_VALUES && std::mem::replace(&mut self.eviction.pooled, victims) != victims {
+            self.eviction.pool.clear();
+        }
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut examined, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
             if round >= SPARED_ROUNDS && (self.spares_keys() || has_skipped) {
                 // All or nearly all candidates are spared, or have names too long to copy.
-                let found = self.evictable().find(|(_, entry)| copier.admits(entry.key()));
+                let found = self.evictable().find(|(_, entry)| victims.include(entry) && copier.admits(entry.key()));
                 let found = found.map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
                 let Some((db, key, deadline)) = found else { return 0 };
                 self.evict(db, &key, deadline <= self.now);
                 break;
             }
             let before = examined;
-            for db in 0..self.databases.len() {
-                examined += self.sample_into_pool(db, volatile_only, order);
+            if victims.are_stored() {
+                examined += self.sample_stored_into_pool(victims, volatile_only, order);
+            } else {
+                for db in 0..self.databases.len() {
+                    examined += self.sample_into_pool(db, volatile_only, order);
+                }
             }
             if examined == before {
                 return 0;
             }
             while let Some(Candidate { score: offered, db, place }) = self.eviction.pool.pop() {
-                let Some(entry) = self.databases.get(db).and_then(|database| database.find_hash(place)) else {
-                    continue;
-                };
+                let entry = self.databases.get(db).and_then(|database| database.find_hash(place));
+                let Some(entry) = entry.filter(|entry| victims.include(entry)) else { continue };
                 // The key may have lost its TTL or been used since it entered the pool.
                 let fits = (!volatile_only || entry.deadline() != NEVER) && !self.eviction.spares(place.hash);
                 let drift = if order == Order::Auto { super::auto::SCORE_DRIFT.min(offered / 16) } else { 0 };
@@ -331,6 +369,28 @@ impl Keyspace {
         let chosen = ranks[..victim_count].iter().filter(|&&at| scored[at].0 >= cutoff);
         victims.extend(chosen.map(|&at| hash_bytes(self.seed, scored[at].1.key())));
         Some(victims)
+    }
+
+    /// Offers the next few keys with stored values to the pool, and returns their number. They may be too rare for random
+    /// draws, so they take turns in the order of their hashes.
+    fn sample_stored_into_pool(&mut self, victims: Victims, volatile: bool, order: Order) -> usize {
+        let scan = &mut self.stored.evictable;
+        let wanted = self.eviction.samples * if order == Order::Auto { 2 } else { 1 };
+        let mut offered = 0;
+        scan.begin();
+        while !scan.is_done() && offered < wanted {
+            scan.step(&self.databases, &mut |db, segment, entry| {
+                let is_evictable = entry.reference().is_some() && (!volatile || entry.deadline() != NEVER);
+                if is_evictable && victims.include(entry) {
+                    let place = Place { segment, hash: hash_bytes(self.seed, entry.key()) };
+                    let score = score(&self.access, entry, order, self.now, self.rng.next_u64() >> 1);
+                    self.eviction.offer(Candidate { score, db, place });
+                    offered += 1;
+                }
+                is_evictable
+            });
+        }
+        offered
     }
 
     /// Offers a random sample of a database's keys to the pool. Returns the number of keys examined.

@@ -324,7 +324,7 @@ impl Keys<'_> {
     /// Returns false if the key exists already.
     pub fn load(&mut self, key: &[u8], value: Value, expire_at: Option<i64>, access: u32) -> bool {
         let place = self.place(key);
-        self.space.note_resident(place);
+        self.space.note_large(place);
         let timed = timing(&value);
         let deadline = expire_at.map_or(NEVER, |at| at.min(LAST));
         let space = &mut *self.space;

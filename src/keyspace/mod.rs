@@ -35,7 +35,7 @@ pub use access::Used;
 pub use changes::{Changes, Class, Effect, EffectReader, Event, SetEffect, SplicedEffect, Words};
 pub use database::{Database, SEGMENTS};
 pub use entry::{Entry, StringMut};
-pub use eviction::{Order, Policy};
+pub use eviction::{Order, Policy, Victims};
 pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;

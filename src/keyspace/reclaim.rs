@@ -29,7 +29,8 @@ impl Keyspace {
         !self.eviction.spared.is_empty()
     }
 
-    pub(super) fn is_evictable(&self, entry: &Entry) -> bool {
+    /// Whether the policy may evict a key.
+    pub fn is_evictable(&self, entry: &Entry) -> bool {
         let policy = self.eviction.policy;
         policy.order.is_some()
             && (!policy.volatile_only || entry.deadline() != NEVER)

@@ -47,8 +47,8 @@ pub fn reference_payload(reference: Reference) -> Vec<u8> {
 }
 
 /// The reference in the body of such a payload.
-pub fn restore_reference(body: &[u8]) -> Option<Value> {
-    Reference::decode(body.strip_prefix(&[types::STORED])?).map(Value::Stored)
+pub fn restore_reference(body: &[u8]) -> Option<Reference> {
+    Reference::decode(body.strip_prefix(&[types::STORED])?)
 }
 
 /// Writes an entry's value to the store under a new ID. After an error, the caller must delete that ID.

@@ -171,6 +171,7 @@ impl Door {
             bytes.iter().for_each(|bytes| bytes.subarray(from as u32, (from + window.len()) as u32).copy_to(window));
         };
         recovery.feed(range, is_end, &mut copy, &mut inner.engine).map_err(|damaged| {
+            inner.engine.keyspace.stored.discard_staged();
             let advice = match damaged.cause {
                 Cause::Corrupt => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
                 Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",
@@ -223,6 +224,11 @@ impl Door {
             Some(error) if is_over_quota => Err(WriteError::Quota(error)),
             Some(error) => Err(WriteError::Other(error)),
         });
+    }
+
+    /// See [`crate::engine::Engine::postpone_write`].
+    pub fn postpone_write(&mut self, error: String) -> bool {
+        self.inner.engine.postpone_write(error)
     }
 
     /// Takes the result of the reads: the first object and whether the second exists, or the store's error.

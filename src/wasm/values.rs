@@ -52,6 +52,10 @@ impl ValueStore for HostValues {
     fn size(&self) -> Result<Option<u64>, String> {
         self.ask(operation::SIZE, 0).map(|size| (size >= 0.0).then_some(size as u64))
     }
+
+    fn lacks_space(&self) -> bool {
+        self.ask(operation::LACKS_SPACE, 0) == Ok(1.0)
+    }
 }
 
 #[wasm_bindgen]
@@ -61,6 +65,11 @@ impl Door {
         if STORES_VALUES {
             self.inner.engine.keyspace.stored.attach(Box::new(HostValues(values)));
         }
+    }
+
+    /// See [`crate::engine::Engine::free_storage`].
+    pub fn free_storage(&mut self, bytes: u32) -> bool {
+        STORES_VALUES && self.inner.engine.free_storage(bytes.into())
     }
 
     /// Must follow `end_recovery`. Throws if the stored values and `maxstorage` do not go together.

@@ -7,6 +7,7 @@
 // A time of Infinity means no alarm.
 import { warnOnce } from "../../errors/options.js";
 import type { SettingsTable } from "./settings-table.js";
+import { afterRollback } from "./transactions.js";
 
 interface AlarmMethods {
   getAlarm(options?: unknown): Promise<number | null>;
@@ -87,15 +88,13 @@ export class Alarms {
       deleteAlarm: (options) => this.#setApplication(Infinity, options),
     };
     Object.assign(storage, methods);
-    storage.transaction = async (closure, ...rest) => {
-      const writes = this.#writes;
-      try {
-        return await transaction.call(storage, (inner) => closure(Object.assign(inner, methods)), ...rest);
-      } finally {
-        // The writes may have been rolled back.
-        if (this.#writes !== writes) await this.#read(() => this.#readOwners());
-      }
-    };
+    storage.transaction = (closure, ...rest) =>
+      transaction.call(storage, (inner) => closure(Object.assign(inner, methods)), ...rest);
+    afterRollback(
+      storage,
+      () => this.#writes,
+      () => this.#read(() => this.#readOwners()),
+    );
   }
 
   /** Whether the running handler was invoked for the application's alarm. */

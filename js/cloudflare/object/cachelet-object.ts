@@ -183,6 +183,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const { instance } = this.#db;
     this.#settings = settings;
     settings.start(() => this.#initializers > 0);
+    settings.surviveRollbacks(ctx.storage);
     this.#batches = new BatchRunner(instance);
     instance.onSchedule = (at) => this.#scheduleTick(at);
     // The next request starts a new object from the stored data.

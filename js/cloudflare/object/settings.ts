@@ -7,6 +7,7 @@ import type { Door } from "../../engine/door.js";
 import { warnOnce } from "../../errors/options.js";
 import { encode } from "../../resp/text.js";
 import type { SettingRow, SettingsTable } from "./settings-table.js";
+import { afterRollback } from "./transactions.js";
 
 type Config = Readonly<Record<string, string | number>>;
 
@@ -41,6 +42,9 @@ export class Settings {
   /** The names of changed users, quoted as in a directive. */
   readonly #users = new Set<string>();
   readonly #overridden: SettingRow[] = [];
+  /** The last stored change of each setting since the object started. */
+  readonly #changes = new Map<string, Change>();
+  #writes = 0;
   #isResetting = false;
 
   /** `config` holds the class's values. Throws if a newer release stored the settings. */
@@ -82,10 +86,20 @@ export class Settings {
     isStarted = true;
   }
 
+  /** Stores changes again that the application has rolled back, because they still apply in memory. */
+  surviveRollbacks(storage: unknown): void {
+    afterRollback(
+      storage,
+      () => this.#writes,
+      () => this.#changes.forEach((change) => this.#write(change)),
+    );
+  }
+
   /** Returns the engine to the class's settings, after `deleteAll()` has dropped the table. */
   reset(): void {
     for (const [name, value] of this.#initial) this.#door.configure(name, [value]);
     this.#initial.clear();
+    this.#changes.clear();
     if (this.#users.delete(DEFAULT_USER)) {
       this.#configureUser(DEFAULT_USER, INITIAL_DEFAULT_USER);
       this.#door.configure("requirepass", [this.#classPassword]);
@@ -150,6 +164,8 @@ export class Settings {
     }
     try {
       this.#table.atomically(() => changes.forEach((change) => this.#write(change)));
+      for (const change of changes) this.#changes.set(`${change.kind} ${change.name}`, change);
+      this.#writes++;
     } catch (error) {
       const reason = messageOf(error);
       if (!reason.includes("SQLITE_FULL") || changes.some(({ kind }) => kind === "user")) return reason;

@@ -20,6 +20,7 @@ import type { Awaitable, Operation, Store } from "../../storage/adapter.js";
 import { erase } from "../erase.js";
 import { inTime, isPromise, type Steps } from "../steps.js";
 import { isOverQuota, messageOf } from "./errors.js";
+import { reclaimSpace } from "./full-store.js";
 
 /** The part of `Instance` that a store needs. */
 export interface StoreOwner {
@@ -123,6 +124,7 @@ export class StoreDriver {
   /** Performs all due requests. With `mayBlock`, also those that wait for the store's background flushes. */
   run(mayBlock = false): void {
     if (this.#pending || this.pauses > 0 || this.isClosed) return;
+    if (this.#store.reclaimer?.lacking) this.#reclaim();
     const next = () =>
       this.#owner.door.nextRequest(mayBlock ? 0 : (this.#store.flushing ?? 0), this.#store.acceptsViews);
     for (let request = next(); request; request = next()) {
@@ -209,6 +211,7 @@ export class StoreDriver {
     try {
       result = attempt();
     } catch (error) {
+      if (this.#store.reclaimer?.lacking) return this.#reclaim(attempt);
       this.#report(error ?? new StorageError("storage operation failed"));
       return void this.checkPresence().catch(ignore);
     }
@@ -220,6 +223,11 @@ export class StoreDriver {
       () => this.#report(undefined),
       (error) => this.#report(error),
     );
+  }
+
+  #reclaim(failed?: () => unknown): void {
+    reclaimSpace(this.#owner.door, this.#store, failed);
+    if (failed) this.error = undefined;
   }
 
   /** Repeats a failed write once, if the platform may only have closed the store. */

@@ -4,12 +4,13 @@ import type { Door } from "../../engine/door.js";
 import {
   VALUE_OPERATION_DELETE,
   VALUE_OPERATION_FINISH,
+  VALUE_OPERATION_LACKS_SPACE,
   VALUE_OPERATION_LAST,
   VALUE_OPERATION_LIST,
   VALUE_OPERATION_READ,
   VALUE_OPERATION_SIZE,
 } from "../../generated/numbers.js";
-import type { ValueStore } from "../../storage/adapter.js";
+import type { Store, ValueStore } from "../../storage/adapter.js";
 import { messageOf } from "./errors.js";
 
 /** The size of every part but a value's last. It is part of the storage format. */
@@ -74,7 +75,7 @@ class ValueParts {
 }
 
 /** Gives the engine a store's values, if both support them. */
-export function provideValues(door: Door, store: ValueStore | undefined): void {
+export function provideValues(door: Door, { values: store, reclaimer }: Store): void {
   if (!store) return;
   const parts = new ValueParts(store);
   const perform = (operation: number, id: number, offset: number, buffer: Uint8Array): number | void => {
@@ -92,6 +93,8 @@ export function provideValues(door: Door, store: ValueStore | undefined): void {
         return store.last();
       case VALUE_OPERATION_SIZE:
         return store.size?.() ?? -1;
+      case VALUE_OPERATION_LACKS_SPACE:
+        return reclaimer?.lacking ? 1 : 0;
       default:
         return parts.write(id, buffer, operation === VALUE_OPERATION_FINISH);
     }

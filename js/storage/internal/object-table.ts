@@ -6,6 +6,9 @@
 //
 // Releases up to 05911d7 used a WITHOUT ROWID table with the key (name, part). It is read as it is, and converted by the
 // first write. Those releases can still read the manifest of the new table, which makes them refuse the store.
+//
+// When a statement finds the database full, SQLite rolls back the whole transaction, and Cloudflare restarts the object. Only
+// a statement that might change several rows has a journal of its own, and fails by itself. Writes therefore have two forms.
 
 export type Row = Record<string, unknown>;
 
@@ -46,9 +49,11 @@ function unlessRolledBack(check: () => boolean): boolean {
 
 export class ObjectTable {
   readonly #sql: Sql;
+  readonly #survivesFull: boolean;
   #cached: Directory | undefined;
 
-  constructor(sql: Sql) {
+  constructor(sql: Sql, survivesFull: boolean) {
+    this.#survivesFull = survivesFull;
     this.#sql = sql;
   }
 
@@ -101,9 +106,16 @@ export class ObjectTable {
     );
   }
 
+  /** Whether a row that was deleted is still missing. */
+  lacks(id: number): boolean {
+    return unlessRolledBack(() => this.#sql.exec("SELECT 1 FROM cachelet WHERE id = ?", id).toArray().length === 0);
+  }
+
   /** Replaces a row if it has the expected length, in a single statement. Returns whether it did. */
   extend(name: string, part: number, expected: number, bytes: Uint8Array): boolean {
-    const query = "UPDATE cachelet SET bytes = ? WHERE id = ? AND length(bytes) = ?";
+    const query = this.#survivesFull
+      ? "UPDATE cachelet SET bytes = ?1 WHERE id BETWEEN ?2 AND ?2 AND length(bytes) = ?3"
+      : "UPDATE cachelet SET bytes = ? WHERE id = ? AND length(bytes) = ?";
     return unlessRolledBack(() => {
       const cursor = this.#sql.exec(query, bytes, this.#directory.ids.get(name)! + part, expected);
       return Boolean(cursor.rowsWritten ?? this.#sql.exec("SELECT changes() AS count").toArray()[0]!["count"]);
@@ -136,18 +148,22 @@ export class ObjectTable {
   put(name: string, part: number, bytes: Uint8Array): void {
     if (part >= RANGE) throw new RangeError(`${name} has too many rows`);
     const id = this.#directory.ids.get(name) ?? this.#allocate(name);
-    this.#sql.exec("INSERT OR REPLACE INTO cachelet VALUES (?, ?, ?, ?)", id + part, name, part, bytes);
+    const query = this.#survivesFull
+      ? "INSERT OR REPLACE INTO cachelet SELECT ?, ?, ?, ?"
+      : "INSERT OR REPLACE INTO cachelet VALUES (?, ?, ?, ?)";
+    this.#sql.exec(query, id + part, name, part, bytes);
   }
 
-  /** Deletes an object's rows from a part on. From part 0, that deletes the object. */
-  truncate(name: string, firstPart: number): void {
+  /** Deletes an object's rows from a part on. From part 0, that deletes the object, and returns the ID that it had. */
+  truncate(name: string, firstPart: number): number | undefined {
     const { ids, taken } = this.#directory;
     const id = ids.get(name);
-    if (id === undefined) return;
+    if (id === undefined) return undefined;
     this.#sql.exec("DELETE FROM cachelet WHERE id >= ? AND id < ?", id + firstPart, id + RANGE);
-    if (firstPart > 0) return;
+    if (firstPart > 0) return undefined;
     ids.delete(name);
     taken.delete(id);
+    return id;
   }
 
   /** Chooses a range by the name's hash, so that an object whose deletion was rolled back is replaced, not duplicated. */

@@ -4,46 +4,66 @@
 // index, because Cloudflare bills a row for each entry of one. The table is created by the first write.
 import type { ValueStore } from "../adapter.js";
 import type { Row, Sql } from "./object-table.js";
+import type { RollbackGuard } from "./rollback-guard.js";
 
 /** The most parts of a value. */
 const PARTS = 4_096;
 
+/** Checks that the store is open, and converts SQLite's errors. `bytes` is the size of the data that `work` writes. */
+type Run = <T>(work: () => T, bytes?: number) => T;
+
 export class ValueTable implements ValueStore {
   readonly #sql: Sql;
-  readonly #guard: <T>(work: () => T) => T;
+  readonly #guard: RollbackGuard;
+  readonly #run: Run;
 
-  /** `guard` checks that the store is open, and converts SQLite's errors. */
-  constructor(sql: Sql, guard: <T>(work: () => T) => T) {
+  constructor(sql: Sql, guard: RollbackGuard, run: Run) {
     this.#sql = sql;
     this.#guard = guard;
+    this.#run = run;
   }
 
   /** Returns undefined if the table does not exist. */
-  #query(query: string, ...bindings: unknown[]): Row[] | undefined {
-    return this.#guard(() => {
+  #query(query: string, ...bindings: (number | Uint8Array)[]): Row[] | undefined {
+    const bytes = bindings.find((binding) => typeof binding !== "number");
+    return this.#run(() => {
       try {
         return this.#sql.exec(query, ...bindings).toArray();
       } catch (error) {
         if (/no such table/.test(String(error))) return undefined;
         throw error;
       }
-    });
+    }, bytes?.length);
+  }
+
+  #has(id: number): boolean {
+    return Boolean(this.#query("SELECT 1 FROM cachelet_values WHERE id = ?", id * PARTS)?.length);
   }
 
   put(id: number, part: number, bytes: Uint8Array): void {
-    const insert = () => this.#query("INSERT OR REPLACE INTO cachelet_values VALUES (?, ?)", id * PARTS + part, bytes);
-    if (insert()) return;
-    this.#query("CREATE TABLE cachelet_values (id INTEGER PRIMARY KEY, bytes BLOB)");
-    insert();
+    this.#guard.check();
+    // With SELECT, a full database fails only this statement: see object-table.ts.
+    const insert = () => this.#query("INSERT OR REPLACE INTO cachelet_values SELECT ?, ?", id * PARTS + part, bytes);
+    if (!insert()) {
+      this.#query("CREATE TABLE cachelet_values (id INTEGER PRIMARY KEY, bytes BLOB)");
+      insert();
+    }
+    this.#guard.wrote(id, () => this.#has(id));
   }
 
   get(id: number, part: number): Uint8Array | undefined {
     const [row] = this.#query("SELECT bytes FROM cachelet_values WHERE id = ?", id * PARTS + part) ?? [];
+    if (!row) this.#guard.check();
     return row && new Uint8Array(row["bytes"] as ArrayBuffer);
   }
 
   delete(id: number): void {
+    this.#guard.check();
     this.#query("DELETE FROM cachelet_values WHERE id >= ? AND id < ?", id * PARTS, (id + 1) * PARTS);
+    this.#guard.deleted(
+      (subject) => subject === id,
+      () => !this.#has(id),
+    );
   }
 
   list(first: number, limit: number): number[] {
@@ -60,6 +80,11 @@ export class ValueTable implements ValueStore {
   sync(): void {}
 
   clear(): void {
+    this.#guard.check();
     this.#query("DROP TABLE IF EXISTS cachelet_values");
+    this.#guard.deleted(
+      (subject) => typeof subject === "number",
+      () => this.list(0, 1).length === 0,
+    );
   }
 }

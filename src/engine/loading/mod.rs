@@ -45,6 +45,8 @@ pub struct Loading {
     pub(super) history: history::History,
     /// Whether eviction has already loaded a random chunk, as a sample of the keyspace.
     has_sample: bool,
+    /// The keys with stored values that eviction has loaded as candidates, and has not used up.
+    stored_candidates: u64,
     /// Expiration loads no chunk before this time, because one failed to load.
     expiry_retry_at: i64,
     /// No sweep of the stored values begins before this time.

@@ -8,11 +8,11 @@
 use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context};
-use crate::engine::memory::{offloader, Eviction};
+use crate::engine::memory::{offloader, Eviction, Search};
 use crate::engine::table::{Command, Run, Table};
 use crate::engine::value_loading::{end_use, load_for_replay};
 use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
-use crate::keyspace::{position_of, Keyspace, Summary};
+use crate::keyspace::{position_of, Entry, Keyspace, Summary, MIN_STORED};
 use crate::memory::Usage;
 use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
 use crate::resp::{Args, Fault, Reply};
@@ -34,6 +34,8 @@ struct ChunkTarget<'a> {
     space: &'a mut Keyspace,
     table: &'a Table,
     out: Vec<u8>,
+    /// The position of one of its keys, and the bytes of stored values that its effects have read.
+    value_reads: &'a mut (usize, u32),
 }
 
 impl Target for ChunkTarget<'_> {
@@ -66,6 +68,9 @@ impl Target for ChunkTarget<'_> {
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
         if is_storing {
+            if let Some((position, bytes)) = self.space.reads_of_replay() {
+                *self.value_reads = (position, self.value_reads.1.saturating_add(bytes));
+            }
             end_use(self.space, db, spec, args, true);
         }
         match result {
@@ -140,8 +145,7 @@ impl Loading {
         if std::mem::replace(&mut self.has_sample, true) && keyspace.eviction_candidates() as u64 >= wanted {
             return None;
         }
-        let volatile_only = keyspace.policy().volatile_only;
-        pick_unloaded(keyspace, persist, &|chunk| if volatile_only { chunk.volatile } else { chunk.keys })
+        pick_evictable(keyspace, persist)
     }
 }
 
@@ -171,18 +175,32 @@ impl Persistence {
         }
     }
 
-    /// Loads a chunk whose keys take at least `min_mean` bytes on average, because it may have large values to move out.
+    /// Loads the chunk whose keys are largest on average, because it is the most likely to have values to move out.
     /// Returns whether it has loaded one.
     pub(in crate::engine) fn load_large_keys(
         &mut self,
         keyspace: &mut Keyspace,
         memory: &mut Memory,
         table: &Table,
-        min_mean: u64,
+        search: Search,
     ) -> bool {
-        let weight = |chunk: &Summary| if chunk.memory >= chunk.keys * min_mean { chunk.memory } else { 0 };
-        let chunk = (memory.unloaded > 0).then(|| pick_unloaded(keyspace, self, &weight)).flatten();
-        chunk.is_some_and(|index| self.try_load_chunk(keyspace, memory, table, index).is_ok())
+        if memory.unloaded == 0 || search == Search::Sample && memory.searched_in_vain >= MIN_CANDIDATES {
+            return false;
+        }
+        let mean_size = |(_, chunk): &(usize, Summary)| chunk.memory / chunk.keys.max(1);
+        let largest = self.on_demand.as_ref().and_then(|state| state.unloaded(keyspace).max_by_key(mean_size));
+        let Some((index, chunk)) = largest else { return false };
+        if self.try_load_chunk(keyspace, memory, table, index).is_err() {
+            return false;
+        }
+        let entries = || self.on_demand.as_ref().into_iter().flat_map(|state| state.entries(index, keyspace));
+        if !entries().any(Entry::is_large_resident) {
+            // If large values with field TTLs have raised the mean, the small keys say nothing about other chunks.
+            let timed =
+                entries().filter(|entry| entry.value().is_timed() && entry.value_bytes(1) >= MIN_STORED).count();
+            memory.searched_in_vain += if timed > 0 { timed as u64 } else { chunk.keys };
+        }
+        true
     }
 
     fn try_load_chunk(
@@ -197,9 +215,14 @@ impl Persistence {
         if !state.is_unloaded(index, keyspace) {
             return Ok(());
         }
-        let load = |space: &mut Keyspace| state.load(index, &mut ChunkTarget { space, table, out: Vec::new() });
+        let value_reads = &mut (0, 0);
+        let load =
+            |space: &mut Keyspace| state.load(index, &mut ChunkTarget { space, table, out: Vec::new(), value_reads });
         // A chunk may be loaded to make room for a command whose values are in use.
         let result = keyspace.beside_use(|keyspace| keyspace.unobserved(load));
+        if let (Ok(()), (position, bytes @ 1..)) = (&result, *value_reads) {
+            state.count_value_reads(position, bytes, keyspace);
+        }
         state.update_totals(keyspace);
         memory.count_unloaded(self);
         result
@@ -234,7 +257,36 @@ fn pick_unloaded(keyspace: &mut Keyspace, persist: &Persistence, weight: &dyn Fn
     Some(index)
 }
 
+/// Picks a random unloaded chunk with keys that the policy may evict.
+fn pick_evictable(keyspace: &mut Keyspace, persist: &Persistence) -> Option<usize> {
+    let volatile_only = keyspace.policy().volatile_only;
+    pick_unloaded(keyspace, persist, &|chunk| if volatile_only { chunk.volatile } else { chunk.keys })
+}
+
 impl Engine {
+    /// Loads enough keys with stored values that the policy has a choice when it evicts one more of them.
+    pub(in crate::engine) fn load_stored_candidates(&mut self) {
+        while self.loading.stored_candidates < EVICTED_SHARE && self.load_stored_sample() {}
+        self.loading.stored_candidates = self.loading.stored_candidates.saturating_sub(EVICTED_SHARE);
+    }
+
+    /// Whether there are that many, after loading at most one chunk since the database opened.
+    pub(in crate::engine) fn has_stored_candidates(&mut self) -> bool {
+        if !std::mem::replace(&mut self.loading.has_sample, true) {
+            self.load_stored_sample();
+        }
+        self.memory.unloaded == 0 || self.loading.stored_candidates >= EVICTED_SHARE
+    }
+
+    /// Loads a random chunk in search of such keys. Returns whether it has loaded one.
+    pub(in crate::engine) fn load_stored_sample(&mut self) -> bool {
+        let index = pick_evictable(&mut self.keyspace, &self.persist).filter(|&index| self.load_chunk(index).is_ok());
+        let Some((index, state)) = index.zip(self.persist.on_demand.as_ref()) else { return false };
+        let is_candidate = |entry: &&Entry| entry.reference().is_some() && self.keyspace.is_evictable(entry);
+        self.loading.stored_candidates += state.entries(index, &self.keyspace).filter(is_candidate).count() as u64;
+        true
+    }
+
     pub(in crate::engine) fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);

@@ -6,6 +6,7 @@
 //! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::memory::offloader;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
@@ -14,6 +15,9 @@ use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
 
 const LOAD_FAILED: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
+
+/// Staging begins while this fraction of the memory limit is still free, because storing a value needs buffers.
+const STAGING_MARGIN: usize = 8;
 
 impl Loading {
     pub(super) fn replayer(&mut self, sessions: &mut Sessions, metrics: &mut Metrics, now: i64) -> SessionId {
@@ -172,7 +176,14 @@ impl Target for Engine {
         // The journal for loading on demand is only an optimization, and may have grown since the data was written, so
         // it is freed first.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.provide_piece(bytes, false) || is_freed
+        self.provide_piece(bytes, false) || is_freed || offloader(self).stage()
+    }
+
+    fn stage_values(&mut self) {
+        let is_short = || self.memory.usage().is_some_and(|usage| usage.free() < usage.limit / STAGING_MARGIN);
+        if self.keyspace.stored.is_active() && (self.keyspace.stored.is_staging() || is_short()) {
+            offloader(self).stage();
+        }
     }
 
     fn swap_decoder(&mut self, decoder: &mut Decoder) {

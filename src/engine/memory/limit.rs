@@ -13,7 +13,7 @@
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::buffers::pending_effect_bytes;
-use super::offload::offloader;
+use super::offload::{offloader, Search};
 use super::piece::Moves;
 use super::room::{copies_of_request, is_large, LARGE};
 use super::supply::Eviction;
@@ -21,7 +21,7 @@ use super::working_set::WorkingSet;
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{EffectStream, Engine, Metrics, Replication, SessionId, Sessions};
-use crate::keyspace::{Handle, Keyspace};
+use crate::keyspace::{Handle, Keyspace, STORES_VALUES};
 use crate::memory::{CompactableHeap, Usage, UNCHECKED};
 use crate::persist::{Persistence, Spill};
 use crate::resp::{Args, Fault};
@@ -49,7 +49,7 @@ const MIN_BULK: usize = 16 << 10;
 
 /// The maximum number of keys that are evicted before their effects and events are sent, which bounds the memory for
 /// those.
-pub(super) const MAX_BULK: usize = 1024;
+pub(in crate::engine) const MAX_BULK: usize = 1024;
 
 /// Above this many bytes, keys are evicted in bulk rather than one at a time.
 pub(super) const BULK_BYTES: usize = 256 << 10;
@@ -142,6 +142,8 @@ pub struct Memory {
     /// When a value could last not be moved to the store.
     pub(super) store_failed_at: i64,
     pub(super) working_set: WorkingSet,
+    /// The keys of the chunks that were loaded in search of values to move out, and had none.
+    pub(in crate::engine) searched_in_vain: u64,
 }
 
 /// The result of an attempt to get below `maxmemory`.
@@ -199,6 +201,7 @@ impl Default for Memory {
             is_measuring: false,
             store_failed_at: i64::MIN,
             working_set: WorkingSet::default(),
+            searched_in_vain: 0,
         }
     }
 }
@@ -372,35 +375,6 @@ impl Memory {
     }
 }
 
-/// Evicts a batch of keys because the stored values exceed `maxstorage`. Returns false if none can be evicted.
-#[cold]
-fn make_room_in_storage(engine: &mut Engine) -> bool {
-    if engine.expiry.may_defer() {
-        engine.remove_expired(&|engine| engine.keyspace.stored.is_full());
-    }
-    if !engine.eviction().is_allowed_now() {
-        return !engine.keyspace.stored.is_full()
-            || engine.eviction().is_enabled()
-            || engine.replication.leaves_eviction();
-    }
-    for _ in 0..MAX_BULK {
-        if !engine.keyspace.stored.is_full() || !engine.can_record_evictions(false) {
-            break;
-        }
-        let Engine { loading, keyspace, memory, persist, .. } = engine;
-        if loading
-            .chunk_for_eviction(keyspace, memory, persist, 0)
-            .is_none_or(|index| engine.load_chunk(index).is_err())
-        {
-            if engine.keyspace.evict_one() == 0 {
-                return false;
-            }
-            engine.settle_changes();
-        }
-    }
-    true
-}
-
 impl Engine {
     /// Returns the bytes by which memory is over the limit, and tracks how long it has been.
     fn excess(&mut self) -> usize {
@@ -457,7 +431,7 @@ impl Engine {
         }
         self.load_for_session(id, command, args)?;
         let grows = command.spec.flags & flags::DENYOOM != 0;
-        if self.keyspace.stored.is_full() && !make_room_in_storage(self) && grows {
+        if self.keyspace.stored.is_full() && !self.make_room_in_storage(grows) && grows {
             return Err(Fault::lacking_room(true));
         }
         let queues = self.sessions.get(id).is_some_and(|session| session.transaction.is_some());
@@ -505,6 +479,7 @@ impl Engine {
             true => self.make_room(0),
             false => Room::Enough,
         };
+        let room = if room == Room::None && grows { self.search_all_chunks() } else { room };
         let fits = match executes {
             // Memory that is only waiting to be freed is no reason to refuse a write.
             _ if room == Room::None && grows && !(self.keyspace.has_garbage() && self.can_hold(0)) => false,
@@ -552,7 +527,7 @@ impl Engine {
         let mut excess;
         let room = loop {
             excess = self.excess();
-            if excess > 0 && !self.keyspace.has_garbage() && offloader(self).shed() {
+            if excess > 0 && !self.keyspace.has_garbage() && offloader(self).shed_with(Search::Sample) {
                 continue;
             }
             // The data must not change during a pause.
@@ -560,6 +535,10 @@ impl Engine {
                 break Room::Enough;
             }
             let cannot_evict = !self.eviction().is_enabled();
+            // Values can be moved out again as soon as the host has freed space for them.
+            if STORES_VALUES && self.persist.awaits_space && !cannot_evict {
+                break Room::Soon;
+            }
             // The part of the excess that cannot wait.
             let urgent = excess.saturating_sub(self.memory.tolerated());
             if steps >= self.memory.slice && (cannot_evict || urgent == 0 && bulk_keys == 0) {
@@ -620,12 +599,25 @@ impl Engine {
     /// Evicts for data that grows outside a command's admission check. Returns false if memory is over `maxmemory` and
     /// no key can be evicted, or the same holds for `maxstorage`.
     pub(crate) fn has_room(&mut self) -> bool {
-        if self.keyspace.stored.is_full() && !make_room_in_storage(self) {
+        if self.keyspace.stored.is_full() && !self.make_room_in_storage(true) {
             return false;
         }
         // Within a transaction, its queue and its replies would count as data.
         let session = self.sessions.current().and_then(|client| self.sessions.get(client.session));
         let is_executing = session.and_then(|session| session.transaction.as_ref()).is_some();
-        self.excess() == 0 || is_executing && self.eviction().is_enabled() || self.make_room(0) != Room::None
+        if self.excess() == 0 || is_executing && self.eviction().is_enabled() {
+            return true;
+        }
+        self.make_room(0) != Room::None || self.search_all_chunks() != Room::None
+    }
+
+    /// Moves out the values that a sample of the unloaded chunks has missed, because a write would otherwise be refused.
+    fn search_all_chunks(&mut self) -> Room {
+        while offloader(self).shed_with(Search::All) {
+            if self.excess() == 0 {
+                return Room::Enough;
+            }
+        }
+        Room::None
     }
 }

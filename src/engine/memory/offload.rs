@@ -38,14 +38,19 @@ const SEARCH_PAUSE_MS: i64 = 100;
 /// In a burst of writes, that pause ends once the data has grown by this much.
 const SEARCH_PAUSE_BYTES: usize = 16 << 10;
 
-/// A chunk whose keys take this many bytes on average probably has large resident values.
-const LARGE_MEAN: u64 = 512;
-
 /// The longest key whose value is moved out. Its name is copied several times without a check.
 const MAX_KEY: usize = UNCHECKED / 8;
 
 /// Milliseconds without moving values out, after the store has failed.
 const RETRY_MS: i64 = 1000;
+
+/// Which unloaded chunks are searched for values to move out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum Search {
+    /// Those with the largest keys, until they turn out to have none.
+    Sample,
+    All,
+}
 
 /// The parts of the engine that moving values out needs.
 pub(in crate::engine) struct Offloader<'e> {
@@ -135,7 +140,7 @@ impl Memory {
         let key = space.cold_resident(max_visits, &|key, entry, idle| {
             !self.working_set.contains(key) && accepts(entry, idle) && self.may_store(entry)
         })?;
-        let entry = space.entry_of(key, |entry| entry.reference().is_none() && entry.is_storable())?;
+        let entry = space.entry_of(key, |entry| entry.is_large_resident())?;
         Some((key.db(), copy_sparing(entry.key())?))
     }
 
@@ -211,9 +216,27 @@ impl Offloader<'_> {
     /// Frees some memory that is needed now. Returns false if all large values are unloaded, in use or in the working set.
     #[inline]
     pub(in crate::engine) fn shed(&mut self) -> bool {
-        // Without eviction, a write would be refused unless every chunk has been looked at.
-        let min_mean = if self.keyspace.policy().order.is_some() { LARGE_MEAN } else { 0 };
-        self.keyspace.stored.is_active() && (self.shed_loaded() || self.load_residents(min_mean))
+        // Without eviction, a command would be refused unless every chunk has been looked at.
+        self.shed_with(if self.keyspace.policy().order.is_some() { Search::Sample } else { Search::All })
+    }
+
+    /// Like [`Offloader::shed`], with a choice of the chunks to search.
+    #[inline]
+    pub(super) fn shed_with(&mut self, search: Search) -> bool {
+        self.keyspace.stored.is_active() && (self.shed_loaded() || self.load_residents(search))
+    }
+
+    /// Returns to the budget during a recovery, by staging values. Returns whether it has freed any memory.
+    pub(in crate::engine) fn stage(&mut self) -> bool {
+        // The snapshot that commits them needs all keys.
+        if self.memory.unloaded > 0 || !self.keyspace.stored.is_active() {
+            return false;
+        }
+        self.keyspace.stored.begin_staging();
+        self.memory.working_set.release_all();
+        let before = self.memory.data_bytes();
+        while self.memory.is_over_budget() && self.shed_loaded() {}
+        self.memory.data_bytes() < before
     }
 
     /// Frees all loaded values that are not in use.
@@ -231,11 +254,12 @@ impl Offloader<'_> {
     }
 
     /// Loads a chunk, because its resident values count towards memory, but can be moved out only once they are loaded.
-    fn load_residents(&mut self, min_mean: u64) -> bool {
-        self.may_move_out() && self.persist.load_large_keys(self.keyspace, self.memory, self.table, min_mean)
+    fn load_residents(&mut self, search: Search) -> bool {
+        self.may_move_out() && self.persist.load_large_keys(self.keyspace, self.memory, self.table, search)
     }
 
-    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
+    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out
+    /// or loading chunks.
     pub(in crate::engine) fn make_room(&mut self, incoming: usize) {
         let budget = self.memory.budget();
         if incoming > 0 {
@@ -250,7 +274,7 @@ impl Offloader<'_> {
             let has_grown = is_burst && self.memory.data_bytes() > self.memory.bytes_at_search + SEARCH_PAUSE_BYTES;
             let is_paused = !has_grown && (failed_at..failed_at.saturating_add(SEARCH_PAUSE_MS)).contains(&now);
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
-            if !self.shed_one(max_visits, &accepts) && (is_paused || !self.load_residents(LARGE_MEAN)) {
+            if !self.shed_one(max_visits, &accepts) {
                 if !is_paused {
                     (self.memory.search_failed_at, self.memory.bytes_at_search) = (now, self.memory.data_bytes());
                 }
@@ -311,10 +335,9 @@ impl Offloader<'_> {
     }
 
     fn is_store_writable(&self) -> bool {
+        let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
         self.keyspace.stored.limit() > 0
-            && self.persist.is_attached()
-            && !self.persist.log.has_failed()
-            && !self.keyspace.replays
+            && (is_open || self.keyspace.stored.is_staging())
             && !(self.memory.store_failed_at..self.memory.store_failed_at + RETRY_MS).contains(&self.keyspace.now())
     }
 
@@ -322,7 +345,7 @@ impl Offloader<'_> {
     fn store(&mut self, db: usize, key: &[u8], is_kept: bool) -> bool {
         match write_value(self.keyspace, None, db, key) {
             Ok(reference) => {
-                self.keyspace.stored.update(|ledger| ledger.live += u64::from(reference.length()));
+                self.keyspace.stored.count_new(reference);
                 self.keyspace.refer_to_stored(db, key, reference, is_kept);
                 return true;
             }
@@ -330,6 +353,7 @@ impl Offloader<'_> {
             Err(error) => {
                 self.config.log(3, format!("Cannot move a value to the store: {}", error.reason()).as_bytes());
                 self.memory.store_failed_at = self.keyspace.now();
+                self.persist.awaits_space = self.keyspace.stored.disk().is_some_and(|disk| disk.store.lacks_space());
             }
         }
         false

@@ -23,7 +23,7 @@ impl EvictionRules<'_> {
     }
 
     /// Whether keys may be evicted now. Recovery has its own, optional eviction.
-    pub(super) fn is_allowed_now(&self) -> bool {
+    pub(in crate::engine) fn is_allowed_now(&self) -> bool {
         self.is_enabled() && !self.pauses.is_active() && !self.is_recovering
     }
 

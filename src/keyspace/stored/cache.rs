@@ -58,6 +58,8 @@ pub(super) struct Cache {
     wanted: Vec<Handle>,
     /// The values that it has made resident in order to write them.
     opened: Vec<(Handle, Reference)>,
+    /// The stored size of the values in use that its replay would be the first to read.
+    replay_bytes: u32,
     /// Those lists have been put aside, so no value or item may be dropped.
     is_paused: bool,
 }
@@ -156,8 +158,10 @@ impl Keyspace {
         let Cache { in_use, wanted, opened, .. } = &mut self.stored.cache;
         let outer = (std::mem::take(in_use), std::mem::take(wanted), std::mem::take(opened));
         let was_paused = std::mem::replace(&mut self.stored.cache.is_paused, true);
+        let replay_bytes = std::mem::take(&mut self.stored.cache.replay_bytes);
         let result = work(self);
         let cache = &mut self.stored.cache;
+        cache.replay_bytes = replay_bytes;
         ((cache.in_use, cache.wanted, cache.opened), cache.is_paused) = (outer, was_paused);
         result
     }
@@ -169,17 +173,31 @@ impl Keyspace {
 
     /// Records that the running command may be logged, and that its replay would read the values in use.
     pub fn note_read_by_log(&mut self) {
+        let mut bytes = 0u32;
         for index in 0..self.stored.cache.in_use.len() {
+            let key = self.stored.cache.in_use[index];
             let is_unmarked = |entry: &Entry| entry.reference().is_some_and(|one| !one.is_read_by_log());
-            while let Some(entry) = self.entry_of_mut(self.stored.cache.in_use[index], &is_unmarked) {
+            let unread = self.entry_of(key, |entry| is_unmarked(entry) || entry.is_unloaded());
+            bytes = bytes.saturating_add(unread.and_then(Entry::reference).map_or(0, Reference::length));
+            while let Some(entry) = self.entry_of_mut(key, &is_unmarked) {
                 entry.update_reference(Reference::set_read_by_log);
             }
         }
+        // A command that is tried again has loaded its values already.
+        self.stored.cache.replay_bytes = self.stored.cache.replay_bytes.max(bytes);
+    }
+
+    /// The position of a key of the running command, and the bytes of stored values that its replay would read, if any.
+    pub fn reads_of_replay(&self) -> Option<(usize, u32)> {
+        let Cache { in_use, opened, replay_bytes, .. } = &self.stored.cache;
+        let opened = opened.iter().map(|(_, reference)| reference.length()).fold(0, u32::saturating_add);
+        Some((in_use.first()?.position(), opened.max(*replay_bytes))).filter(|&(_, bytes)| bytes > 0)
     }
 
     /// Ends a command's use of values. Those that it has opened for writing stay resident only if it `has_changed` anything.
     pub fn end_use(&mut self, has_changed: bool, is_bulk: bool) {
         self.stored.cache.wanted = Vec::new();
+        self.stored.cache.replay_bytes = 0;
         for key in std::mem::take(&mut self.stored.cache.in_use) {
             let Some(entry) = self.entry_of_mut(key, &|entry| entry.reference().is_some()) else { continue };
             let is_hit = entry.reference().is_some_and(|one| !one.has(FRESH)) && !entry.is_unloaded();
@@ -206,7 +224,7 @@ impl Keyspace {
                 None => {
                     reference.set_read_by_log();
                     self.release(reference);
-                    self.note_resident(key.place);
+                    self.note_large(key.place);
                 }
             }
         }
@@ -319,6 +337,8 @@ impl Keyspace {
 
     /// Follows SWAPDB.
     pub(in crate::keyspace) fn swap_cached(&mut self, a: usize, b: usize) {
+        // A search may be between the two databases.
+        self.note_all_written();
         for item in self.stored.cache.queue.iter_mut().filter(|item| item.key.db == a || item.key.db == b) {
             item.key.db = a + b - item.key.db;
         }

@@ -14,12 +14,15 @@
 //! resident, and it is stored again under a new ID once it has gone cold. Loading and dropping are invisible.
 //!
 //! The engine loads a command's values before it runs (`cache.rs`), so handlers see ordinary values. `residents.rs` finds
-//! the values to move out, and `reclaim.rs` deletes those that nothing refers to any more.
+//! the values to move out, and `reclaim.rs` deletes those that nothing refers to any more. `staging.rs` stores values before
+//! the database has opened.
 
 mod cache;
 mod reclaim;
 mod reference;
 mod residents;
+mod scan;
+mod staging;
 
 pub use cache::Handle;
 pub(super) use reference::Type;
@@ -55,6 +58,9 @@ pub trait ValueStore {
 
     /// The total length of all values, if the store knows it.
     fn size(&self) -> Result<Option<u64>, String>;
+
+    /// Whether a write has failed for lack of space, which the host is about to ask the engine to free.
+    fn lacks_space(&self) -> bool;
 }
 
 /// The totals of the stored values. The manifest and every log frame record them, so that opening need not load any key.
@@ -93,7 +99,10 @@ pub struct StoredValues {
     last_id: u64,
     cache: cache::Cache,
     residents: residents::Search,
+    /// Finds the keys with stored values that the policy may evict.
+    pub(super) evictable: scan::SparseScan,
     reclaim: reclaim::Reclaim,
+    staging: Option<staging::Staging>,
 }
 
 impl StoredValues {

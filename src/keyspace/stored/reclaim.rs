@@ -139,6 +139,11 @@ impl Keyspace {
     #[cold]
     #[inline(never)]
     pub(in crate::keyspace) fn release(&mut self, reference: Reference) {
+        if let Some(disk) = self.stored.disk().filter(|_| self.stored.is_staged(reference)) {
+            // A sweep follows staging, and deletes the value if this fails.
+            _ = disk.store.delete(reference.id());
+            return self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.length().into()));
+        }
         if self.replays {
             return;
         }
@@ -152,6 +157,17 @@ impl Keyspace {
         {
             stored.request_sweep();
         }
+    }
+
+    /// Deletes the released values without waiting for the log, and returns their size. See `Engine::free_storage`.
+    pub fn delete_released_now(&mut self) -> u64 {
+        let bytes = self.stored.reclaim.released.iter().map(|one| u64::from(one.length())).sum();
+        // A replica's snapshot may still contain them.
+        if bytes > 0 && self.tracker.has_other_cuts() {
+            self.give_up_cuts();
+        }
+        self.stored.delete_released(0, u64::MAX);
+        bytes
     }
 
     /// Records that a database has been flushed. The sweep counts the values of its unloaded keys.

@@ -88,6 +88,12 @@ impl Reference {
         u64::from_le_bytes([a, b, c, d, e, 0, 0, 0])
     }
 
+    /// The same reference with an ID that no value has.
+    pub(super) fn dangling(mut self) -> Self {
+        self.0[..5].fill(0);
+        self
+    }
+
     /// The value's length in the store.
     pub fn length(self) -> u32 {
         let [_, _, _, _, _, a, b, c, d, ..] = self.0;
@@ -119,7 +125,7 @@ impl Reference {
         self.has(COMPACT)
     }
 
-    pub(super) fn is_read_by_log(self) -> bool {
+    pub(in crate::keyspace) fn is_read_by_log(self) -> bool {
         self.has(READ_BY_LOG)
     }
 

@@ -1,12 +1,13 @@
 //! Finds the large values that are only in memory, so that the coldest can be moved to the store.
 //!
-//! They may be a few among millions of keys, so each segment has a flag that says whether it may contain one. A search
-//! continues through the flagged segments, takes a small sample, and clears the flag of a segment that has none.
+//! A search takes a small sample from the segments that are flagged as having any, see `scan.rs`.
 //! A few values that must stay are listed instead of flagged, or every command in a full database would scan their segments.
 
+use super::scan::SparseScan;
 use super::{Handle, Reference, IS_BUILT};
+use crate::bytes::hash_bytes;
 use crate::keyspace::database::Place;
-use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::keyspace::{Entry, Keyspace};
 
 /// The number of values among which the coldest is chosen.
 const SAMPLES: usize = 5;
@@ -15,60 +16,51 @@ const MAX_LISTED: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Search {
-    /// One bit for each segment number, whatever its database.
-    flags: [u64; SEGMENTS / 64],
+    scan: SparseScan,
     /// Values that a search has rejected, and that therefore need no flag.
     listed: [Option<Handle>; MAX_LISTED],
-    /// The segment, database and scan cursor at which the search continues.
-    at: (usize, usize, u64),
     /// The last search passed over a value only because a cut has yet to read it.
     is_blocked: bool,
 }
 
-impl Search {
-    fn set(&mut self, segment: usize, is_set: bool) {
-        let word = &mut self.flags[segment / 64];
-        *word = *word & !(1 << (segment % 64)) | u64::from(is_set) << (segment % 64);
-    }
-
-    fn has(&self, segment: usize) -> bool {
-        self.flags[segment / 64] >> (segment % 64) & 1 != 0
-    }
-
-    /// Lists a value. Returns false if the list is full.
-    fn list(&mut self, key: Handle) -> bool {
-        self.listed.contains(&Some(key))
-            || self.listed.iter_mut().find(|slot| slot.is_none()).map(|slot| *slot = Some(key)).is_some()
-    }
+/// Adds a value to [`Search::listed`]. Returns false if that is full.
+fn list(listed: &mut [Option<Handle>], key: Handle) -> bool {
+    listed.contains(&Some(key)) || listed.iter_mut().find(|slot| slot.is_none()).map(|slot| *slot = Some(key)).is_some()
 }
 
-fn is_large_resident(entry: &Entry) -> bool {
-    entry.reference().is_none() && entry.is_storable()
+impl Entry {
+    /// Whether its value is large enough to be stored, and is only in memory.
+    pub fn is_large_resident(&self) -> bool {
+        self.reference().is_none() && self.is_storable()
+    }
 }
 
 impl Keyspace {
-    /// Records that the key at a place may now have a large resident value.
+    /// Records that the key at a place may now have a large value, resident or stored.
     #[inline(always)]
-    pub(in crate::keyspace) fn note_resident(&mut self, place: Place) {
+    pub(in crate::keyspace) fn note_large(&mut self, place: Place) {
         if IS_BUILT {
-            self.stored.residents.set(place.segment, true);
+            self.stored.residents.scan.flag(place.segment);
+            self.stored.evictable.flag(place.segment);
         }
     }
 
     /// Looks at a key that a command has written.
     pub fn note_written(&mut self, db: usize, key: &[u8]) {
         let handle @ Handle { place, .. } = self.handle(db, key);
-        let search = &self.stored.residents;
-        let is_unflagged =
-            !search.has(place.segment) && self.databases[db].find(place, key).is_some_and(is_large_resident);
-        if is_unflagged && !search.listed.contains(&Some(handle)) {
-            self.note_resident(place);
+        let Some(entry) = self.databases[db].find(place, key) else { return };
+        let Search { scan, listed, .. } = &mut self.stored.residents;
+        if entry.reference().is_some() {
+            self.stored.evictable.flag(place.segment);
+        } else if !scan.is_flagged(place.segment) && entry.is_storable() && !listed.contains(&Some(handle)) {
+            scan.flag(place.segment);
         }
     }
 
     /// Makes the next searches look at all keys.
     pub fn note_all_written(&mut self) {
-        self.stored.residents.flags.fill(u64::MAX);
+        self.stored.residents.scan.flag_all();
+        self.stored.evictable.flag_all();
     }
 
     /// The coldest of a few large resident values that `accepts` takes, given the seconds since their last use. It gives
@@ -89,58 +81,37 @@ impl Keyspace {
             let Some(key) = self.stored.residents.listed[index] else { continue };
             if !self.databases[key.db]
                 .all_at(key.place)
-                .any(|entry| is_large_resident(entry) && is_rejected(key, entry))
+                .any(|entry| entry.is_large_resident() && is_rejected(key, entry))
             {
                 self.stored.residents.listed[index] = None;
-                self.stored.residents.set(key.place.segment, true);
+                self.stored.residents.scan.flag(key.place.segment);
             }
         }
-        // The search may begin in the middle of a segment, which it then visits twice.
-        let mut segments_left = if self.stored.residents.flags == [0; SEGMENTS / 64] { 0 } else { SEGMENTS + 1 };
-        while segments_left > 0 && samples < SAMPLES && max_visits > 0 {
-            let (segment, db, mut cursor) = self.stored.residents.at;
-            let is_start = db == 0 && cursor == 0;
-            let is_skipped = is_start && !self.stored.residents.has(segment);
-            if is_start {
-                self.stored.residents.set(segment, false);
-            }
-            let (mut has_large, table) = (false, self.databases[db].segments.get(segment).filter(|_| !is_skipped));
-            cursor = table.map_or(0, |table| {
-                table.entries.scan(cursor, 64, &mut |entry| {
-                    max_visits = max_visits.saturating_sub(1);
-                    if !is_large_resident(entry) {
-                        return;
-                    }
-                    let key = Handle { db, place: Place { segment, hash: table.entries.hash_of(entry.key()) } };
-                    if is_rejected(key, entry) {
-                        has_large |= !self.stored.residents.list(key);
-                        return;
-                    }
-                    has_large = true;
-                    if self.tracker.would_copy(db, key.place) {
-                        is_blocked = true;
-                    } else {
-                        samples += 1;
-                        let score = if self.access.is_auto {
-                            self.access.auto.score(entry)
-                        } else {
-                            self.access.idle_seconds(entry.access())
-                        };
-                        best = best.filter(|&(highest, _)| highest >= score).or(Some((score, key)));
-                    }
-                })
-            });
-            if has_large {
-                self.stored.residents.set(segment, true);
-            }
-            self.stored.residents.at = match (cursor, db + 1) {
-                (0, next) if next < self.databases.len() && !is_skipped => (segment, next, 0),
-                (0, _) => {
-                    segments_left -= 1;
-                    ((segment + 1) % SEGMENTS, 0, 0)
+        let Search { scan, listed, .. } = &mut self.stored.residents;
+        scan.begin();
+        while !scan.is_done() && samples < SAMPLES && max_visits > 0 {
+            scan.step(&self.databases, &mut |db, segment, entry| {
+                max_visits = max_visits.saturating_sub(1);
+                if !entry.is_large_resident() {
+                    return false;
                 }
-                _ => (segment, db, cursor),
-            };
+                let key = Handle { db, place: Place { segment, hash: hash_bytes(self.seed, entry.key()) } };
+                if is_rejected(key, entry) {
+                    return !list(listed, key);
+                }
+                if self.tracker.would_copy(db, key.place) {
+                    is_blocked = true;
+                    return true;
+                }
+                samples += 1;
+                let score = if self.access.is_auto {
+                    self.access.auto.score(entry)
+                } else {
+                    self.access.idle_seconds(entry.access())
+                };
+                best = best.filter(|&(highest, _)| highest >= score).or(Some((score, key)));
+                true
+            });
         }
         self.stored.residents.is_blocked = is_blocked;
         best.map(|(_, key)| key)
@@ -157,6 +128,7 @@ impl Keyspace {
         self.keys(db).will_write(handle.place, key);
         let Some(entry) = self.databases[db].find_mut(handle.place, key) else { return };
         entry.store_as(reference);
+        self.stored.evictable.flag(handle.place.segment);
         match is_kept {
             true => self.enqueue(handle, reference, false),
             false => drop(entry.set_cached(None)),

@@ -61,6 +61,8 @@ pub(super) struct Progress {
     /// When the last effect was written.
     written_at: i64,
     pub is_slow_to_open: bool,
+    /// The effects of a pinned chunk read too many stored values.
+    pub is_slow_to_load: bool,
     /// A snapshot was given up, and its pins are lost. The next one rewrites every loaded chunk that has changed.
     needs_rewrite: bool,
     running: Option<Running>,
@@ -179,17 +181,21 @@ impl OnDemand {
 
     /// Whether a log of this length is `factor` times as long as it should be. `min_size` is `auto-aof-rewrite-min-size`.
     pub(in crate::persist) fn log_exceeds(&self, factor: u64, log_bytes: u64, min_size: u64) -> bool {
-        let Progress { log_cost, pinned_bytes, .. } = self.progress;
-        let is_long = log_cost > factor * MAX_LOG_COST.min(min_size);
-        is_long
-            && log_bytes > factor * if self.avoids_patches { self.stored_bytes() } else { pinned_bytes } / PINNED_SHARE
+        self.progress.log_cost > factor * MAX_LOG_COST.min(min_size) && log_bytes > factor * self.min_saving()
+    }
+
+    /// The bytes that a checkpoint must save a recovery from reading, given the chunks that it has to rewrite.
+    pub(super) fn min_saving(&self) -> u64 {
+        let rewritten = if self.avoids_patches { self.stored_bytes() } else { self.progress.pinned_bytes };
+        rewritten / PINNED_SHARE
     }
 
     /// When a checkpoint is due if nothing more is written.
     pub(in crate::persist) fn idle_checkpoint(&self) -> Option<i64> {
         let Progress { is_slow_to_open, pinned_chunks, growth, written_at, .. } = self.progress;
         let has_many_pins = pinned_chunks >= SLOW_OPEN_CHUNKS && !self.avoids_patches;
-        (is_slow_to_open || has_many_pins || growth <= -FREED_BYTES).then_some(written_at + IDLE_MS)
+        let is_slow = is_slow_to_open || self.is_slow_to_load();
+        (is_slow || has_many_pins || growth <= -FREED_BYTES).then_some(written_at + IDLE_MS)
     }
 
     /// The bytes of each chunk's journal records.
@@ -219,7 +225,8 @@ impl OnDemand {
             let Chunk { from, bytes, summary, .. } = self.chunks[index];
             // Keys take at least as many bytes in memory as in a chunk, so most of this one has been deleted.
             let is_stale = summary.is_some_and(|summary| summary.memory < bytes / 2);
-            if excess > 0 || pending(index) >= bytes / 2 || is_stale {
+            let replayed = pending(index) + self.value_reads.of(&self.chunks[index]);
+            if excess > 0 || replayed >= bytes / 2 || is_stale {
                 excess = excess.saturating_sub(pending(index));
                 chosen.push(from as usize);
                 // A chunk that has grown is split. The small remainder can only be merged if it is loaded.
@@ -249,7 +256,10 @@ impl OnDemand {
                 false => Fate::Kept,
             }
         };
-        let fates = self.chunks.iter().zip(self.journal_sizes()).map(fate).collect();
+        let fates: Vec<Fate> = self.chunks.iter().zip(self.journal_sizes()).map(fate).collect();
+        for (chunk, _) in self.chunks.iter().zip(&fates).filter(|(_, &fate)| fate == Fate::Rewritten) {
+            self.value_reads.forget(chunk);
+        }
         (0..space.tracker.len()).for_each(|position| space.tracker.set_pinned(position, false));
         let Progress { log_cost, growth, written_at, .. } = self.progress;
         let running = Some(Running { records: self.journal.len(), log_cost, growth, changes: Vec::new() });

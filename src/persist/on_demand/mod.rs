@@ -22,9 +22,10 @@ mod checkpoint;
 mod journal;
 mod note;
 mod patches;
+mod value_reads;
 
 use super::manifest::{Chunk, Manifest};
-use crate::keyspace::{position_of, Keyspace, Summary, SEGMENTS};
+use crate::keyspace::{position_of, Entry, Keyspace, Summary, SEGMENTS};
 use std::ops::Range;
 
 pub(super) use checkpoint::Fate;
@@ -66,12 +67,14 @@ pub struct OnDemand {
     /// The last snapshot was so large that the next one will probably rewrite every chunk that has changed.
     avoids_patches: bool,
     progress: checkpoint::Progress,
+    value_reads: value_reads::ValueReads,
 }
 
 impl crate::memory::Relocate for OnDemand {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.journal.relocate(mover);
         self.progress.relocate(mover);
+        self.value_reads.relocate(mover);
         mover.vector(&mut self.chunks);
         mover.string(&mut self.patches.name);
     }
@@ -137,6 +140,7 @@ impl OnDemand {
             loading_excess: 0,
             avoids_patches: false,
             progress: Default::default(),
+            value_reads: Default::default(),
         }
     }
 
@@ -190,6 +194,11 @@ impl OnDemand {
     /// Whether the chunk with this index is still in the store.
     pub fn is_unloaded(&self, index: usize, space: &Keyspace) -> bool {
         space.tracker.is_unloaded(self.chunks[index].from as usize)
+    }
+
+    /// The keys of a loaded chunk.
+    pub fn entries<'a>(&self, index: usize, space: &'a Keyspace) -> impl Iterator<Item = &'a Entry> {
+        positions(&self.chunks[index], space).flat_map(|at| space.database(at / SEGMENTS).segment(at % SEGMENTS))
     }
 
     /// The index and the summary of each unloaded chunk.
@@ -251,6 +260,7 @@ impl OnDemand {
     pub(super) fn reset(&mut self, space: &mut Keyspace) {
         (0..space.tracker.len()).for_each(|position| space.tracker.set_unloaded(position, false));
         (self.chunks, self.patches, self.progress, self.avoids_patches) = Default::default();
+        self.value_reads = Default::default();
         self.journal.drop_first(self.journal.len());
         self.update_totals(space);
     }

@@ -20,7 +20,7 @@ pub(in crate::persist) struct Recovered {
     pub sequence: u64,
     /// Objects that the manifest does not refer to.
     pub leftover: Vec<String>,
-    /// Data was lost or evicted, so memory differs from the store and everything must be written again.
+    /// Data was lost, evicted or staged, so memory differs from the store and everything must be written again.
     pub needs_rewrite: bool,
     /// The chunks were left in the store.
     pub is_deferred: bool,
@@ -39,7 +39,7 @@ impl Recovery {
         if self.is_deferred {
             self.report.keys = self.manifest.chunks.iter().filter_map(|chunk| chunk.summary).map(|one| one.keys).sum();
         }
-        let needs_rewrite = !self.report.lost.is_empty();
+        let needs_rewrite = space.end_staging() || !self.report.lost.is_empty();
         let mut manifest = self.manifest;
         // Numbers are never reused, so an old object that a listing still shows cannot be mistaken for a new one.
         let mut number = manifest.snapshot;

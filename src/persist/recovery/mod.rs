@@ -67,6 +67,8 @@ pub trait Target {
     fn maxmemory(&self) -> Option<usize>;
     /// Tries to free a contiguous block of memory without evicting keys.
     fn compact(&mut self, bytes: usize) -> bool;
+    /// Moves values to the store if memory is running out and `maxstorage` allows it.
+    fn stage_values(&mut self) {}
     /// Takes an incomplete value so that [`Target::compact`] can move it. A second call gives it back.
     fn swap_decoder(&mut self, _: &mut crate::rdb::Decoder) {}
     /// The state for loading on demand, with the keyspace, if this recovery may leave chunks in the store.
@@ -324,6 +326,9 @@ impl Recovery {
             }
             _ => self.read_frames(target)?,
         };
+        if crate::keyspace::STORES_VALUES {
+            target.stage_values();
+        }
         if self.abandon_early_reads(target) || is_read {
             self.next_object(target)?;
         }

@@ -112,7 +112,7 @@ impl Persistence {
     #[cfg_attr(feature = "fast-paths", inline(always))]
     pub(crate) fn refuses(&self) -> bool {
         let saves = &self.history.saves;
-        self.log.has_failed()
+        self.log.has_failed() && !self.postponement.has_log
             || match self.quota.is_full() {
                 true => self.quota.refusal(&self.settings).is_some(),
                 // Deleting keys is the remedy for a lack of memory, so that failure must not block writes.
@@ -122,7 +122,7 @@ impl Persistence {
 
     /// The error for a refused write, in Redis' wording where it has one.
     pub(crate) fn refusal(&self) -> Option<Fault> {
-        if let Some(error) = &self.log.failure {
+        if let Some(error) = self.log.failure.as_ref().filter(|_| !self.postponement.has_log) {
             return Some(Fault::made(format!("MISCONF Errors writing to the AOF file: {error}")));
         }
         if let Some(error) = self.quota.refusal(&self.settings) {

@@ -368,6 +368,11 @@ impl LogWriter {
         }
     }
 
+    /// Ends the pause after a failed write, because the store has room again.
+    pub(crate) fn retry_now(&mut self) {
+        (self.failure, self.retry_at) = (None, 0);
+    }
+
     /// Makes deadlines earlier if the clock was set back.
     pub(super) fn limit_deadlines(&mut self, now: i64) {
         if self.sync_at != NEVER {

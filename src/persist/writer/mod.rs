@@ -10,6 +10,7 @@
 //! | [`WriteQueue`] | The one write that the host is performing |
 //! | [`Garbage`] | Obsolete objects |
 //! | [`Quota`], [`Erasure`] | A browser's store: recovery when it is full, and prompt removal of deleted values |
+//! | [`Postponement`] | The engine's own writes that a full Durable Object has no room for |
 //! | [`SharedStore`] | A store with several writers |
 //! | [`Settings`], [`History`] | The configuration, and the outcomes of past snapshots |
 //!
@@ -23,6 +24,7 @@ mod history;
 mod log_writer;
 mod on_demand;
 mod pace;
+mod postponement;
 mod queue;
 mod quota;
 mod schedule;
@@ -51,6 +53,7 @@ use erasure::Erasure;
 use garbage::Garbage;
 use history::History;
 use log_writer::{LogWriter, LARGE_BUFFER};
+use postponement::Postponement;
 use queue::WriteQueue;
 use quota::Quota;
 use settings::Settings;
@@ -74,10 +77,13 @@ pub struct Persistence {
     garbage: Garbage,
     pub(crate) quota: Quota,
     erasure: Erasure,
+    postponement: Postponement,
     shared: SharedStore,
     pub(crate) history: History,
     /// Present if chunks are loaded when they are needed.
     pub(crate) on_demand: MaybeOnDemand,
+    /// The store has refused a value, and the host has yet to call `Engine::free_storage`.
+    pub(crate) awaits_space: bool,
     /// The number of changes since the last snapshot.
     pub(crate) changes: u64,
     /// The replication position, for a snapshot that begins now.
@@ -113,6 +119,7 @@ impl Persistence {
         self.snapshots.set_manifest(recovered.manifest);
         (self.snapshots.number, self.snapshots.lacks_manifest) = (recovered.number, recovered.lacks_manifest);
         (self.changes, self.shared.unread) = (recovered.changes, recovered.unread);
+        self.note_logged();
         if let Some(state) = self.on_demand.as_mut() {
             match recovered.needs_rewrite {
                 true => state.reset(space),
@@ -163,6 +170,8 @@ impl Persistence {
         self.erasure.reset(space);
         self.quota.reset();
         space.stored.reset();
+        self.awaits_space = false;
+        self.postponement = Postponement::default();
         let (snapshots, history) = (&mut self.snapshots, &mut self.history);
         (snapshots.manifest, snapshots.stored_bytes, snapshots.lacks_manifest) = (Manifest::default(), 0, true);
         (snapshots.queued, snapshots.pace) = (None, Default::default());

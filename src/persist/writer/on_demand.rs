@@ -33,6 +33,12 @@ impl Persistence {
         Some(state.idle_checkpoint()?.max(self.history.last_try + RETRY_MS))
     }
 
+    /// Whether a checkpoint cannot be paced by the growth of the log, because short effects have made a chunk slow to load.
+    pub(super) fn needs_checkpoint_now(&self) -> bool {
+        let is_allowed = self.settings.rewrite_percentage > 0 && !self.history.rewrites.failed;
+        self.on_demand.as_ref().is_some_and(|state| state.is_slow_to_load()) && is_allowed
+    }
+
     /// Whether the next tick or write begins a checkpoint.
     pub(crate) fn is_checkpoint_due(&self, now: i64) -> bool {
         !self.snapshots.is_running() && (self.needs_driving() || self.due_snapshot(now).is_some())

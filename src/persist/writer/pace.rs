@@ -117,8 +117,12 @@ impl Persistence {
     /// Accounts for bytes that were added to the log, so that log rewrites keep up even if timers never run.
     pub(super) fn keep_up_with(&mut self, bytes: usize) {
         let is_overdue = self.log_exceeds(2) && !self.history.rewrites.failed;
+        let is_urgent = self.needs_checkpoint_now();
         let pace = &mut self.snapshots.pace;
         pace.debt = if is_overdue { pace.debt.saturating_add(CATCH_UP * bytes) } else { 0 };
+        if is_urgent {
+            pace.debt = usize::MAX;
+        }
         if self.garbage.is_deletable() {
             let credit = pace.deletion_credit + bytes;
             self.garbage.allow_more(credit / BYTES_PER_DELETION);

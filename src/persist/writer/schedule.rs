@@ -16,7 +16,7 @@ use super::history::Failure;
 use super::log_writer::LARGE_BUFFER;
 use super::queue::Step;
 use super::{Fsync, Persistence, Reason, LOG_PART};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Keyspace, STORES_VALUES};
 use crate::persist::{Action, Operation, Replies, Store, Write};
 
 /// The most objects of a snapshot that the store may be flushing in the background when the next ones are written.
@@ -28,6 +28,9 @@ impl Persistence {
         let Some(store) = &self.store else { return Action::None };
         if store.synchronous && self.is_waking() {
             return Action::Flush;
+        }
+        if STORES_VALUES && self.awaits_space || self.must_resume_log() {
+            return Action::WriteNow;
         }
         if !self.has_write(now) {
             return if self.needs_ticks() { Action::Tick } else { Action::None };
@@ -96,6 +99,9 @@ impl Persistence {
         let store = self.store?;
         if !self.queue.is_idle() {
             return self.queue.next_write(store);
+        }
+        if self.must_resume_log() {
+            self.log.retry_at = now;
         }
         let (step, write) = self.next_step(store, now, if self.is_awaited() { 0 } else { flushing })?;
         Some(self.queue.begin(step, write, store))
@@ -178,6 +184,7 @@ impl Persistence {
         match step {
             Step::Frame(write) => {
                 self.log.frame_stored(&write, space.now());
+                self.note_logged();
                 self.keep_up_with(write.frame.bytes.len());
                 return write.durable;
             }
@@ -193,6 +200,7 @@ impl Persistence {
 
     fn step_failed(&mut self, space: &mut Keyspace, step: Step, error: String) -> bool {
         let mut restarts_log = false;
+        self.postponement.has_log &= !matches!(step, Step::Frame(_) | Step::LogSync(_));
         match step {
             Step::Frame(write) => restarts_log = self.log.frame_failed(write, error, space.now()),
             Step::LogSync(_) => restarts_log = self.log.sync_failed(error, space.now()),

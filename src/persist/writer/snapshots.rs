@@ -57,13 +57,14 @@ impl Persistence {
         }
         let rewrite = self.needs_rewrite().then_some(self.history.last_try + RETRY_MS);
         let snapshot = || [rewrite, self.next_save(), self.idle_checkpoint()].into_iter().flatten().min();
-        let deadlines = [self.log.next_due(self.settings.fsync), self.next_attempt().or_else(snapshot)];
+        let log = self.log.next_due(self.settings.fsync).filter(|_| !self.postponement.has_log);
+        let deadlines = [log, self.next_attempt().or_else(|| self.after_postponement(snapshot()?))];
         deadlines.into_iter().flatten().min().map(|at| at.max(now + 1))
     }
 
     /// The kind of automatic snapshot that is due.
     pub(super) fn due_snapshot(&self, now: i64) -> Option<Reason> {
-        if self.quota.is_full() {
+        if self.quota.is_full() || self.after_postponement(now) != Some(now) {
             return None;
         }
         let is_idle = self.idle_checkpoint().is_some_and(|at| now >= at);
@@ -204,6 +205,7 @@ impl Persistence {
             self.log.establish(covered);
         }
         self.changes = self.changes.saturating_sub(plan.changes);
+        self.postponement.finish_snapshot(plan.changes);
         let now = space.now_us();
         (self.history.failure, self.history.last_save) = (None, now.div_euclid(1000));
         self.history.record(reason, plan.copied, now - plan.begun_us);

@@ -1,0 +1,71 @@
+// Detects that SQLite has undone changes to a Durable Object's store, after a failed commit or the application's rollback.
+//
+// A rollback undoes the most recent changes. So if every change, in any table, first checks that the previous one still
+// holds, the store always has a prefix of them, as after a crash.
+import { StorageError } from "../../errors/index.js";
+
+/** The name of an object, or the ID of a value. */
+type Subject = string | number;
+
+interface Change {
+  readonly subject: Subject;
+  holds(): boolean;
+}
+
+export const ROLLED_BACK = "an earlier write was rolled back";
+
+export class RollbackGuard {
+  readonly #description: string;
+  readonly #onRollback: ((why: string) => void) | undefined;
+  #last: Change | undefined;
+  /** The write to another subject before that, in case the last one is deleted. */
+  #previous: Change | undefined;
+  /** The last deletion since. It does not replace the write, because a row is also missing if its insertion was undone. */
+  #deletion: (() => boolean) | undefined;
+  #failure: string | undefined;
+
+  constructor(description: string, onRollback: ((why: string) => void) | undefined) {
+    this.#description = description;
+    this.#onRollback = onRollback;
+  }
+
+  wrote(subject: Subject, holds: () => boolean): void {
+    if (this.#last?.subject !== subject) this.#previous = this.#last;
+    this.#last = { subject, holds };
+    this.#deletion = undefined;
+  }
+
+  deleted(isDeleted: (subject: Subject) => boolean, holds: () => boolean): void {
+    [this.#last, this.#previous] = [this.#last, this.#previous].filter((write) => write && !isDeleted(write.subject));
+    this.#deletion = holds;
+  }
+
+  /** Throws after a rollback. The caller checks the last write to `exempt` by itself. */
+  check(exempt?: Subject): void {
+    const last = this.#last?.subject === exempt ? undefined : this.#last;
+    if (this.#failure || last?.holds() === false || this.#deletion?.() === false) this.fail(ROLLED_BACK);
+  }
+
+  /** Refuses all further changes, because memory and the store differ. */
+  fail(reason: string): never {
+    this.#failure ??= `${this.#description}: ${reason}, so the object must restart`;
+    this.#onRollback?.(this.#failure);
+    throw new StorageError(this.#failure);
+  }
+
+  /** Runs a transaction, and forgets its changes if it throws. */
+  attempt(transaction: () => void): void {
+    const before = [this.#last, this.#previous, this.#deletion] as const;
+    try {
+      transaction();
+    } catch (error) {
+      [this.#last, this.#previous, this.#deletion] = before;
+      throw error;
+    }
+  }
+
+  /** Starts over in an empty store. */
+  reset(): void {
+    this.#last = this.#previous = this.#deletion = this.#failure = undefined;
+  }
+}

@@ -1,0 +1,66 @@
+//! Staging: storing values while a database is still being loaded, so that it can open with more data than memory.
+//!
+//! There is no log yet, so nothing in the store refers to a staged value, and a crash leaves the store's data as it was. A
+//! snapshot of the whole keyspace commits the staged values once loading has succeeded.
+
+use super::{Reference, StoredValues, IS_BUILT};
+use crate::keyspace::Keyspace;
+
+#[derive(Clone, Copy)]
+pub(super) struct Staging {
+    /// Every value from this ID on is a staged one.
+    first_id: u64,
+    has_values: bool,
+}
+
+impl StoredValues {
+    /// Whether values are being staged.
+    pub fn is_staging(&self) -> bool {
+        IS_BUILT && self.staging.is_some()
+    }
+
+    /// Begins staging, if `maxstorage` is set and the store is readable.
+    pub fn begin_staging(&mut self) {
+        let disk = self.disk().filter(|_| self.limit > 0 && !self.is_staging());
+        let Some(Ok(last)) = disk.map(|disk| disk.store.last()) else { return };
+        self.last_id = self.last_id.max(last);
+        self.staging = Some(Staging { first_id: self.last_id + 1, has_values: false });
+    }
+
+    /// Counts a value that has just been stored for a key.
+    pub fn count_new(&mut self, reference: Reference) {
+        self.update(|ledger| ledger.live += u64::from(reference.length()));
+        self.staging.iter_mut().for_each(|staging| staging.has_values = true);
+    }
+
+    pub(super) fn is_staged(&self, reference: Reference) -> bool {
+        IS_BUILT && self.staging.is_some_and(|staging| reference.id() >= staging.first_id)
+    }
+
+    /// Takes a reference from the log. Its value may have been deleted since, and a staged one may now have its ID.
+    pub fn resolve_logged(&self, reference: Reference) -> Reference {
+        if self.is_staged(reference) {
+            return reference.dangling();
+        }
+        reference
+    }
+
+    /// Deletes the staged values, because loading has failed. If the store fails too, a later sweep deletes them.
+    pub fn discard_staged(&mut self) {
+        let Some((staging, disk)) = self.staging.take().zip(self.disk()) else { return };
+        _ = (staging.first_id..=self.last_id).try_for_each(|id| disk.store.delete(id));
+    }
+}
+
+impl Keyspace {
+    /// Ends staging. Returns whether there are staged values, which a snapshot must commit.
+    pub fn end_staging(&mut self) -> bool {
+        let has_values = IS_BUILT && self.stored.staging.take().is_some_and(|staging| staging.has_values);
+        if has_values {
+            // Recovery has taken its totals from the log, which does not know these values.
+            self.stored.request_sweep();
+            self.count_stored();
+        }
+        has_values
+    }
+}

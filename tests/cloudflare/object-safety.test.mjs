@@ -1,0 +1,70 @@
+// A Durable Object keeps its data through rollbacks, changed limits and a full SQLite database, and wakes up cheaply.
+// safety-scenarios.mjs has the steps.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+const MB = 1 << 20;
+const sized = (short, long) => (process.env.LONG ? long : short);
+
+const path = JSON.stringify(join(import.meta.dirname, "safety-scenarios.mjs"));
+const worker = startWorker(await bundleWorker(`export * from ${path}; export { default } from ${path};`), {
+  durableObjects: { Cache: "Cache", Next: "Next" },
+  // It provides setMaxPageCountForTest().
+  compatibilityFlags: ["experimental"],
+});
+after(() => worker.dispose());
+
+async function run(...scenario) {
+  const response = await worker.dispatchFetch("http://worker/", { method: "POST", body: JSON.stringify(scenario) });
+  assert.ok(response.ok, await response.clone().text());
+  return response.json();
+}
+
+for (const method of ["transactionSync", "transaction"]) {
+  test(`a read in a ${method}() that rolls back loses no other key`, () => run("readsInRollbacks", method));
+  test(`a write in a ${method}() that rolls back leaves a whole value`, () => run("writesInRollbacks", method, true));
+  test(`without maxstorage, ${method}() rolls back no earlier write`, () => run("writesInRollbacks", method, false));
+  test(`a setting survives the rollback of ${method}()`, () => run("settingsInRollbacks", method));
+}
+test("nested transactions roll back only the application's rows", () => run("nestedRollbacks"));
+test("a rollback that is too large to repair fails the request, and leaves the old values", () => run("largeRollback"));
+test("the alarm for expiration survives a rollback", () => run("alarmInRollback"));
+
+test("maxstorage evicts one page and no session", () => run("evictPages", "allkeys-lru", false));
+test("maxstorage finds a page among unloaded sessions", () => run("evictPages", "volatile-auto", true));
+
+test("memoryLimit can be lowered after maxstorage is turned on", () => run("lowerMemory", false));
+test("memoryLimit can be lowered in the deploy that turns on maxstorage", () => run("lowerMemory", true));
+
+test("updates of stored values at most double the bytes of a wake-up", async (t) => {
+  const result = await run("wakeAfterUpdates", sized(10_000, 100_000));
+  t.diagnostic(JSON.stringify(result));
+  assert.ok(result.after <= 2 * result.before);
+});
+
+for (const policy of ["allkeys-auto", "noeviction"]) {
+  test(`a wake-up reads a few chunks when small values fill memory, with ${policy}`, async (t) => {
+    const bytes = await run("wakeWithSmallValues", policy);
+    t.diagnostic(`${bytes} bytes`);
+    assert.ok(bytes < 3 * MB);
+  });
+}
+
+for (const [name, capacity, config] of [
+  ["NextCacheObject", sized(32, 1024) * MB],
+  ["an object that moves hashes out", 32 * MB, { maxmemory: "2mb" }],
+  ["an object without a log", 32 * MB, { appendonly: "no" }],
+]) {
+  test(`${name} shrinks to what a full store takes, without a restart`, async (t) => {
+    const share = await run("fullStore", capacity, config);
+    t.diagnostic(`pages take ${share} of the store`);
+    assert.ok(share > 0.6);
+  });
+}
+test("a full store without eviction refuses a write, and accepts deletions", () => run("fullStoreWithoutEviction"));
+test("a full store without maxstorage serves reads, and goes idle", () => run("readsInFullStore", false, 20_000));
+for (const bytes of [2000, 20_000])
+  test(`a store full of ${bytes}-byte hashes serves reads, goes idle and can be flushed`, () =>
+    run("readsInFullStore", true, bytes));

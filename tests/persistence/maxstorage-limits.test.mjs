@@ -1,0 +1,112 @@
+// `maxstorage` with limits that change between restarts, and its choice of the keys to evict.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MB, Place, range, text } from "./maxstorage/place.mjs";
+
+const KEYS = 500;
+
+/** 10 MB of strings and lists, which were each changed twice, in a store that was written with much more memory. */
+function oversized(options, config) {
+  const place = new Place(options);
+  const db = place.wake({ memoryLimit: 64 * MB, config: { maxstorage: 0, ...config } });
+  for (const round of range(3))
+    for (const at of range(KEYS)) db.call(at % 2 ? "APPEND" : "RPUSH", `key:${at}`, text(at + round, 7000));
+  // With maxstorage, the log now refers to the IDs of values that are gone.
+  for (const at of range(50)) db.set("gone", text(at));
+  db.del("gone");
+  place.pass();
+  place.sleep();
+  return place;
+}
+
+function assertWhole(place) {
+  assert.equal(place.db.dbsize(), KEYS);
+  for (const at of range(KEYS)) {
+    const value = at % 2 ? place.db.get(`key:${at}`) : place.db.lrange(`key:${at}`, 0, -1).join("");
+    assert.ok(
+      value ===
+        range(3)
+          .map((round) => text(at + round, 7000))
+          .join(""),
+      `key ${at}`,
+    );
+  }
+  place.pass();
+  assert.equal(place.size, place.info("stored_values_bytes") + place.info("stored_values_orphaned_bytes"));
+}
+
+const ONLY_LOG = { "auto-aof-rewrite-percentage": 0 };
+
+for (const loadOnDemand of [true, false]) {
+  for (const [name, config] of Object.entries({
+    "a snapshot": {},
+    "a log": ONLY_LOG,
+    "a log with deleted values": { ...ONLY_LOG, maxstorage: "1gb" },
+  })) {
+    test(`${name} that exceeds memory opens whole, with loadOnDemand ${loadOnDemand}`, () => {
+      const place = oversized({ loadOnDemand, config: { "maxmemory-policy": "allkeys-lru" } }, config);
+      assert.deepEqual(place.wake().recovered.lost, []);
+      assertWhole(place);
+      assert.equal(place.counted(() => place.wake()).put, 0);
+      assertWhole(place);
+    });
+  }
+}
+
+test("a crash during such an open loses nothing and leaks nothing", () => {
+  const place = oversized();
+  const crashes = [];
+  place.calls = {};
+  place.onCall = (name) => place.calls[name] % (name === "write" ? 7 : 200) === 1 && crashes.push(place.copy());
+  place.wake();
+  assert.ok(crashes.length > 3);
+  for (const crashed of crashes) {
+    crashed.wake();
+    assertWhole(crashed);
+  }
+});
+
+test("if the store takes only some of the values, the open fails and changes nothing", () => {
+  const place = oversized();
+  const before = place.copy();
+  place.onCall = (name) => assert.ok(name !== "put" || place.rows.size < 20, "disk full");
+  assert.throws(() => place.wake(), /does not fit/);
+  assert.deepEqual([place.objects, place.rows], [before.objects, before.rows]);
+});
+
+test("a volatile policy refuses writes instead of evicting keys that free no storage", () => {
+  const place = new Place({ config: { maxstorage: "1mb", "maxmemory-policy": "volatile-lru" } });
+  const db = place.wake();
+  for (const at of range(1000)) db.set(`session:${at}`, at, { ex: 100 });
+  assert.throws(() => range(100).forEach((at) => db.set(`page:${at}`, text(at))), /OOM.*maxstorage/);
+  assert.equal(place.info("evicted_keys"), 0);
+  db.expire("page:7", 100);
+  db.set("small", 1);
+  assert.deepEqual([place.info("evicted_keys"), db.exists("page:7")], [1, 0]);
+});
+
+test("maxstorage evicts the least recently used values", () => {
+  const place = new Place({ config: { maxstorage: "4mb", "maxmemory-policy": "allkeys-lru" } });
+  const db = place.wake();
+  for (const at of range(5000)) db.set(`session:${at}`, at);
+  for (const at of range(800)) {
+    place.now += 1000;
+    db.set(`page:${at}`, text(at));
+    assert.ok(db.get(`page:${at % 20}`), `after ${at} pages`);
+  }
+  assert.equal(db.keys("session:*").length, 5000);
+});
+
+test("a read does not load every chunk in search of a key to evict", () => {
+  const place = new Place({ config: { maxstorage: "1mb", "maxmemory-policy": "volatile-lru" } });
+  const db = place.wake();
+  for (const at of range(5000)) db.set(`session:${at}`, text(at, 500), { ex: 100 });
+  assert.throws(() => range(100).forEach((at) => db.set(`page:${at}`, text(at))), /OOM.*maxstorage/);
+  db.call("SAVE");
+  place.wake();
+  const read = new Set();
+  const get = place.objects.get.bind(place.objects);
+  place.objects.get = (name) => (read.add(name), get(name));
+  assert.equal(place.db.get("session:1"), text(1, 500));
+  assert.ok(read.size > 0 && read.size <= 2, [...read].join());
+});
