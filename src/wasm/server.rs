@@ -28,6 +28,9 @@ impl Door {
     /// Sets whether imports load a starting server's own data, regardless of its role, slots and `maxmemory`.
     pub fn import_at_start(&mut self, is_starting: bool) {
         self.inner.engine.loading.imports_at_start = is_starting;
+        if is_starting {
+            self.inner.engine.keyspace.stored.begin_staging();
+        }
     }
 
     /// Records that the data in memory did not come from the store, so that the store needs a snapshot.

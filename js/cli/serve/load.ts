@@ -1,6 +1,7 @@
 // Loads a starting server's data from its store or from Redis' files, and describes the result.
 import type { Cachelet } from "../../client/client.js";
 import { openStore } from "../../database/recovery.js";
+import { provideValues } from "../../database/store/values.js";
 import { StorageError } from "../../errors/index.js";
 import type { HostSettings } from "../options.js";
 import { storeFiles } from "../transfer/layout.js";
@@ -39,6 +40,9 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   // is killed before that repeats the import. Another server may have saved since the file was chosen.
   const imports = settings.redisFile !== "" && !holdsData(store.path, door);
   if (imports) {
+    store.discardUnfinished();
+    // With `maxstorage`, values move to the store during the import. Nothing refers to them until that snapshot.
+    provideValues(door, store);
     await loadRedisFile(
       db,
       settings.redisFile,
@@ -46,8 +50,10 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
       (name) => door.rarely((engine) => engine.parameter(name)) ?? "",
       say,
       listen,
-    );
-    store.discardUnfinished();
+    ).catch((error: unknown) => {
+      store.values.clear();
+      throw error;
+    });
   }
 
   // Parameters that are named here keep their values. The others get the defaults of a persistent database.

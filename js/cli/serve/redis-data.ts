@@ -35,7 +35,7 @@ export async function loadRedisFile(
   listen?: () => Promise<void>,
 ): Promise<void> {
   const { ImportError, importParts } = await import("../../redis-files/index.js");
-  const { liftMaxmemory } = await import("../../redis-files/eviction.js");
+  const { countEvictions, liftMaxmemory } = await import("../../redis-files/eviction.js");
   const { dataFiles } = await import("../transfer/log-files.js");
   const { door } = db.instance;
   const begun = Date.now();
@@ -61,6 +61,8 @@ export async function loadRedisFile(
       if (!allowsTruncated) throw new ImportError(`${why}, and aof-load-truncated is no`);
       say(`Ignored the last ${cut.bytes} bytes of ${current}: ${why}`, WARNING);
     }
+    const evicted = countEvictions(door);
+    if (evicted > 0) say(`Evicted ${evicted} keys of ${path}, because they did not fit in maxmemory`, WARNING);
     if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
   } catch (error) {
     // A failure to listen is not a fault of the file.
