@@ -9,7 +9,7 @@ import { ask, askAll, UnexpectedReply } from "./wire.mjs";
 const PAGE = 200;
 const STREAM_COUNTERS = ["length", "last-generated-id", "max-deleted-entry-id", "entries-added"];
 
-const idOf = (db, key) => `${db} ${key}`;
+export const idOf = (db, key) => `${db} ${key}`;
 export const targetOf = (id) => ({ db: Number(id[0]), key: id.slice(2) });
 
 const field = (map, name) => map[map.findIndex((item, at) => at % 2 === 0 && item === name) + 1];

@@ -77,7 +77,7 @@ export class Crash {
 }
 
 /** Drops the database without warning, and opens what the disk has kept. */
-async function reopenAfterCrash(world) {
+export async function reopenAfterCrash(world) {
   world.subject.db.instance.close();
   world.subject.disk.restart();
   await world.openSubject();
@@ -151,7 +151,8 @@ function* outageWrites(count, size) {
 
 export const MAXSTORAGE_STEPS = {
   async unload(world) {
-    await ask(world.subject.control, "DEBUG", "UNLOAD-VALUES");
+    await world.residency.noteUnload();
+    await world.asEvent(() => ask(world.subject.control, "DEBUG", "UNLOAD-VALUES"));
     await world.absorbEvictions("DEBUG UNLOAD-VALUES");
   },
 

@@ -40,6 +40,9 @@ const SCRIPT_BYTES_PER_ELEMENT = 112;
 /** Buffers and the simulator's own commands, which count toward `maxmemory`. */
 const MAXMEMORY_SLACK = 192 << 10;
 
+/** Eviction for `maxstorage` may free this much more than the excess. */
+const MAXSTORAGE_SLACK = 128 << 10;
+
 /** With `maxstorage`, a key of this size has a value that is large enough to be stored. */
 export const MAX_RESIDENT_BYTES = 2048;
 
@@ -67,7 +70,7 @@ export class MemoryRules {
     // docs/memory.md states this limit. It applies before the command is known, so also to one that stores nothing.
     const readers = Number(store !== "none") + Number(replicaLimit !== null);
     this.maxRequest = (baseline) =>
-      readers > 0 && memoryLimit > 0 ? (memoryLimit - MB - baseline) / (readers === 1 ? 6 : 8) : Infinity;
+      readers > 0 && this.memoryLimit > 0 ? (this.memoryLimit - MB - baseline) / (readers === 1 ? 6 : 8) : Infinity;
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, maxstorage, policy, report });
@@ -89,6 +92,14 @@ export class MemoryRules {
   /** Whether `maxstorage` may be reached, if `added` bytes and all values in memory are moved to the store. */
   #mayFillStorage(used, added) {
     return this.maxstorage > 0 && Math.max(...this.#stored) + used + added > this.maxstorage;
+  }
+
+  /** Whether `maxstorage` justifies evicting stored values of these `sizes`: the store is still nearly full afterwards. */
+  isStorageFull(used, { request, result, named }, sizes) {
+    if (this.policy === "noeviction" || !this.#mayFillStorage(used, request + result)) return false;
+    // The last victim can be much larger than the excess, and the request itself can delete or replace stored values.
+    const largest = sizes.reduce((a, b) => Math.max(a, b), 0);
+    return this.maxstorage - this.#stored[1] <= largest + request + result + named + MAXSTORAGE_SLACK;
   }
 
   /** By how much a request may exceed `memoryLimit` when `used` bytes are in use. */
@@ -155,8 +166,7 @@ export class MemoryRules {
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
     const counted = isRefused ? { ...NO_COST, copied: cost.preliminary } : cost;
     const total = sizes.reduce((sum, size) => sum + size, 0);
-    const mayBeFull = this.#mayFillStorage(before, cost.request + cost.result) || this.#hasRecentFault();
-    if (mayBeFull && this.policy !== "noeviction") return;
+    if ((sizes.length === 0 || this.#hasRecentFault()) && this.policy !== "noeviction") return;
     // Memory can also have gone to something else that stays, such as the replication backlog.
     const used = Math.max(
       before,

@@ -87,6 +87,12 @@ export class Model {
     return replies.filter((_, at) => at % 2 === 1);
   }
 
+  /** All keys. */
+  async targets() {
+    const databases = await this.askEach(everywhere(["*"]), (pattern) => ["KEYS", pattern]);
+    return databases.flatMap((keys, db) => keys.map((key) => ({ db, key })));
+  }
+
   /** The memory of each target, in bytes. */
   async sizes(targets) {
     return (await this.askEach(targets, (key) => ["MEMORY", "USAGE", key, "SAMPLES", 0])).map(Number);

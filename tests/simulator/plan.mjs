@@ -12,6 +12,7 @@ import {
 } from "./commands.mjs";
 import { JSON_SHAPES, ORDERS } from "./data.mjs";
 import { Random } from "./random.mjs";
+import { scenarioOf, scenarioSettings, scenarioSteps } from "./scenarios.mjs";
 
 /**
  * @typedef {object} Settings
@@ -23,7 +24,7 @@ import { Random } from "./random.mjs";
  * @property {number | null} replicaLimit the replica's `memoryLimit`, or null for no replica
  * @property {boolean} [replicaHasStore]
  * @property {number} [maxstorage]
- * @property {"packs" | "rows"} [disk] with `maxstorage`: replaces the store with one that can fail, see disk.mjs
+ * @property {"packs" | "rows" | "sqlite"} [disk] with `maxstorage`: a store that can fail, see disk.mjs and sqlite-disk.mjs
  * @property {string} [appendfsync]
  * @property {boolean} [replicaHasMaxstorage]
  * @property {"redis" | "redis8" | null} reference
@@ -309,20 +310,20 @@ class MaxstoragePlanner extends Planner {
     return { kind: "unload" };
   }
 
-  #some(count, weights) {
+  some(count, weights) {
     return range(count, () => this[this.random.weighted(weights)]());
   }
 
   crash() {
     const { random } = this;
-    const work = this.#some(random.logUniform(1, 20), { request: 20, values: 2, fill: 1, unload: 2, background: 1 });
+    const work = this.some(random.logUniform(1, 20), { request: 20, values: 2, fill: 1, unload: 2, background: 1 });
     const during = random.percent(30) ? [this.save(), this.background(), ...work] : work;
     const [operations, losesPower] = [random.logUniform(1, 200) - 1, random.percent(60)];
     return { kind: "crash", operations, losesPower, during, compare: random.percent(40) };
   }
 
   faults() {
-    const during = this.#some(this.random.logUniform(2, 20), { request: 10, values: 1, unload: 2, background: 1 });
+    const during = this.some(this.random.logUniform(2, 20), { request: 10, values: 1, unload: 2, background: 1 });
     return { kind: "faults", percent: this.random.pick([5, 30, 100]), during };
   }
 
@@ -334,7 +335,7 @@ class MaxstoragePlanner extends Planner {
   }
 
   migrate() {
-    const during = this.#some(this.random.below(20), { request: 20, values: 1, unload: 2 });
+    const during = this.some(this.random.below(20), { request: 20, values: 1, unload: 2 });
     return { kind: "migrate", batchBytes: this.random.pick([30_000, 300_000]), during };
   }
 
@@ -390,6 +391,8 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   );
   const usual = settingsOf(seed, random, featured);
   const settings = hasMaxstorage ? withMaxstorage(usual, random) : usual;
+  const scenario = hasMaxstorage ? scenarioOf(seed) : undefined;
+  if (scenario) Object.assign(settings, scenarioSettings(scenario, random));
   const hasTurnover = !hasMaxstorage && startsWithTurnover(seed, settings.memoryLimit);
   const types = Object.keys(KEYS_BY_GROUP);
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
@@ -410,7 +413,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   const tokens = new Map(
     subset.map((command) => [command.name, known?.get(command.name) ?? new Set(tokensOf(command))]),
   );
-  const maxBytes = Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
+  const maxBytes = scenario?.maxBytes ?? Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
   const generator = new CommandGenerator(tokens, adapt, { random, maxBytes, rereads: random.percent(40) });
   const planner = new (hasMaxstorage ? MaxstoragePlanner : Planner)(
     random,
@@ -419,6 +422,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
     generator,
     isAboutExpiry,
   );
+  if (scenario) return { settings, steps: scenarioSteps(scenario, planner) };
 
   const hasStore = settings.store !== "none";
   const weights = {

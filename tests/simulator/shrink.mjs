@@ -75,10 +75,15 @@ const quote = (arg) =>
     ? arg
     : JSON.stringify(arg.length < 80 ? arg : `${arg.slice(0, 10)}… (${arg.length} bytes)`);
 
+const describeValue = (value) => (value?.constructor === Object ? JSON.stringify(value) : value);
+
 function describeStep({ kind, ...step }) {
   if (kind !== "request")
     return `(${kind} ${Object.entries(step)
-      .map(([name, value]) => `${name}=${name === "during" ? `[${value.map(describeStep).join(", ")}]` : value}`)
+      .map(
+        ([name, value]) =>
+          `${name}=${name === "during" ? `[${value.map(describeStep).join(", ")}]` : describeValue(value)}`,
+      )
       .join(" ")})`;
   const commands = step.commands.map((argv) => argv.map(quote).join(" ")).join("; ");
   return step.form === "plain" ? commands : `${step.form.toUpperCase()} { ${commands} }`;

@@ -3,6 +3,8 @@ import { contentsOfBackup } from "./backup.mjs";
 import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
 import { MAXSTORAGE_STEPS } from "./maxstorage.mjs";
 import { MIGRATION_STEPS } from "./migration.mjs";
+import { REOPENING_STEPS } from "./reopening.mjs";
+import { ROLLBACK_STEPS } from "./rollbacks.mjs";
 import { ask } from "./wire.mjs";
 
 /** Filling stops after this many pipelines that a limit has interfered with. */
@@ -69,6 +71,8 @@ export const runStep = (world, step) => STEPS[step.kind](world, step, (inner) =>
 const STEPS = {
   ...MAXSTORAGE_STEPS,
   ...MIGRATION_STEPS,
+  ...REOPENING_STEPS,
+  ...ROLLBACK_STEPS,
 
   async request(world, { form, commands }) {
     if (world.statistics["reply bytes"] > MAX_REPLY_BYTES || world.statistics["reply lines"] > MAX_REPLY_LINES) return;
@@ -132,7 +136,7 @@ const STEPS = {
 
   async save(world, { command }) {
     const started = world.simulation.now;
-    await world.subject.save(command);
+    await world.asEvent(() => world.subject.save(command));
     if (world.simulation.now !== started) await world.expiry.settle();
     await world.absorbEvictions(command);
   },

@@ -5,6 +5,7 @@ import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { Disk } from "./disk.mjs";
+import { SqliteDisk } from "./sqlite-disk.mjs";
 import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";
 
 const { exportRdb } = await built("redis-files/index.js");
@@ -40,7 +41,7 @@ export class Subject {
     this.hasAllEvents = seed % 5 === 3;
     this.#options.config["notify-keyspace-events"] = this.hasAllEvents ? "KEAmnocSTIV" : "Ee";
     const delay = async () => this.#isOpening || simulation.nextTurn();
-    if (settings.disk) this.disk = new Disk(settings.disk, seed);
+    if (settings.disk) this.disk = settings.disk === "sqlite" ? new SqliteDisk(t) : new Disk(settings.disk, seed);
     if (this.disk) Object.assign(this.#options, { storage: this.disk.storage, loadOnDemand: store === "on demand" });
     else if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
     else if (store !== "none") this.#options.storage = STORES[store](t, delay);
@@ -63,6 +64,11 @@ export class Subject {
     this.control = connect();
     this.#listener = connect();
     await ask(this.#listener, "PSUBSCRIBE", "__keyevent@*:evicted");
+  }
+
+  /** Takes effect in the next {@link open}. */
+  changeLimits({ memoryLimit, maxmemory, maxstorage }) {
+    this.#options = { ...this.#options, memoryLimit, config: { ...this.#options.config, maxmemory, maxstorage } };
   }
 
   close() {

@@ -15,6 +15,7 @@ import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
 import { compareReplies } from "./replies.mjs";
 import { LIBRARY, Request } from "./request.mjs";
+import { Residency } from "./residency.mjs";
 import { SecondInstance, SharedSubject } from "./shared-subject.mjs";
 import { Subject } from "./subject.mjs";
 import { ask, askAll, infoOf } from "./wire.mjs";
@@ -98,6 +99,7 @@ export class World {
     });
     world.#t = t;
     world.model = new Model(t, simulation.now, settings.seed);
+    world.residency = new Residency(world.model);
     world.expiry = new Expiry(world);
     explainBy([]);
     if (settings.reference) world.redis = await Redis.open(t, servers[settings.reference], simulation.now);
@@ -132,10 +134,22 @@ export class World {
     await this.#absorb("close()", this.used + FINAL_SNAPSHOT_BYTES, this.#evictedInClose);
   }
 
+  /** Changes `memoryLimit`, `maxmemory` or `maxstorage` while the database is closed. */
+  changeLimits(limits) {
+    Object.assign(this.settings, limits);
+    Object.assign(this.rules, limits);
+    this.subject.changeLimits(this.settings);
+  }
+
+  /** On SQLite, this work is committed or rolled back as a whole. */
+  asEvent(work) {
+    return this.settings.disk === "sqlite" ? this.subject.disk.event(this.simulation, work) : work();
+  }
+
   /** The simulator's own commands must succeed, so the value store fails only during this work. */
   async withFaults(work) {
     const { disk } = this.subject;
-    if (!disk) return work();
+    if (!disk || this.settings.disk === "sqlite") return this.asEvent(work);
     const { failures } = disk;
     disk.failurePercent = this.failurePercent;
     const result = await work();
@@ -149,10 +163,9 @@ export class World {
     return result;
   }
 
-  /** Whether any node with `maxstorage` and the same memory limit must be able to take the data. */
-  async hasOnlySmallKeys() {
-    const sizes = await this.model.sizes([...(await this.model.contents()).keys()].map(targetOf));
-    const { memoryLimit } = this.settings;
+  /** Whether any node with `maxstorage` and this memory limit must be able to take the data. */
+  async hasOnlySmallKeys(memoryLimit = this.settings.memoryLimit) {
+    const sizes = await this.model.sizes(await this.model.targets());
     const resident = (await this.model.hasFieldTtls())
       ? sizes
       : sizes.map((size) => (size < MAX_RESIDENT_BYTES ? size : TINY_KEY));
@@ -168,6 +181,7 @@ export class World {
     await this.expiry.prepare(request);
     if (this.crash?.hasHappened) return undefined;
     await this.crash?.noteRequest(request);
+    this.residency.noteRequest(request);
     this.count("requests");
     const { used, subject, simulation } = this;
     const started = simulation.now;
@@ -205,7 +219,7 @@ export class World {
         request.label,
         { before: used, after: this.used },
         cost,
-        sizes,
+        await this.#evictedForMemory(victims, sizes, used, cost, request),
         !refused.includes(false) && form === "plain",
       );
     // docs/memory.md: evicting tiny keys frees nothing until the replica has read their deletions.
@@ -489,12 +503,25 @@ export class World {
     return this.#absorb(label, used, victims);
   }
 
+  /** Mirrors the latest evictions without checking them, and returns their keys. */
+  async acceptEvictions() {
+    const { victims } = await this.#observe();
+    await this.#forget(victims);
+    return victims;
+  }
+
+  /** The sizes of the victims that `maxstorage` does not account for. */
+  #evictedForMemory(victims, sizes, used, cost, request) {
+    return this.rules.isStorageFull(used, cost, sizes) ? this.residency.residentSizes(victims, sizes, request) : sizes;
+  }
+
   async #absorb(label, used, victims) {
     if (victims.length === 0) return 0;
     // A shared database is exported with DUMP, whose reply can be as large as the largest key.
     const keys = this.isShared ? [...(await this.model.contents()).keys()].map(targetOf) : [];
     const cost = { ...NO_COST, reply: Math.max(0, ...(await this.model.sizes(keys))) };
-    this.rules.checkEviction(label, { before: used, after: this.used }, cost, await this.model.sizes(victims));
+    const sizes = await this.#evictedForMemory(victims, await this.model.sizes(victims), used, cost);
+    this.rules.checkEviction(label, { before: used, after: this.used }, cost, sizes);
     await this.#forget(victims);
     return victims.length;
   }

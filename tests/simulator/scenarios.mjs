@@ -1,0 +1,178 @@
+// Plans for the `maxstorage` seeds that concentrate on one situation, which a mix of all steps would rarely reach.
+// A scenario overrides some settings, and generates its steps with the seed's planner from plan.mjs.
+import { MB, range } from "../memory/support/values.mjs";
+import { PROBE_NAMES } from "./rollbacks.mjs";
+
+const SQLITE = { disk: "sqlite", appendfsync: "always" };
+const AMPLE_STORAGE = 1024 * MB;
+const AMPLE_MEMORY = 128 * MB;
+
+/** Makes a key evictable under every policy, and never passes. */
+const LONG_TTL = 1e11;
+
+const request = (commands) => ({ kind: "request", form: "plain", commands });
+const anyDisk = (random) => random.pick([SQLITE, SQLITE, { disk: "packs" }, { disk: "rows", appendfsync: "always" }]);
+
+/** Keys of one `size` that total about `bytes`. A TTL applies to the fields of a hash too, which keeps it in memory. */
+function populate(group, prefix, bytes, size, ttl = LONG_TTL) {
+  return { kind: "populate", group, prefix, first: 0, count: Math.ceil(bytes / size), size, ttls: [ttl] };
+}
+
+const residentKeys = (random) => [
+  populate("string", "session:", 300_000, random.pick([100, 900])),
+  populate("hash", "timed:", 100_000, 4000),
+];
+
+/** The contents of a transaction: mixed work, or only one kind of write to the store. */
+function enclosedSteps(planner) {
+  const { random, generator } = planner;
+  const each = (name) => range(random.logUniform(1, 8), () => request([[name, random.pick(generator.otherKeys)]]));
+  const mixed = () => planner.some(random.logUniform(1, 12), { request: 20, values: 2, fill: 1, background: 1 });
+  const save = () => [planner.save(), planner.background()];
+  return random.pick([
+    mixed,
+    mixed,
+    save,
+    () => each("DUMP"),
+    () => each("GET"),
+    () => each("DEL"),
+    () => [planner.unload()],
+  ])();
+}
+
+const rollbacks = {
+  settings: () => SQLITE,
+  steps(planner) {
+    const { random } = planner;
+    const transaction = (during = enclosedSteps(planner)) => {
+      const levels = random.shuffled(["throw", ...range(random.below(3), () => random.pick(["throw", "commit"]))]);
+      return [{ kind: "transaction", levels, flushes: random.percent(50), during }];
+    };
+    const kinds = {
+      transaction,
+      large: () =>
+        transaction([request(range(random.pick([60, 100]), (at) => ["SET", `large:${at}`, "<bytes:1:100000>"]))]),
+      rollback: () => [
+        // The rollback then contains only a later part of the checkpoint or the sweep.
+        ...(random.percent(20) ? [planner.save(), planner.background()] : []),
+        { kind: "rollback", during: enclosedSteps(planner), probes: range(2, () => random.pick(PROBE_NAMES)) },
+      ],
+      other: () => planner.some(3, { request: 10, values: 2, clock: 1, save: 1, restart: 1, crash: 1 }),
+    };
+    return [
+      populate("hash", "hash:", planner.capacity / 4, 4000, 0),
+      planner.values(0.8),
+      ...range(20, () => kinds[random.weighted({ transaction: 10, large: 0.5, rollback: 4, other: 6 })]()).flat(),
+    ];
+  },
+};
+
+const changedLimits = {
+  /** The log contains every argument, and must be replayed in the smallest memory. */
+  maxBytes: MB / 4,
+  settings: (random) => ({
+    ...anyDisk(random),
+    maxstorage: AMPLE_STORAGE,
+    config: random.pick([{}, { "auto-aof-rewrite-percentage": 0, save: "" }]),
+  }),
+  steps(planner) {
+    const { random, capacity } = planner;
+    const work = () => planner.some(random.below(12), { request: 10, values: 2, fill: 1, background: 1 });
+    const limits = (memoryLimit, maxstorage) => {
+      const crash = {
+        operations: random.logUniform(1, 1000) - 1,
+        losesPower: random.percent(60),
+        rounds: random.below(8),
+      };
+      const changes = { memoryLimit, maxmemory: random.pick([0, memoryLimit / 2]), maxstorage };
+      return { kind: "limits", ...changes, crash: random.percent(40) && crash, compare: random.percent(50) };
+    };
+    const anyLimits = () =>
+      limits(random.pick([6, 8, 16, 48]) * MB, random.pick([capacity, AMPLE_STORAGE, AMPLE_STORAGE]));
+    return [
+      limits(AMPLE_MEMORY, 0),
+      populate("string", "session:", 50_000, 100),
+      planner.values(random.pick([1.2, 2])),
+      ...(random.percent(50) ? [{ kind: "save", command: "SAVE" }] : []),
+      ...work(),
+      ...(random.percent(50) ? [limits(AMPLE_MEMORY, AMPLE_STORAGE), ...work()] : []),
+      limits(capacity, AMPLE_STORAGE),
+      ...range(3, () => [...work(), anyLimits()]).flat(),
+    ];
+  },
+};
+
+const fullStorage = {
+  settings: (random) => ({ ...anyDisk(random), maxstorage: random.pick([2, 4, 8]) * MB }),
+  steps: (planner) => [
+    ...residentKeys(planner.random),
+    ...planner.some(planner.random.below(3), { save: 1, restart: 1 }),
+    populate("string", "page:", 1.5 * planner.settings.maxstorage, planner.random.logUniform(5000, 100_000)),
+    ...planner.some(30, { request: 10, values: 3, background: 1, save: 1, restart: 1 }),
+  ],
+};
+
+const wakeUps = {
+  settings: () => ({ ...SQLITE, store: "on demand", memoryLimit: 16 * MB, maxstorage: AMPLE_STORAGE, config: {} }),
+  steps({ random, capacity }) {
+    const wake = ({ prefix, count }) => ({ kind: "wake", key: prefix + random.below(count) });
+    const pages = populate("string", "page:", MB, 20_000);
+    const small = populate("string", "small:", capacity, random.pick([700, 900, 1000]));
+    if (random.percent(35)) return [pages, small, wake(small), wake(pages)];
+    const [group, name, ...args] = random.pick([
+      ["sorted-set", "ZINCRBY", "1", "member"],
+      ["list", "RPUSH", "element"],
+      ["string", "APPEND", "more"],
+    ]);
+    const large = populate(group, "large:", capacity, random.logUniform(20_000, 250_000));
+    const write = () => request([[name, large.prefix + random.below(large.count), ...args]]);
+    const writesAndWake = () => [...range(random.logUniform(30, 300), write), wake(pages)];
+    return [large, pages, wake(pages), ...range(2, writesAndWake).flat()];
+  },
+};
+
+const fullSqlite = {
+  settings: () => ({ ...SQLITE, maxstorage: AMPLE_STORAGE }),
+  steps(planner) {
+    const { random, settings } = planner;
+    const ttl = random.pick([LONG_TTL, LONG_TTL, 0]);
+    const pages = (prefix, bytes) => populate("string", prefix, bytes, random.logUniform(5000, 200_000), ttl);
+    const write = (at) =>
+      random.pick([
+        pages(`page${at}:`, MB),
+        pages("page:", MB),
+        populate("string", `small${at}:`, 30_000, 200, ttl),
+        populate("list", `list${at}:`, 200_000, 5000, ttl),
+        planner.save(),
+        planner.background(),
+      ]);
+    const isEvictable = ttl > 0 || settings.policy.startsWith("allkeys");
+    const full = { kind: "full", spare: random.logUniform(1, MB), isEvictable, during: range(10, write) };
+    return [
+      ...residentKeys(random),
+      pages("page:", 8 * MB),
+      ...planner.some(random.below(3), { save: 1, restart: 1 }),
+      full,
+    ];
+  },
+};
+
+/** The interval is prime, so that a scenario meets every other setting that depends on a remainder of the seed. */
+const INTERVAL = 13;
+const SCENARIOS = { 0: rollbacks, 1: rollbacks, 2: changedLimits, 3: fullStorage, 5: wakeUps, 8: fullSqlite };
+
+/** Returns undefined for a seed that mixes all steps. */
+export const scenarioOf = (seed) => SCENARIOS[seed % INTERVAL];
+
+export const scenarioSettings = (scenario, random) => ({
+  store: random.pick(["on demand", "on demand", "memory"]),
+  replicaLimit: null,
+  replicaHasStore: false,
+  replicaHasMaxstorage: false,
+  ...scenario.settings(random),
+});
+
+export function scenarioSteps(scenario, planner) {
+  planner.maxKeyBytes = Math.min(planner.maxKeyBytes, scenario.maxBytes ?? planner.capacity / 10);
+  return [...scenario.steps(planner), { ...planner.restart(), compare: true }, planner.leaks(), planner.leaks(true)];
+}
