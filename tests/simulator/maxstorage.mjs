@@ -72,6 +72,8 @@ export class Crash {
     this.#giveUpOnLast();
     // Whichever value they have, it must be readable.
     await world.subject.contents(this.#isAllUncertain ? {} : { keys: [...this.#uncertain] });
+    // Reading can evict keys for `maxstorage`, which must be judged before the deletions free storage.
+    await world.absorbEvictions("comparison");
     await world.discard([...this.#uncertain], this.#isAllUncertain);
   }
 }

@@ -1,27 +1,46 @@
 // The steps that check how a store opens: with other limits than before, and without reading much of it.
 import { Failure, kilobytes } from "./failure.mjs";
 import { reopenAfterCrash } from "./maxstorage.mjs";
+import { MAX_RESIDENT_BYTES } from "./memory-rules.mjs";
 
 const CHUNK_BYTES = 256 << 10;
 
 /** An idle database makes a checkpoint if opening would load six chunks, so a wake-up loads five and that of its key. */
 const MAX_LOADED_CHUNKS = 6;
 
+/** docs/persistence.md: a database above this share of `memoryLimit` is loaded completely. */
+const MAX_ON_DEMAND_SHARE = 5 / 8;
+
 /** Enough rounds of background work for that checkpoint to begin and end. */
 const IDLE_ROUNDS = 300;
+
+/** The memory of a key whose value is stored. */
+const STORED_KEY_BYTES = 80;
+
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+
+/** Whether the data is certain to fit in these limits. Any hash or stream may have to stay in memory. */
+async function fitOf(model, { memoryLimit, maxstorage }) {
+  const targets = await model.targets();
+  const sizes = await model.sizes(targets);
+  const types = await model.askEach(targets, (key) => ["TYPE", key]);
+  const isStorable = (at) => maxstorage > 0 && sizes[at] >= MAX_RESIDENT_BYTES && !/hash|stream/.test(types[at]);
+  const resident = sum(sizes.map((size, at) => (isStorable(at) ? STORED_KEY_BYTES : size)));
+  return {
+    fitsInMemory: resident < memoryLimit / 4 && sizes.every((size) => size < memoryLimit / 8),
+    fitsInStorage: maxstorage === 0 || sum(sizes) < maxstorage / 2,
+  };
+}
 
 export const REOPENING_STEPS = {
   /** Restarts with another `memoryLimit`, `maxmemory` or `maxstorage`. With `crash`, the first open() is interrupted. */
   async limits(world, { kind: _, crash, compare, ...limits }) {
     const { subject, simulation, model, statistics } = world;
-    const { memoryLimit, maxstorage } = { ...world.settings, ...limits };
-    if (memoryLimit < world.settings.memoryLimit && !(await world.hasOnlySmallKeys(memoryLimit))) return;
-    const sizes = await model.sizes(await model.targets());
-    const fitsInStorage = maxstorage === 0 || 2 * sizes.reduce((sum, size) => sum + size, 0) < maxstorage;
-    const fits = fitsInStorage && (await world.hasOnlySmallKeys(memoryLimit));
+    const { fitsInMemory, fitsInStorage } = await fitOf(model, limits);
+    const fits = fitsInMemory && fitsInStorage;
     await world.closeSubject();
     const evictedBefore = statistics["evicted keys"];
-    world.changeLimits(limits);
+    world.changeLimits(fitsInMemory ? limits : { maxstorage: limits.maxstorage });
     const crashes = crash && fits;
     if (crashes) subject.disk.scheduleCrash(crash.operations, crash.losesPower);
     await world.openSubject();
@@ -36,7 +55,7 @@ export const REOPENING_STEPS = {
     if (compare) await world.compare("changed limits");
     const evicted = statistics["evicted keys"] - evictedBefore;
     if (fits && evicted > 0) throw new Failure("changed limits evict although the data fits", `${evicted} keys`);
-    world.count("changes of limits");
+    world.count("changes of limits", Number(fitsInMemory));
   },
 
   /** An idle Durable Object hibernates, and wakes up for one GET. */
@@ -44,8 +63,9 @@ export const REOPENING_STEPS = {
     const { disk } = world.subject;
     await run({ kind: "background", rounds: IDLE_ROUNDS });
     await disk.event(world.simulation);
+    if (world.used > MAX_ON_DEMAND_SHARE * world.settings.memoryLimit) return;
     const [value] = await world.model.sizes([{ db: world.selected, key }]);
-    const objects = ["manifest", "log/*", "chunk/*.patch*"].reduce((sum, names) => sum + disk.objectBytes(names), 0);
+    const objects = sum(["manifest", "log/*", "chunk/*.patch*"].map((names) => disk.objectBytes(names)));
     // Replaying a chunk's patch and journal may read as many bytes of stored values as a chunk has.
     const allowed = objects + MAX_LOADED_CHUNKS * 2 * CHUNK_BYTES + value;
     const before = disk.bytesRead;

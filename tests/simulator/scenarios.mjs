@@ -113,11 +113,19 @@ const fullStorage = {
 };
 
 const wakeUps = {
-  settings: () => ({ ...SQLITE, store: "on demand", memoryLimit: 16 * MB, maxstorage: AMPLE_STORAGE, config: {} }),
-  steps({ random, capacity }) {
+  settings: (random) => ({
+    ...SQLITE,
+    store: "on demand",
+    memoryLimit: 16 * MB,
+    maxmemory: random.pick([0, 4, 8, 8]) * MB,
+    maxstorage: AMPLE_STORAGE,
+    config: {},
+  }),
+  steps({ random, capacity, settings }) {
     const wake = ({ prefix, count }) => ({ kind: "wake", key: prefix + random.below(count) });
     const pages = populate("string", "page:", MB, 20_000);
-    const small = populate("string", "small:", capacity, random.pick([700, 900, 1000]));
+    // Without `maxmemory`, values move out from half of the limit on.
+    const small = populate("string", "small:", 1.1 * settings.maxmemory || capacity / 2, random.pick([700, 900, 1000]));
     if (random.percent(35)) return [pages, small, wake(small), wake(pages)];
     const [group, name, ...args] = random.pick([
       ["sorted-set", "ZINCRBY", "1", "member"],

@@ -163,9 +163,10 @@ export class World {
     return result;
   }
 
-  /** Whether any node with `maxstorage` and this memory limit must be able to take the data. */
-  async hasOnlySmallKeys(memoryLimit = this.settings.memoryLimit) {
+  /** Whether any node with `maxstorage` and the same memory limit must be able to take the data. */
+  async hasOnlySmallKeys() {
     const sizes = await this.model.sizes(await this.model.targets());
+    const { memoryLimit } = this.settings;
     const resident = (await this.model.hasFieldTtls())
       ? sizes
       : sizes.map((size) => (size < MAX_RESIDENT_BYTES ? size : TINY_KEY));
