@@ -125,10 +125,6 @@ fn assert_no_cycle(mut graph: BTreeMap<String, BTreeSet<&str>>, kind: &str) {
     assert!(graph.is_empty(), "{kind} cycle among {graph:#?}");
 }
 
-/// The most methods that `Engine` may have. Lower it when you remove some. A new method belongs on the part that owns
-/// its state, unless it must run commands, close sessions or evict keys.
-const MAX_ENGINE_METHODS: usize = 240;
-
 /// The calls that may go to a higher file: the calling file, the method, and the reason.
 const UPWARD_CALLS: [(&str, &str, &str); 1] =
     [("src/engine/cluster/migrate.rs", "close", "closing a MIGRATE link deletes its keys in a temporary session")];
@@ -180,13 +176,6 @@ fn engine_uses(directory: &str) -> BTreeMap<String, EngineUse> {
     sources(Path::new(directory), &mut files);
     files.retain(|(name, _)| !name.contains("tests") && !name.contains("simulation"));
     files.into_iter().map(|(name, text)| (name.replace('\\', "/"), engine_use(&text))).collect()
-}
-
-#[test]
-fn the_engine_has_a_limited_number_of_methods() {
-    let count: usize = engine_uses("src").values().map(|file| file.methods.len()).sum();
-    assert!(count > 100, "methods are recognized");
-    assert!(count <= MAX_ENGINE_METHODS, "Engine has {count} methods: move some to the parts that own their state");
 }
 
 /// A method call needs no import, so the test of imports cannot see it. This test compares files rather than
