@@ -126,7 +126,7 @@ export class Generator {
     if (this.reordersFields) parts = reorderFieldOptions(chance, command.name, parts);
     for (const part of parts) argv.push(...part.words);
     for (let i = words.length; i < argv.length; i++) {
-      if (argv[i] === NUMKEYS) argv[i] = String(this.context.keys);
+      if (argv[i] === NUMKEYS) argv[i] = String(command.name === "msetex" ? this.context.fields : this.context.keys);
       else if (argv[i] === NUMFIELDS) argv[i] = String(this.context.fields);
     }
     if (chance.percent(10)) this.damage(argv, words.length);
