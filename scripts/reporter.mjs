@@ -55,7 +55,8 @@ async function* record(events, results) {
     yield event;
     const { type, data } = event;
     if (!data || !("file" in data) || !data.file) continue;
-    const path = relative(root, data.file).replaceAll(sep, "/");
+    const file = "entryFile" in data ? String(data.entryFile) : data.file;
+    const path = relative(root, file).replaceAll(sep, "/");
     const result = results.get(path) ?? new FileResult();
     results.set(path, result);
     if (type === "test:stdout" || type === "test:stderr") {

@@ -5,6 +5,7 @@
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
 import { availableParallelism, constants, getPriority, setPriority } from "node:os";
+import { resolve } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
@@ -12,7 +13,7 @@ import { readDurations, saveDurations } from "./durations.mjs";
 import reporter from "./reporter.mjs";
 import { runScheduled } from "./schedule.mjs";
 import { onCi, say } from "./shell.mjs";
-import { compiles, lanesOf } from "./tiers.mjs";
+import { compiles, hasLongForm, lanesOf } from "./tiers.mjs";
 
 const [timeout, ...paths] = process.argv.slice(2);
 // One more than two cores can run, because most files spend part of their time waiting.
@@ -51,6 +52,8 @@ async function runFile(path) {
     if (event.type === "test:fail" && !event.data.todo) passed = false;
     // These are the totals of this one file. The reporter prints those of all files.
     if (event.type === "test:diagnostic" && !event.data.file) continue;
+    // Node names the file that called test(), which may be a helper that many test files share.
+    if (event.data?.file) event.data.entryFile = resolve(path);
     if (isSerial) events.write(event);
     else buffered.push(event);
   }
@@ -60,11 +63,15 @@ async function runFile(path) {
 }
 
 const durations = readDurations();
+// The recorded durations are those of the short forms, so a long form neither uses nor replaces them.
+const longForms = process.env.CACHELET_ALL_CASES === "1" ? paths.filter(hasLongForm) : [];
+for (const path of longForms) delete durations[path];
 const files = paths.map((path) => ({ path, seconds: durations[path], lanes: lanesOf(path), compiles: compiles(path) }));
 await Promise.all([
   runScheduled(files, { lanes, compile, run: runFile }).then(() => events.end()),
   pipeline(reporter(events), process.stdout, { end: false }),
 ]);
+for (const path of longForms) delete measured[path];
 saveDurations(measured);
 // A test that timed out may have left a process that holds its output open, which would keep this one alive.
 process.stdout.write("", () => process.exit());

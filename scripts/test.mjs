@@ -8,7 +8,7 @@ import { build } from "./build.mjs";
 import { provide } from "./needs.mjs";
 import { variable } from "./servers.mjs";
 import { Advice, onCi, program, root, say } from "./shell.mjs";
-import { testFiles } from "./tiers.mjs";
+import { hasLongForm, testFiles } from "./tiers.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
 /** A test file that runs longer is considered hung. */
@@ -16,9 +16,12 @@ const TIMEOUT_MINUTES = { default: 15, full: 180 };
 
 await program(async () => {
   const [tiers = "", ...words] = process.argv.slice(2);
-  const files = testFiles().filter(({ path, tier }) =>
-    words.length > 0 ? words.some((word) => path.includes(word)) : tiers.split(",").includes(tier),
-  );
+  const isFull = tiers.split(",").includes("full");
+  if (isFull) process.env.CACHELET_ALL_CASES = "1";
+  const files = testFiles().filter(({ path, tier }) => {
+    if (words.length > 0) return words.some((word) => path.includes(word));
+    return tiers.split(",").includes(tier) || (isFull && hasLongForm(path));
+  });
   if (files.length === 0) throw new Advice(`no test file matches "${words.join('" or "') || tiers}".`);
 
   const programs = await provide([...new Set(files.flatMap(({ needs }) => needs))]);
@@ -46,7 +49,8 @@ await program(async () => {
 async function runFiles(files, programs) {
   const paths = Object.entries({ ...programs, deno: join(root, "node_modules/.bin/deno") });
   const env = { ...Object.fromEntries(paths.map(([name, path]) => [variable(name), path])), ...process.env };
-  const minutes = TIMEOUT_MINUTES[files.some(({ tier }) => tier === "full") ? "full" : "default"];
+  const isLong = process.env.CACHELET_ALL_CASES === "1" || files.some(({ tier }) => tier === "full");
+  const minutes = TIMEOUT_MINUTES[isLong ? "full" : "default"];
   const args = ["scripts/run-files.mjs", String(minutes * 60_000), ...files.map(({ path }) => path)];
   // A separate process group lets us stop the servers that a hung or interrupted test leaves behind.
   const detached = process.platform !== "win32";

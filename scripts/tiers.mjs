@@ -1,8 +1,8 @@
 // @ts-check
 // Finds the files `tests/*/*.test.mjs`, and assigns each to a tier.
-// A file that no tier lists is an integration test.
+// A file that no tier lists is an integration test. Data safety tests stay in CI: give a slow one a short form.
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { exemptFiles } from "./checked-files.mjs";
 import { Advice, root } from "./shell.mjs";
 
@@ -129,6 +129,13 @@ export const compiles = (path) => COMPILING.some((prefix) => path.includes(`test
 
 /** @param {string} path */
 export const lanesOf = (path) => LANES[path.replace(/^tests\//, "")] ?? 1;
+
+/**
+ * Whether a file runs more cases with CACHELET_ALL_CASES=1. The full tier includes such files from all other tiers.
+ * @param {string} path
+ */
+export const hasLongForm = (path) =>
+  /from "[./\w]*\/support\/selection\.mjs";$/m.test(readFileSync(resolve(root, path), "utf8"));
 
 /** @returns {TestFile[]} */
 export function testFiles() {

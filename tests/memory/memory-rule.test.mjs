@@ -13,14 +13,15 @@ import { STORES } from "./support/stores.mjs";
 import { MB, range, SCALE } from "./support/values.mjs";
 import { WORKLOADS, Writer } from "./support/workloads.mjs";
 import { Chance } from "../js/oracle/generate.mjs";
+import { runsAllCases } from "./support/selection.mjs";
 
 const { CACHELET_SEED, CACHELET_SEEDS, CACHELET_SCENARIO } = process.env;
 const WORKLOAD_NAMES = Object.keys(WORKLOADS);
 const STORE_NAMES = Object.keys(STORES);
 const FIRST_SEED = Number(CACHELET_SEED ?? 1);
-/** The simulator covers saving, reopening and replication in CI. tests/soak/memory.test.mjs runs every workload. */
-const SAMPLE_SEEDS = 4;
-const SEEDS = Number(CACHELET_SEEDS ?? (CACHELET_SEED ? 1 : SAMPLE_SEEDS));
+/** The long form combines every workload with every store. */
+const DEFAULT_SEEDS = runsAllCases ? 120 : 1;
+const SEEDS = Number(CACHELET_SEEDS ?? (CACHELET_SEED ? 1 : DEFAULT_SEEDS));
 
 /** A database counts as full after this many refused writes. One is not enough, because a smaller write may fit. */
 const REFUSALS_WHEN_FULL = 24;

@@ -10,7 +10,7 @@ import { checkedFiles, exemptFiles } from "../../scripts/checked-files.mjs";
 import { readDurations, saveDurations } from "../../scripts/durations.mjs";
 import { runScheduled } from "../../scripts/schedule.mjs";
 import { root } from "../../scripts/shell.mjs";
-import { compiles, testFiles } from "../../scripts/tiers.mjs";
+import { compiles, hasLongForm, testFiles } from "../../scripts/tiers.mjs";
 
 const directory = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-runner-")));
 after(() => rmSync(directory, { recursive: true }));
@@ -97,14 +97,14 @@ test("with one lane, nothing overlaps", async () => {
 });
 
 /** Writes test files and runs them. Returns the exit code, the line of totals and the whole output. */
-function runFiles(timeoutMs, sources) {
+function runFiles(timeoutMs, sources, variables = {}) {
   const paths = Object.entries(sources).map(([name, source]) => {
     const path = join(directory, "tests", name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, source);
     return path;
   });
-  const env = { ...process.env, CI: "true", CACHELET_LANES: "3", NODE_TEST_CONTEXT: undefined };
+  const env = { ...process.env, CI: "true", CACHELET_LANES: "3", NODE_TEST_CONTEXT: undefined, ...variables };
   const args = ["scripts/run-files.mjs", String(timeoutMs), ...paths];
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
   return { status, totals: stdout.trim().split("\n").at(-1), output: stdout + stderr };
@@ -128,6 +128,34 @@ test("a compilation error is reported by the test", () => {
   const { status, output } = runFiles(60_000, { "cargo/broken.test.mjs": 'throw new Error("does not compile");' });
   assert.equal(status, 1);
   assert.match(output, /does not compile/);
+});
+
+/** Runs a file with one passing and one failing test, whose short form is `pattern`. */
+function runSampled(pattern, allCases) {
+  const source = `
+    import { sampledTest } from "${new URL("../memory/support/selection.mjs", import.meta.url)}";
+    const test = sampledTest(${pattern});
+    test("passes", () => {});
+    test("fails", () => Promise.reject(new Error()));`;
+  return runFiles(60_000, { "api/sampled.test.mjs": source }, { CACHELET_ALL_CASES: allCases });
+}
+
+test("a short form runs its sample without skips, and a long form runs every test", () => {
+  assert.equal(runSampled(/passes/, "").totals, "1 passed, 0 failed, 0 skipped");
+  const { totals, output } = runSampled(/passes/, "1");
+  assert.equal(totals, "1 passed, 1 failed, 0 skipped");
+  assert.match(output, /^Failed: .*sampled\.test\.mjs$/m);
+});
+
+test("a short form fails if its pattern matches no test", () => {
+  const { status, output } = runSampled(/renamed/, "");
+  assert.equal(status, 1);
+  assert.match(output, /No test matches \/renamed\//);
+});
+
+test("the full tier finds the files that have a long form", () => {
+  const paths = ["tests/js/run-tabs.mjs", "tests/memory/large-keys.test.mjs", "tests/simulator/plans.test.mjs"];
+  assert.deepEqual(paths.map(hasLongForm), [true, true, false]);
 });
 
 test("the results of many files are counted once, without warnings", () => {
