@@ -8,7 +8,7 @@
 //   --shrink SECONDS   the time for shrinking each failure
 //   --kind TEXT        report only failures whose kind contains this text
 //   --maxstorage       enable `maxstorage` for every seed, which changes its plan
-//   --verbose          print the settings and the duration of each seed
+//   --verbose          print the settings, the duration and the executed commands of each seed
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -47,8 +47,11 @@ try {
     const plan = saved ?? (await supervisor.plan(seed, values.maxstorage));
     const started = performance.now();
     const { failures, statistics } = await supervisor.run(plan);
-    if (values.verbose)
+    if (values.verbose) {
       console.log(`seed ${seed}, ${Math.round(performance.now() - started)} ms: ${describeSettings(plan.settings)}`);
+      const commands = Object.keys(statistics).flatMap((name) => /^command (.*)/.exec(name)?.[1] ?? []);
+      console.log(`    ${commands.sort().join(" ")}`);
+    }
     for (const [name, amount] of Object.entries(statistics)) totals[name] = (totals[name] ?? 0) + amount;
     for (const failure of failures.filter(({ kind }) => kind.includes(values.kind ?? ""))) {
       const seeds = seedsByKind.get(failure.kind) ?? [];

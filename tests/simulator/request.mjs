@@ -63,6 +63,13 @@ export class Request {
     return this.wire.reduce((sum, argv) => sum + argv.length, 0);
   }
 
+  /** The names of the commands that ran without an error, given the replies to `wire`. */
+  succeeded(replies) {
+    if (this.form === "plain") return this.names.filter((_, at) => !replies[at].isError);
+    const results = replies.at(-1).frame.items ?? [];
+    return this.names.filter((_, at) => at < results.length && results[at].type !== "-");
+  }
+
   /** The pipeline of those commands whose index passes `test`. */
   only(test) {
     const commands = this.commands.filter((_, index) => test(index));

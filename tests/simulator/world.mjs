@@ -286,8 +286,7 @@ export class World {
     const expected = await model.run(request);
     const real = await redis?.run(request, expected.at(-1).text.startsWith("-EXECABORT"));
     if (request.names[0] === "select" && !expected[0].isError) this.selected = Number(request.commands[0][1]);
-    for (const [at, name] of request.names.entries())
-      if (request.form === "plain" && !expected[at].isError) this.count(`command ${name}`);
+    for (const name of request.succeeded(replies)) this.count(`command ${name}`);
     if (isOpen) return false;
     const verdict = compareReplies("wrong reply", request, replies, subject.normalize(expected), this.history);
     const realVerdict = real ? compareReplies("reply differs from Redis", request, expected, real) : "same";
