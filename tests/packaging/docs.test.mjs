@@ -3,8 +3,7 @@
 //   in Deno if it says `ts deno`, in Chromium if it says `ts browser` or the block is JSX, and otherwise in Node.
 // - A result is shown on one line as `expression; // => value`, and is compared.
 // - Relative links resolve. Those of a shipped page resolve inside the package.
-// Only the README's examples run here. tests/soak/docs.test.mjs runs all of them.
-// To test one page: CACHELET_ALL_CASES=1 node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
+// To run one page's examples: node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
 // needs: chromium
 import { strict as assert } from "node:assert";
 import { execFileSync, execSync, spawnSync } from "node:child_process";
@@ -54,11 +53,12 @@ writeFileSync(join(work, "untyped.d.ts"), UNTYPED_MODULES.map((name) => `declare
 const denoTypes = execFileSync(deno, ["types"], { encoding: "utf8", maxBuffer: 2 ** 24 });
 writeFileSync(join(work, "deno.d.ts"), denoTypes.replace(/^\/\/\/ <reference .*/gm, ""));
 
-function assertCompiles(page, examples) {
+/** Starts the compiler once for each runtime, because it spends most of its time loading declarations. */
+function assertCompiles(examples) {
   for (const [runtime, options] of Object.entries(RUNTIME_OPTIONS)) {
     const files = [];
-    for (const { line, language, code } of examples.filter((example) => example.runtime === runtime)) {
-      files.push(`${basename(page)}-${line}.${language}`);
+    for (const { page, line, language, code } of examples.filter((example) => example.runtime === runtime)) {
+      files.push(`${page.replaceAll("/", "-")}-${line}.${language}`);
       writeFileSync(join(work, files.at(-1)), code);
       // Below node_modules, TypeScript reads an imported JavaScript file only if it is listed.
       const recipes = code.match(/(?<="\.\/)recipes\/[^"]+/g);
@@ -74,6 +74,7 @@ function assertCompiles(page, examples) {
       target: "ES2022",
       jsx: "react-jsx",
       module: "ESNext",
+      moduleDetection: "force",
       moduleResolution: "Bundler",
       ...options,
     };
@@ -86,7 +87,13 @@ function assertCompiles(page, examples) {
 
 const run = (example) => runExample(example, work);
 
-for (const page of [...manual, ...repositoryPages]) {
+const pages = [...manual, ...repositoryPages];
+
+test("the examples compile under strict", () => {
+  assertCompiles(pages.flatMap((page) => parseExamples(read(page)).examples.map((example) => ({ ...example, page }))));
+});
+
+for (const page of pages) {
   const { examples, unchecked } = parseExamples(read(page));
   const exists = (path) => (manual.includes(page) ? shipped.includes(path) : existsSync(join(root, path)));
   test(`${page}: links resolve`, () => {
@@ -94,8 +101,6 @@ for (const page of [...manual, ...repositoryPages]) {
     assert.deepEqual(brokenLinks(page, { exists, read }), []);
   });
   test(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
-  if (examples.length > 0) test(`${page}: examples compile under strict`, () => assertCompiles(page, examples));
-  if (page !== "README.md" && process.env.CACHELET_ALL_CASES !== "1") continue;
   for (const example of examples) test(`${page}:${example.line} runs`, () => run(example));
 }
 
@@ -127,7 +132,8 @@ test("self-test: a result in any other form is reported", () => {
 });
 
 test("self-test: code that compiles only without strict fails", () => {
-  assert.throws(() => assertCompiles("loose", parseBlock("export const f = (a) => a;").examples), /TS7006/);
+  const [example] = parseBlock("export const f = (a) => a;").examples;
+  assert.throws(() => assertCompiles([{ ...example, page: "loose" }]), /TS7006/);
 });
 
 test("self-test: missing files and anchors are reported", () => {
