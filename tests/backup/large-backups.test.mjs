@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { sendLargeKey, encodedCommands, temporaryName } from "../../dist/redis-files/large-key.js";
 import { keySlot } from "../../dist/client/scatter.js";
 import { open, openSync } from "../../dist/platform/node.js";
@@ -18,6 +18,18 @@ import { files } from "../../dist/storage/files.js";
 import * as large from "./large-keys.mjs";
 import { fails, succeeds } from "./transfer.mjs";
 import { until } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(
+  /^a (?:hash|stream) that is written/,
+  /deleted, renamed/,
+  /compressed string/,
+  /^without memory/,
+  /temporary/,
+  /^importRdb/,
+  /--replace/,
+  /^MIGRATE/,
+);
 
 const { addLargeKey, addSmallKeys, FAR_FUTURE, fileOf, infoField, MB, stateOfFile, TYPES } = large;
 

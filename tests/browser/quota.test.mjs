@@ -10,6 +10,13 @@ import { build } from "esbuild";
 import { until } from "../support/wait.mjs";
 import { crash, launchIn, name as browser } from "../js/browser.mjs";
 import { prepared } from "../js/package.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const words = process.argv.slice(2);
+const scenarioTest =
+  words.length > 0
+    ? test
+    : sampledTest(/^a full store opens after a crash.*\((?:open|opfs)\)/, /exceeds the quota.*\(open\)/);
 
 const QUOTA = 3 << 20;
 const LARGE = 500_000;
@@ -33,9 +40,8 @@ function serve(request, response) {
 function scenario(name, body) {
   // Chromium charges an open OPFS file in steps of at least 1 MB.
   const quota = name.includes("opfs") ? 4 * QUOTA : QUOTA;
-  const words = process.argv.slice(2);
   if (words.length > 0 && !words.some((word) => name.includes(word))) return;
-  test(name, { timeout: 120_000 }, async (t) => {
+  scenarioTest(name, { timeout: 120_000 }, async (t) => {
     const server = createServer(serve);
     await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
     t.after(() => (server.close(), server.closeAllConnections()));

@@ -3,12 +3,15 @@
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, test } from "node:test";
+import { describe } from "node:test";
 import { dataFiles } from "../../dist/cli/transfer/log-files.js";
 import { openSync } from "../../dist/platform/node.js";
 import { exportRdb, importParts, importRdb, importRdbSync } from "../../dist/rdb.js";
 import { chance, contents, fill, folder, loaded, ours, same, servedRedis, unseen } from "./_redis.mjs";
 import { sleep } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/as it is by default/, /have expired/, /an empty server/, /RDB file at its base/, /cut anywhere/, /manifest/);
 
 const { redis } = servedRedis();
 

@@ -6,13 +6,16 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { appendFileSync, copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, test } from "node:test";
+import { describe } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
 import { importRdbSync } from "../../dist/rdb.js";
 import { files } from "../../dist/storage/files.js";
 import { census, contents, fill, folder, Link, loaded, ours, same, servedRedis, unseen } from "./_redis.mjs";
 import { cli, freePort, startServer } from "./_server.mjs";
 import { sleep, until } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/dump.rdb, of every type/, /that is killed/, /which redis-server loads/, /whole or not at all/);
 
 const { servers, redis } = servedRedis();
 

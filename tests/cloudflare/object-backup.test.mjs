@@ -3,13 +3,16 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 import { addLargeKey, addSmallKeys, fileOf, infoField, MB } from "../backup/large-keys.mjs";
 import { folder } from "../clients/_redis.mjs";
 import { root } from "../clients/_server.mjs";
 import { fails, run, sampleFile, summaryOf } from "../backup/transfer.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/resized/, /several databases/);
 
 const source = `
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";

@@ -4,13 +4,16 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { promisify } from "node:util";
 import { root } from "../../scripts/shell.mjs";
 import { bundleWorker, startWorker, WAIT_MODULE } from "../support/workerd.mjs";
 import { addLargeKey, fileOf, infoField, MB } from "../backup/large-keys.mjs";
 import { sampleOf, stateOfSample } from "../backup/sample-data.mjs";
 import { run } from "../backup/transfer.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/resized/);
 
 const source = `
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";

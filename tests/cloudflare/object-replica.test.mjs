@@ -5,12 +5,15 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { Link } from "../clients/_redis.mjs";
 import { served, standing, until } from "../replication/servers.mjs";
 import { cli, freePort, startServer } from "../clients/_server.mjs";
 import { sleep } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/has its master's data/, /^writes go/, /^a crashed object/, /master is down/);
 
 const { redis } = served();
 const TOKEN = "a-token-of-the-test";

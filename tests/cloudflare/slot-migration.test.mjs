@@ -19,8 +19,11 @@ import { replicaScenarios } from "./slot-migration/replica.mjs";
 import { restoreScenarios } from "./slot-migration/restores.mjs";
 import { migrationScenarios } from "./slot-migration/scenarios.mjs";
 import { call, randomOf, World } from "./slot-migration/world.mjs";
+import { runsAllCases } from "../memory/support/selection.mjs";
 
-const SEEDS = Number(process.env.CACHELET_SEEDS ?? 300);
+/** Enough seeds to roll back a resharding, and to restore a shard and a layout. */
+const SAMPLE_SEEDS = 30;
+const SEEDS = Number(process.env.CACHELET_SEEDS ?? (runsAllCases ? 300 : SAMPLE_SEEDS));
 const FIRST = Number(process.env.CACHELET_SEED ?? 1);
 
 /** Simulates one seed: the cluster is resharded while clients write and objects crash. */
@@ -259,9 +262,9 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
   }
 }
 assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
-assert.ok(SEEDS < 100 || rollbacks > 0, "no resharding was rolled back");
-assert.ok(SEEDS < 100 || restores > 0, "no shard was restored");
-assert.ok(SEEDS < 100 || layoutsRestored > 0, "no layout was restored");
+assert.ok(SEEDS < SAMPLE_SEEDS || rollbacks > 0, "no resharding was rolled back");
+assert.ok(SEEDS < SAMPLE_SEEDS || restores > 0, "no shard was restored");
+assert.ok(SEEDS < SAMPLE_SEEDS || layoutsRestored > 0, "no layout was restored");
 console.log(
   `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${restores} restored shards, ${layoutsRestored} restored layouts, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
 );

@@ -1,8 +1,11 @@
 // Several isolates open and save one Workers KV store. Each isolate is a separate Worker bound to the same namespace.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { sleep, until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/take turns/, /old manifest/, /missing chunk/);
 
 const source = `
 import { open } from "cachelet";

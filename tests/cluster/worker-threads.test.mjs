@@ -3,13 +3,16 @@
 // needs: redis-server
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
 import { folder } from "../clients/_redis.mjs";
 import { until } from "../replication/servers.mjs";
 import { Raw, root, startServer } from "../clients/_server.mjs";
 import { sleep } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/survives a restart/, /crashed worker restarts/, /^Node: a signal/);
 
 const closing = [];
 after(() => Promise.all(closing.map((close) => close())));

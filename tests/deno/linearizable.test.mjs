@@ -7,10 +7,11 @@ import { BACKENDS } from "./backends.mjs";
 import { findViolation } from "./checker.mjs";
 import { MODEL, OPERATIONS } from "./operations.mjs";
 import { Workload } from "./workload.mjs";
+import { runsAllCases } from "../memory/support/selection.mjs";
 
 const SEED = Number(process.env.CACHELET_SEED ?? 1);
-const MIN_OPERATIONS = Number(process.env.CACHELET_OPERATIONS ?? 10_000);
-const MIN_FAULTS = 5;
+const MIN_OPERATIONS = Number(process.env.CACHELET_OPERATIONS ?? (runsAllCases ? 10_000 : 2_000));
+const MIN_FAULTS = runsAllCases ? 5 : 2;
 
 /** @param {Workload} workload */
 const violationsOf = ({ histories }) =>

@@ -4,6 +4,7 @@ import { Generator, Chance, declarations } from "./oracle/generate.mjs";
 import { memory } from "../../dist/storage/memory.js";
 import { EngineLostError, openSync } from "../../dist/platform/node.js";
 import { exportRdb, importRdbSync } from "../../dist/rdb.js";
+import { runsAllCases } from "../memory/support/selection.mjs";
 
 const counts = { passed: 0, failed: 0 };
 const check = (holds, what) => {
@@ -239,7 +240,7 @@ async function edge(seed, commands) {
 }
 
 usage();
-const [first, rounds, commands] = [process.argv[2] ?? 1, process.argv[3] ?? 12, process.argv[4] ?? 3000].map(Number);
+const [first, rounds, commands] = [process.argv[2] ?? 1, process.argv[3] ?? (runsAllCases ? 12 : 3), process.argv[4] ?? 3000].map(Number);
 const all = [];
 for (let at = 0; at < rounds; at++) all.push(await edge(first + at, commands));
 const [run, refused, unwritten] = ["run", "refused", "unwritten"].map((name) => all.reduce((sum, one) => sum + one[name], 0));

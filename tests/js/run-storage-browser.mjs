@@ -14,8 +14,11 @@ import { fencing } from "./storage/fencing.mjs";
 import { stalls } from "./storage/stalls.mjs";
 import { takenAway } from "./storage/taken-away.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
+import { runsAllCases, sampledSuites } from "../memory/support/selection.mjs";
 
 // storage-cleared.test.mjs runs this file with arguments, possibly at the same time.
+const SHORT_FORM = [/^among tabs: .*(?:taken over|owner's mark|another program's)/, /^taken away: with ifDeleted/, /^fencing/, /^whole browsers: killed/];
+
 const folder = prepared(`storage-${name}${process.argv.length > 2 ? "-selected" : ""}`);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(
@@ -194,10 +197,11 @@ try {
   const words = process.argv.slice(2);
   if (words.length === 0) (await page.evaluate((hasFiles) => window.suites(hasFiles), kinds.includes("opfs"))).forEach(add);
   if (words.length === 0 || words.includes("erasure")) (await page.evaluate((hasFiles) => window.erasure(hasFiles), kinds.includes("opfs"))).forEach(add);
-  const whole = wholeBrowsers({ root, url, launchIn, startIn, kinds, ...(name !== "chromium" && { kills: 1 }) });
+  const whole = wholeBrowsers({ root, url, launchIn, startIn, kinds, ...((name !== "chromium" || !runsAllCases) && { kills: 1 }) });
   const suites = { "among tabs": browsers({ context, url, clear, freeze, kinds }), "taken away": takenAway({ context, url, clear, kinds: name === "chromium" && words.length === 0 ? ["indexeddb"] : kinds }), stalls: stalls({ context, url }), fencing: fencing({ context, url, kinds }), "whole browsers": whole };
   const chosen = Object.entries(suites).filter(([suite]) => words.length === 0 || words.some((word) => suite.includes(word)));
-  add(await run(Object.fromEntries(chosen), {}, name));
+  const isShort = words.length === 0 && name === "chromium";
+  add(await run(isShort ? sampledSuites(suites, ...SHORT_FORM) : Object.fromEntries(chosen), {}, name));
   console.log(summary(counts));
   process.exitCode = counts.failed > 0 ? 1 : 0;
 } finally {

@@ -13,6 +13,23 @@ import { frozen } from "./tabs/frozen.mjs";
 import { leaving } from "./tabs/leaving.mjs";
 import { tabs } from "./tabs/suite.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
+import { sampledSuites } from "../memory/support/selection.mjs";
+
+const SHORT_FORM = [
+  /while all write/,
+  /writes of a follower that were/,
+  /in the middle of its writes/,
+  /lost its store without hearing/,
+  /a damaged store/,
+  /tabs of 05911d7/,
+  /a tab of 371eb1d/,
+  /wipe\(\) in any tab/,
+  /began before a wipe/,
+  /acknowledged only once it is stored/,
+  /exit format 1/,
+  /the leader stores what it writes in pagehide/,
+  /never stores a deletion without/,
+];
 
 const folder = prepared(`tabs-${name}`, ["none"]);
 const root = mkdtempSync(join(folder, "data-"));
@@ -55,7 +72,8 @@ const browser = await pipedIn?.(join(root, "another profile"));
 try {
   const only = process.argv.slice(2);
   const url = `http://127.0.0.1:${server.address().port}/`;
-  const counts = await run({ tabs: tabs({ context, url, clear, crash, only }), ...(browser && { "frozen tabs": frozen({ browser, url, only }) }), leaving: leaving({ browser, context, url, only }) }, {}, name);
+  const suites = { tabs: tabs({ context, url, clear, crash, only }), ...(browser && { "frozen tabs": frozen({ browser, url, only }) }), leaving: leaving({ browser, context, url, only }) };
+  const counts = await run(only.length > 0 || name !== "chromium" ? suites : sampledSuites(suites, ...SHORT_FORM), {}, name);
   console.log(summary(counts));
   process.exitCode = counts.failed > 0 ? 1 : 0;
 } finally {

@@ -1,10 +1,12 @@
 // `allkeys-auto` and `volatile-auto`. Every run is seeded and has a manual clock.
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
 import { Place, range, text } from "../persistence/maxstorage/place.mjs";
 import { bytesFor, hitRatio, mixedValue, request, WORKLOADS } from "../support/cache-workloads.mjs";
 import { infoField } from "./endurance/engine.mjs";
+import { sampledTest } from "./support/selection.mjs";
+
+const test = sampledTest(/can be read after/, /only keys with a TTL/, /RESTORE/);
 
 const HELD = 1000;
 const maxmemory = bytesFor(openSync, HELD);

@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { open } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
 import { attempt } from "../support/attempt.mjs";
 import { MB, noise, range } from "./support/values.mjs";
+import { sampledTest } from "./support/selection.mjs";
+
+const test = sampledTest(/^keys with names/, /^recovery/, /^commands whose effects/, /^a replay/);
 
 const POOL = noise(1, MB).toString("base64");
 const nameOf = (index, length) => `${index}:${POOL.slice(index % 1000, (index % 1000) + length)}`;

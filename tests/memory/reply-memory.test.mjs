@@ -75,7 +75,7 @@ async function isAccepted(commands, events, fillers) {
   }
 }
 
-const replyTest = sampledTest(/many missing|SORT BY a long expired/);
+const replyTest = sampledTest(/SORT BY a long expired/);
 
 for (const [name, commands] of Object.entries(CASES)) {
   replyTest(`${name} succeeds or is refused, however little memory its reply leaves`, async () => {

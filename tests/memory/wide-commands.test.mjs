@@ -143,7 +143,7 @@ test("the cases cover every data command that takes a list", () => {
   assert.deepEqual(missing, []);
 });
 
-const wideTest = sampledTest(/^(?:[MH]SETEX.* EX|JSON.MSET \[k#|ZUNION )/);
+const wideTest = sampledTest(/^[MH]SETEX.* EX/);
 
 const VARIANTS = [
   { padding: 0, events: "" },

@@ -18,6 +18,9 @@ import {
   selected,
   serverCases,
 } from "./lessons/play.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const stepTest = sampledTest(/the solution passes$/);
 
 const ask = (play, command) => textOf(play.world.ask(command));
 
@@ -47,7 +50,9 @@ for (const lesson of selected) {
 
   for (const [at, step] of lesson.steps.entries())
     for (const one of [...serverCases(step), ...fairnessCases(lesson, at)])
-      test(`${lesson.id}, step ${at + 1}: ${one.name}`, () => runCase((entries) => replay(lesson, entries), at, one));
+      stepTest(`${lesson.id}, step ${at + 1}: ${one.name}`, () =>
+        runCase((entries) => replay(lesson, entries), at, one),
+      );
 }
 
 test("the facts that lessons state are true of the engine", () => assertFacts((lesson) => replay(lesson)));

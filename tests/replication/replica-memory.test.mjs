@@ -2,7 +2,6 @@
 // A replica that runs out of memory, on a simulated network and clock: it stops visibly, backs off and recovers.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { test } from "node:test";
 import { Network } from "../../dist/database/network.js";
 import { openSync } from "../../dist/platform/node.js";
 import { serve } from "../../dist/server/index.js";
@@ -10,6 +9,17 @@ import { memory } from "../../dist/storage/memory.js";
 import { until } from "../support/wait.mjs";
 import { connectReplica } from "../memory/support/link.mjs";
 import { Simulation } from "../memory/support/simulation.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(
+  /never visible in part/,
+  /promoted/,
+  /continues where/,
+  /copy of its backlog/,
+  /applied once/,
+  /no key as missing/,
+  /reopen .* 60000 bytes/,
+);
 
 /** @typedef {import("node:test").TestContext} TestContext */
 /** @typedef {(string | number)[]} Command */

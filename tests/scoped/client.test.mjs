@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, before, describe } from "node:test";
 import { createCache } from "cachelet/cache";
 import { createToken } from "cachelet/http";
 import { liveWrap } from "cachelet/live";
@@ -12,6 +12,9 @@ import { root } from "../../scripts/shell.mjs";
 import { Proxy } from "../contract/proxy.mjs";
 import { sleep, until } from "../support/wait.mjs";
 import { hostAt, openPage, rawSocket, SECRET, shows, signedIn, startObjects, startServer, tokenFor } from "./hosts.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/own keys and nothing else/, /^a revocation/, /no full token/, /scoped format 1/);
 
 const HOSTS = {
   "a server in Node": () => startServer(),

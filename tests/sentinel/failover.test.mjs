@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { after, afterEach, test } from "node:test";
+import { after, afterEach } from "node:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
 import { cableTo } from "./cuttable-proxy.mjs";
@@ -16,6 +16,9 @@ import { connected, follow, served, standing } from "../replication/servers.mjs"
 import { Raw, root } from "../clients/_server.mjs";
 import { startGroup, startSentinel, switched, until } from "./groups.mjs";
 import { sleep } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/killed: three cachelet/i, /partitioned master/);
 
 const { redis, cachelet } = served();
 const running = [];

@@ -14,9 +14,12 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, describe, test } from "node:test";
+import { after, describe } from "node:test";
 import { until } from "../replication/servers.mjs";
 import { Raw, startServer } from "../clients/_server.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/^ACL SAVE/, /^DEBUG LOADAOF/);
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-server-files-"));

@@ -7,10 +7,13 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, describe, test } from "node:test";
+import { after, describe } from "node:test";
 import { cli, freePort, Raw, startServer } from "../clients/_server.mjs";
 import { isRunning, isZombie, startTime } from "../js/ps.mjs";
 import { sleep, until } from "../support/wait.mjs";
+import { sampledTest } from "../memory/support/selection.mjs";
+
+const test = sampledTest(/^Ctrl-C/, /does not reap/, /shutdown-on-sigterm/);
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));
