@@ -98,6 +98,8 @@ export interface Store {
   readonly values?: ValueStore;
   /** @internal Present if deleting values can make room for a write that did not fit. */
   readonly reclaimer?: Reclaimer;
+  /** @internal Restarts the database if the application has rolled back its writes. It precedes replies, so it must be cheap. */
+  verify?(): void;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;

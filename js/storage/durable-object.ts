@@ -96,8 +96,8 @@ class SqlStore implements Store {
   readonly #tails = new Map<string, { part: number; bytes: Uint8Array }>();
   readonly #sql: RedoLog;
   readonly #guard: RollbackGuard;
-  /** Whether a write to a full database fails by itself. Otherwise SQLite rolls back the turn, and the object restarts. */
-  readonly #survivesFull: boolean;
+  /** Whether there is an `onRollback`. Without it, a full database is left to SQLite, which rolls back the turn. */
+  readonly #canRestart: boolean;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
   #isClosed = false;
@@ -108,8 +108,8 @@ class SqlStore implements Store {
     this.#sql = RedoLog.of(storage);
     this.#sql.onLost = () => this.#isClosed || this.#guard.fail(ROLLED_BACK);
     // If deleting values frees too little, only a restart can withdraw the replies of the turn.
-    this.#survivesFull = onRollback !== undefined;
-    this.#table = new ObjectTable(this.#sql, this.#survivesFull);
+    this.#canRestart = onRollback !== undefined;
+    this.#table = new ObjectTable(this.#sql, this.#canRestart);
     this.values = new ValueTable(this.#sql, this.#guard, (work, bytes) => (this.sync(), this.#try(work, bytes)));
     // What `deleteAll` takes was not rolled back.
     this.onEmptied(() => {});
@@ -129,6 +129,12 @@ class SqlStore implements Store {
   /** What opens the transaction that is committed when the stretch ends: from here on the output gate is shut. */
   hold(): void {
     this.#try(() => this.#table.beginWriting());
+  }
+
+  verify(): void {
+    if (!this.#sql.mayBeRolledBack || !this.#canRestart || this.#isClosed) return;
+    this.#sql.mayBeRolledBack = false;
+    this.#guard.check();
   }
 
   #reclaim(work: () => void): void {
@@ -157,7 +163,7 @@ class SqlStore implements Store {
       this.#table.reset();
       const text = error instanceof Error ? error.message : String(error);
       const isFull = /SQLITE_FULL/.test(text);
-      if (isFull && this.#survivesFull) this.reclaimer.lacking = Math.max(bytes, 1);
+      if (isFull && this.#canRestart) this.reclaimer.lacking = Math.max(bytes, 1);
       throw new StorageError(`${this.description}: ${isFull ? "storage is full" : text}`, error);
     }
   }

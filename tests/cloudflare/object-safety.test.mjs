@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { runsAllCases } from "../memory/support/selection.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const MB = 1 << 20;
-const sized = (short, long) => (process.env.LONG ? long : short);
+const sized = (short, long) => (runsAllCases ? long : short);
 
 const path = JSON.stringify(join(import.meta.dirname, "safety-scenarios.mjs"));
 const worker = startWorker(await bundleWorker(`export * from ${path}; export { default } from ${path};`), {
@@ -28,6 +29,7 @@ for (const method of ["transactionSync", "transaction"]) {
   test(`without maxstorage, ${method}() rolls back no earlier write`, () => run("writesInRollbacks", method, false));
   test(`a setting survives the rollback of ${method}()`, () => run("settingsInRollbacks", method));
 }
+test("a command that repeats a rolled-back one is stored", () => run("retryAfterRollback"));
 test("nested transactions roll back only the application's rows", () => run("nestedRollbacks"));
 test("a rollback that is too large to repair fails the request, and leaves the old values", () => run("largeRollback"));
 test("the alarm for expiration survives a rollback", () => run("alarmInRollback"));
@@ -68,3 +70,4 @@ test("a full store without maxstorage serves reads, and goes idle", () => run("r
 for (const bytes of [2000, 20_000])
   test(`a store full of ${bytes}-byte hashes serves reads, goes idle and can be flushed`, () =>
     run("readsInFullStore", true, bytes));
+test("a shrink into a full store is rolled back", () => run("shrinkIntoFullStore"));

@@ -1,5 +1,5 @@
 // Runs in workerd: the scenarios of object-safety.test.mjs.
-import { cacheletClient, CacheletObject, NextCacheObject } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, cluster, NextCacheObject } from "cachelet/durable-object";
 import { meterStorage, takeCounts } from "../bench/cloudflare/meter.mjs";
 import { check, range, same } from "../contract/registry.mjs";
 import { sleep, until } from "../support/wait.mjs";
@@ -150,6 +150,38 @@ const SCENARIOS = {
       check(allowed.map((index) => text(index, bytes)).includes(value), `the value of ${bytes} bytes is intact`);
       check(!hasSucceeded || earlier === text(2, 3000), "the write before the transaction is stored");
     }
+  },
+
+  async retryAfterRollback(env) {
+    const object = new Subject(env.Cache, {});
+    await object.client.set("session", "ada");
+    await object.inside((db, storage) =>
+      storage.transaction(async (transaction) => {
+        db.del("session");
+        await db.durable();
+        transaction.rollback();
+      }),
+    );
+    await until("the deletion", () => isAcknowledged(object.client.del("session"), /rolled back/));
+    await object.restart();
+    same(await object.client.get("session"), null, "the session");
+  },
+
+  async shrinkIntoFullStore(env) {
+    const { name } = new Subject(env.Cache, docs({ maxmemory: "3mb", "maxmemory-policy": "noeviction" }), 6 * MB);
+    const db = cluster(env.Cache, { name, shards: 2 });
+    for (const index of range(150)) await db.set(`page:${index}`, text(index, 50_000));
+    await db.reshard(1);
+    const { shards, failure } = await until(
+      () =>
+        db.status().then(
+          (status) => !status.isBusy && status,
+          () => false,
+        ),
+      { intervalMs: 200 },
+    );
+    same([shards.length, /storage is full/.test(failure?.reason)], [2, true], "the result");
+    for (const index of range(150)) check((await db.get(`page:${index}`)) === text(index, 50_000), `page ${index}`);
   },
 
   async nestedRollbacks(env) {

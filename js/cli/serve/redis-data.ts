@@ -41,6 +41,8 @@ export async function loadRedisFile(
   const begun = Date.now();
   const allowsTruncated = parameter("aof-load-truncated") === "yes";
   const isLog = !path.endsWith(parameter("dbfilename"));
+  const hasMaxstorage = Number(parameter("maxstorage")) > 0;
+  const limits = hasMaxstorage ? "maxmemory and maxstorage" : "maxmemory";
   let current = path;
   let listening: Promise<void> | undefined;
   say(`Loading Redis data from ${path}`, NOTICE);
@@ -62,7 +64,7 @@ export async function loadRedisFile(
       say(`Ignored the last ${cut.bytes} bytes of ${current}: ${why}`, WARNING);
     }
     const evicted = countEvictions(door);
-    if (evicted > 0) say(`Evicted ${evicted} keys of ${path}, because they did not fit in maxmemory`, WARNING);
+    if (evicted > 0) say(`Evicted ${evicted} keys of ${path}, because they did not fit in ${limits}`, WARNING);
     if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
   } catch (error) {
     // A failure to listen is not a fault of the file.
@@ -72,8 +74,9 @@ export async function loadRedisFile(
     const skipping = isUnsupported(error as Error)
       ? ` To keep all other keys, run "cachelet import ${path} --skip-unsupported --storage ${storage}" and start again.`
       : "";
+    const advice = hasMaxstorage && /out of memory/.test(String(error)) ? ` The data must fit in ${limits}.` : skipping;
     throw new UsageError(
-      `cannot load ${current}: ${(error as Error).message}. Nothing was changed.${skipping} To start without it, move ${path} away or choose another --dir`,
+      `cannot load ${current}: ${(error as Error).message}. Nothing was changed.${advice} To start without it, move ${path} away or choose another --dir`,
     );
   } finally {
     restoreMaxmemory?.();

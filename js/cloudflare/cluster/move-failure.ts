@@ -11,12 +11,12 @@ export function moveFailure(shard: number, step: "export" | "import", cause: unk
   return new Error(`${CODE}shard ${shard} cannot ${step} keys: ${messageOf(cause)}`, { cause });
 }
 
-/** The reason if an error is a {@link moveFailure}, or the OOM that earlier releases throw in its place. */
+/** The reason if an error is a {@link moveFailure}, the OOM that earlier releases throw instead, or the restart of a full shard. */
 export function moveFailureReason(error: unknown): string | undefined {
   // RPC may put the name of the error's class first.
   const message = messageOf(error).replace(/^(\w*Error: )+/, "");
   if (message.startsWith(CODE)) return message.slice(CODE.length);
-  return message.startsWith("OOM ") ? message : undefined;
+  return message.startsWith("OOM ") || message.includes("storage is full") ? message : undefined;
 }
 
 /** Describes an error after which a move is retried. */

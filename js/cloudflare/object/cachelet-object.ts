@@ -148,6 +148,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   get db(): Cachelet {
     if (!this.#db)
       throw new TypeError("this.db is not available in the constructor or field initializers. Use it in methods");
+    // After a rollback, even a command that writes nothing would answer from data that is not stored.
+    this.#db.instance.persistence?.store.verify?.();
     return this.#db;
   }
 

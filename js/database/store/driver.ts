@@ -85,6 +85,7 @@ export class StoreDriver {
    */
   act(isReplying: boolean, known?: number): void {
     if (this.#pending) this.#checkTimeout();
+    if (isReplying) this.#store.verify?.();
     const { door } = this.#owner;
     let action = known ?? door.storeAction(isReplying);
     // The timers of a hidden page may fire only once a minute, so there each write leads to the next.

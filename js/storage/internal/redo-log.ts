@@ -13,6 +13,7 @@ type Statement = [query: string, ...bindings: unknown[]];
 interface SqlStorage {
   readonly sql: Sql;
   transactionSync: Transact;
+  transaction?(...args: unknown[]): Promise<unknown>;
 }
 
 const logs = new WeakMap<SqlStorage, RedoLog>();
@@ -20,13 +21,15 @@ const logs = new WeakMap<SqlStorage, RedoLog>();
 export class RedoLog implements Sql {
   /** Called after a rollback whose statements could not be repeated. */
   onLost: (() => void) | undefined;
+  /** Set when an asynchronous transaction ends. Its statements are not repeated. */
+  mayBeRolledBack = false;
   readonly #storage: SqlStorage;
   readonly #transact: Transact;
   /** The writes of the application's open transaction. Undefined stands for one beyond {@link MAX_BYTES}. */
   #statements: (Statement | undefined)[] | undefined;
   #bytes = 0;
 
-  /** Returns the log of a storage. The first call wraps its `transactionSync()`. */
+  /** Returns the log of a storage. The first call wraps its transaction methods. */
   static of(storage: SqlStorage): RedoLog {
     if (!logs.has(storage)) logs.set(storage, new RedoLog(storage));
     return logs.get(storage)!;
@@ -37,6 +40,11 @@ export class RedoLog implements Sql {
     this.#transact = storage.transactionSync.bind(storage);
     // In a frozen wrapper of the storage, rollbacks are only detected.
     Reflect.set(storage, "transactionSync", (work: () => unknown) => this.#runForApplication(work));
+    const { transaction } = storage;
+    if (!transaction) return;
+    Reflect.set(storage, "transaction", (...args: unknown[]) =>
+      transaction.apply(storage, args).finally(() => (this.mayBeRolledBack = true)),
+    );
   }
 
   exec(query: string, ...bindings: unknown[]): Cursor {
