@@ -134,9 +134,9 @@ const STEPS = {
     await world.absorbEvictions("background work");
   },
 
-  async save(world, { command }) {
+  async save(world, { command, mayFail }) {
     const started = world.simulation.now;
-    await world.asEvent(() => world.subject.save(command));
+    await world.asEvent(() => world.subject.save(command, mayFail));
     if (world.simulation.now !== started) await world.expiry.settle();
     await world.absorbEvictions(command);
   },

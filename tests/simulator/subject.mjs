@@ -101,8 +101,9 @@ export class Subject {
     return [...exportRdb(this.db)];
   }
 
-  async save(command) {
+  async save(command, mayFail = false) {
     const [reply] = await this.control.send([[command]]);
+    if (mayFail && reply.text === "-ERR\r\n") return;
     assert.ok(!reply.isError || /in progress|Another child/.test(reply.text), `${command}: ${reply.text}`);
   }
 }
