@@ -147,6 +147,7 @@ export const VALUE_OPERATION_LAST = 5;
 
 /** Returns the size of all values, or -1. */
 export const VALUE_OPERATION_SIZE = 6;
+
 /** Returns 1 if the store is full, and the host will call `free_storage`. */
 export const VALUE_OPERATION_LACKS_SPACE = 7;
 
