@@ -84,6 +84,7 @@ mod server;
 mod session;
 mod shared;
 mod shutdown;
+mod full_store;
 mod storage_eviction;
 mod store_requests;
 mod stored_values;
