@@ -92,9 +92,10 @@ const LANES = {
   "js/run-transcripts.mjs": 0,
   // Their short timeouts suffer from load, so only one other file runs beside each.
   "contract/browser.test.mjs": 1.5,
-  "contract/node.test.mjs": 1.5,
   "contract/websocket.test.mjs": 1.5,
   "contract/workerd.test.mjs": 1.5,
+  // It restarts dozens of Redis servers at once within one deadline, so it runs alone.
+  "contract/node.test.mjs": 3,
 };
 
 /** @param {string} path */
