@@ -263,6 +263,7 @@ export class Instance {
    * command of each round, so that what that command left for later has its moment though no other command comes.
    */
   private after(now: number): void {
+    this.persistence?.store.verify?.();
     if (!this.isFollowed || this.connections.size > 0 || this.isRoundOver(now)) this.#settle(now);
     this.serveRequest?.();
   }

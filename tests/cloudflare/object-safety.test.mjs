@@ -30,6 +30,7 @@ for (const method of ["transactionSync", "transaction"]) {
   test(`a setting survives the rollback of ${method}()`, () => run("settingsInRollbacks", method));
 }
 test("a command that repeats a rolled-back one is stored", () => run("retryAfterRollback"));
+test("a synchronous client acknowledges nothing after a rollback", () => run("retryWithSameClient"));
 test("nested transactions roll back only the application's rows", () => run("nestedRollbacks"));
 test("a rollback that is too large to repair fails the request, and leaves the old values", () => run("largeRollback"));
 test("the alarm for expiration survives a rollback", () => run("alarmInRollback"));

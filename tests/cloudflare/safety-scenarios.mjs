@@ -167,6 +167,22 @@ const SCENARIOS = {
     same(await object.client.get("session"), null, "the session");
   },
 
+  /** The client is not read from `this.db` again, as in a class that opens the database by itself. */
+  async retryWithSameClient(env) {
+    const object = new Subject(env.Cache, {});
+    await object.client.set("session", "ada");
+    const request = object.inside(async (db, storage) => {
+      await storage.transaction(async (transaction) => {
+        db.del("session");
+        await db.durable();
+        transaction.rollback();
+      });
+      db.del("session");
+    });
+    same(await isAcknowledged(request, /rolled back/), false, "the acknowledgement");
+    same(await object.client.get("session"), "ada", "the session");
+  },
+
   async shrinkIntoFullStore(env) {
     const { name } = new Subject(env.Cache, docs({ maxmemory: "3mb", "maxmemory-policy": "noeviction" }), 6 * MB);
     const db = cluster(env.Cache, { name, shards: 2 });
