@@ -22,6 +22,11 @@ export function* erase(store: Store): Steps<void> {
   yield* deleteLeftovers(store, leftovers);
 }
 
+/** Deletes the snapshot and the log, but no value. The caller's transaction must store another snapshot. */
+export function* deleteObjects(store: Store): Steps<void> {
+  yield* deleteLeftovers(store, yield* listOwn(store));
+}
+
 /** Lists the database's objects for recovery. First it completes an erasure that a crash has interrupted. */
 export function* listObjects(store: Store): Steps<string[]> {
   const names = yield* listOwn(store);

@@ -59,6 +59,8 @@ export interface ValueStore {
 export interface Reclaimer {
   /** The size of the last write that did not fit, or 0. The caller resets it. */
   lacking: number;
+  /** The total length of the objects, without the values. */
+  objectBytes(): number;
   /** Commits all changes that `work` makes, or none. If it throws, the database must restart. */
   transaction(work: () => void): void;
 }
@@ -100,6 +102,8 @@ export interface Store {
   readonly reclaimer?: Reclaimer;
   /** @internal Restarts the database if the application has rolled back its writes. It precedes replies, so it must be cheap. */
   verify?(): void;
+  /** @internal `listener` is called when the application has rolled back writes, after which the store takes no more. */
+  onRolledBack?(listener: (reason: string) => void): void;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;
@@ -187,7 +191,7 @@ export interface Store {
 
   /**
    * @internal Resolves when the writes that have ended are stored, or returns undefined if they already are. Only a store
-   * in a page that is being left ends writes before that.
+   * in a page that is being left ends writes before that. Throws if they were rolled back.
    */
   confirm?(): Promise<void> | undefined;
 

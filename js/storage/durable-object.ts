@@ -89,7 +89,7 @@ class SqlStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly values: ValueTable;
-  readonly reclaimer: Reclaimer = { lacking: 0, transaction: (work) => this.#reclaim(work) };
+  readonly reclaimer: Reclaimer = { lacking: 0, objectBytes: () => this.#try(() => this.#table.totalBytes()), transaction: (work) => this.#reclaim(work) };
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
   /** The last part of objects that were appended to. */
@@ -98,6 +98,8 @@ class SqlStore implements Store {
   readonly #guard: RollbackGuard;
   /** Whether there is an `onRollback`. Without it, a full database is left to SQLite, which rolls back the turn. */
   readonly #canRestart: boolean;
+  #isRestartDue = false;
+  #onRolledBack: ((reason: string) => void) | undefined;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
   #isClosed = false;
@@ -106,7 +108,17 @@ class SqlStore implements Store {
     this.#storage = storage;
     this.#guard = new RollbackGuard(this.description, onRollback);
     this.#sql = RedoLog.of(storage);
-    this.#sql.onLost = () => this.#isClosed || this.#guard.fail(ROLLED_BACK);
+    this.#sql.onLost = () => {
+      if (this.#isClosed) return;
+      this.#reportRollback();
+      this.#guard.check();
+    };
+    this.#sql.onAsyncEnd = () => {
+      if (this.#isClosed || !this.#guard.isRolledBack()) return;
+      this.#reportRollback();
+      // The request that has rolled back may still succeed.
+      this.#isRestartDue = this.#canRestart;
+    };
     // If deleting values frees too little, only a restart can withdraw the replies of the turn.
     this.#canRestart = onRollback !== undefined;
     this.#table = new ObjectTable(this.#sql, this.#canRestart);
@@ -131,10 +143,23 @@ class SqlStore implements Store {
     this.#try(() => this.#table.beginWriting());
   }
 
+  onRolledBack(listener: (reason: string) => void): void {
+    this.#onRolledBack = listener;
+  }
+
+  #reportRollback(): void {
+    const reason = this.#guard.refuse(ROLLED_BACK);
+    this.#onRolledBack?.(reason);
+  }
+
   verify(): void {
-    if (!this.#sql.mayBeRolledBack || !this.#canRestart || this.#isClosed) return;
-    this.#sql.mayBeRolledBack = false;
+    if (!this.#isRestartDue || this.#isClosed) return;
+    this.#isRestartDue = false;
     this.#guard.check();
+  }
+
+  confirm(): undefined {
+    if (this.#guard.hasFailed) this.#guard.check();
   }
 
   #reclaim(work: () => void): void {

@@ -68,6 +68,8 @@ rules! {
     Memory,
     /// The store is failing.
     Store,
+    /// Keys were evicted, and the log has not stored that yet.
+    Evictions,
     /// This server is a replica, or needs replicas to accept writes.
     Role,
     /// Several engines share one log.
@@ -95,6 +97,7 @@ impl Rule {
             Rule::Routing => engine.cluster.routes_commands(),
             Rule::Memory => engine.memory.is_metered(),
             Rule::Store => engine.persist.refuses(),
+            Rule::Evictions => engine.persist.may_postpone_evictions(),
             Rule::Role => engine.replication.restricts_writes(),
             Rule::Shared => engine.shared.is_enabled(),
             Rule::Subscriber => session.only_listens(),
@@ -138,6 +141,10 @@ impl Rule {
             Rule::Memory => engine.check_memory(id, command, args),
             Rule::Store if engine.persist.takes_deletions() && engine.scripts.only_deletes(&engine.sessions, id, command, args) => Ok(()),
             Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
+            Rule::Evictions if request().may_write() => {
+                engine.persist.depend_on_evictions();
+                Ok(())
+            }
             Rule::Role => engine.replication.check_role(&engine.sessions, request(), engine.keyspace.now()),
             Rule::Shared => engine.shared.check(command),
             Rule::Subscriber if !spec.is_marked(marks::LISTENS) => Err(Fault::made(format!(

@@ -26,6 +26,7 @@ impl Engine {
     fn settle_recorded(&mut self) {
         let changes = &mut self.keyspace.changes;
         (changes.eviction_bytes, changes.removed_bytes) = (0, 0);
+        self.persist.note_evictions(&mut changes.evictions);
         // `whole` means that a database was flushed or swapped, which also changes the totals of keys still in the store.
         let whole = std::mem::take(&mut changes.whole);
         if let Some(state) = self.persist.on_demand.as_mut().filter(|_| whole) {

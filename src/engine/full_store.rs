@@ -1,65 +1,88 @@
-//! Frees space when a Durable Object's store is full before `maxstorage` is reached. It deletes the values that no key
-//! refers to, and then evicts others. `js/database/store/full-store.ts` has the host's part.
+//! Frees space when a Durable Object's store is full: by rewriting the snapshot in place, or by evicting the stored
+//! values of `maxstorage`. `js/database/store/full-store.ts` has the host's part.
+//!
+//! Both delete data before its replacement is stored, because there is no room for the usual order. The host must therefore
+//! make all changes durable in the same transaction, or else roll it back and discard the engine.
 
 use super::memory::MAX_BULK;
 use super::Engine;
-use crate::keyspace::Victims;
+use crate::keyspace::{Ledger, Victims};
 
 /// A full store frees this fraction of its values beyond what it lacks, so that the next writes fit, including the
 /// application's own.
 const HEADROOM_SHARE: u64 = 64;
 
-impl Engine {
-    /// Frees space in a store that has refused a write of `bytes`. Returns whether it has deleted any value.
-    ///
-    /// A full store may have no room to log that their keys are gone, so the values are deleted first. The host must
-    /// therefore make all changes durable in the same transaction, or else roll it back and discard the engine.
-    pub fn free_storage(&mut self, bytes: u64) -> bool {
-        self.persist.awaits_space = false;
-        // The effects of an unfinished script cannot be stored yet.
-        let is_between_commands = !self.scripts.is_running() && !self.effects.is_in_unit();
-        let Some(ledger) = self.keyspace.stored.ledger().filter(|_| is_between_commands) else { return false };
-        let goal = bytes + ledger.live / HEADROOM_SHARE;
-        let mut freed = self.keyspace.delete_released_now();
-        if ledger.orphaned > 0 && self.sweep_now(ledger.orphaned) {
-            freed += ledger.orphaned;
-        } else if ledger.orphaned > goal {
-            self.keyspace.stored.update(|ledger| ledger.needs_sweep = true);
-        }
-        for _ in 0..MAX_BULK {
-            if freed >= goal || !self.eviction().is_allowed_now() || !self.evict_stored(Victims::Deletable) {
-                break;
-            }
-            freed += self.keyspace.delete_released_now();
-        }
-        self.finish();
-        if freed > 0 {
-            self.memory.retry_store();
-            self.persist.log.retry_now();
-        }
-        freed > 0
-    }
+/// A rewrite may write this many bytes for each byte that it frees. Otherwise every few writes could cause another.
+const MAX_REWRITE_COST: u64 = 8;
 
-    /// Completes a sweep ahead of its snapshot, provided that this frees enough for the snapshot. Returns whether it has begun.
-    fn sweep_now(&mut self, orphaned: u64) -> bool {
-        if self.keyspace.tracker.has_other_cuts() || self.replication.is_loading_snapshot() || self.loading.is_active()
-        {
+/// The space to free after a write of `bytes` was refused.
+fn goal(bytes: u64, ledger: Ledger) -> u64 {
+    bytes + ledger.live / HEADROOM_SHARE
+}
+
+impl Engine {
+    /// Begins a rewrite in place if that frees enough for a refused write of `bytes`. The host must then delete all objects,
+    /// which take `object_bytes`, and forget the write in progress.
+    ///
+    /// If it `is_last_resort`, the object would otherwise restart, so the rewrite need not be cheap or certain to fit.
+    pub fn rewrite_in_place(&mut self, bytes: u64, object_bytes: u64, is_last_resort: bool) -> bool {
+        let Some(ledger) = self.reclaimable() else { return false };
+        let snapshot = self.resident_bytes() as u64;
+        let gain = (ledger.orphaned + object_bytes).saturating_sub(snapshot);
+        let is_worthwhile = if is_last_resort {
+            gain.max(ledger.orphaned) >= bytes
+        } else {
+            gain >= goal(bytes, ledger).max(snapshot / MAX_REWRITE_COST) && self.may_sweep()
+        };
+        let is_wanted = is_worthwhile || self.persist.replaces_all_objects();
+        if !is_wanted || self.is_loading_keyspace() || self.load_all().is_err() {
             return false;
         }
-        if !self.keyspace.stored.is_sweeping() {
-            let will_fit = self.keyspace.key_count() == 0 || orphaned > self.memory.data_bytes() as u64;
-            if !(will_fit && self.load_all().is_ok() && self.persist.replace_log(&mut self.keyspace)) {
-                return false;
-            }
-            self.keyspace.begin_sweep(0);
-            self.keyspace.stored.end_snapshot(0, true);
+        self.persist.rewrite_objects(&mut self.keyspace);
+        if self.keyspace.stored.is_active() {
+            self.keyspace.delete_unused_now();
         }
-        while self.keyspace.stored.is_sweeping() {
-            if self.keyspace.sweep_some().is_err() {
-                // The next call must not count these bytes again.
-                self.keyspace.stored.update(|ledger| (ledger.orphaned, ledger.needs_sweep) = (0, true));
-            }
-        }
+        self.memory.retry_store();
+        self.finish();
         true
+    }
+
+    /// Deletes and evicts values for a refused write of `bytes`. Returns whether it has changed anything.
+    pub fn free_storage(&mut self, bytes: u64) -> bool {
+        self.persist.awaits_space = false;
+        let Some(ledger) = self.reclaimable().filter(|ledger| ledger.last_id > 0) else { return false };
+        let goal = goal(bytes, ledger);
+        let mut freed = self.keyspace.delete_released_now();
+        if self.may_sweep() {
+            freed += self.keyspace.finish_sweep();
+        }
+        // A value that the log reads becomes an orphan, and frees space only with the next sweep or rewrite.
+        let has_enough_orphans = |engine: &Engine| engine.keyspace.stored.orphaned_bytes() >= goal;
+        let victims = if has_enough_orphans(self) { Victims::Deletable } else { Victims::Stored };
+        let mut has_evicted = false;
+        for _ in 0..MAX_BULK {
+            let is_enough = freed >= goal || victims == Victims::Stored && has_enough_orphans(self);
+            if is_enough || !self.eviction().is_allowed_now() || !self.evict_stored(victims) {
+                break;
+            }
+            has_evicted = true;
+            freed += self.keyspace.delete_released_now();
+        }
+        if has_enough_orphans(self) {
+            self.keyspace.stored.update(|ledger| ledger.needs_sweep = true);
+        }
+        self.finish();
+        if freed == 0 && !has_evicted {
+            return false;
+        }
+        self.memory.retry_store();
+        self.persist.log.retry_now();
+        true
+    }
+
+    /// The totals of the stored values, unless a script is unfinished, whose effects cannot be stored yet.
+    fn reclaimable(&self) -> Option<Ledger> {
+        let is_between_commands = !self.scripts.is_running() && !self.effects.is_in_unit();
+        is_between_commands.then(|| self.keyspace.stored.ledger().unwrap_or_default())
     }
 }

@@ -106,18 +106,29 @@ pub(super) fn delete_released(space: &mut Keyspace, persist: &mut Persistence) {
     }
 }
 
+impl Engine {
+    /// Whether a recovery or a master's snapshot is being loaded.
+    pub(super) fn is_loading_keyspace(&self) -> bool {
+        self.replication.is_loading_snapshot() || self.loading.is_active()
+    }
+
+    /// Cuts and a replica's next keyspace refer to values that the keyspace does not.
+    pub(super) fn may_sweep(&self) -> bool {
+        !self.keyspace.tracker.has_other_cuts() && !self.is_loading_keyspace()
+    }
+}
+
 /// When a sweep has work to do.
 pub(super) fn next_sweep(engine: &Engine) -> Option<i64> {
-    let Engine { keyspace, persist, replication, loading, .. } = engine;
-    // Cuts and a replica's next keyspace refer to values that the keyspace does not.
-    if !keyspace.stored.is_active() || keyspace.tracker.has_other_cuts() || replication.is_loading_snapshot() {
+    let Engine { keyspace, persist, loading, .. } = engine;
+    if !keyspace.stored.is_active() || !engine.may_sweep() {
         return None;
     }
     let now = keyspace.now();
     if keyspace.stored.is_sweeping() {
         return Some(now);
     }
-    let is_due = persist.is_attached() && !loading.is_active() && keyspace.stored.is_sweep_due(persist.sizes().1);
+    let is_due = persist.is_attached() && keyspace.stored.is_sweep_due(persist.sizes().1);
     // The clock may have been set back.
     persist.after_postponement(loading.next_sweep.clamp(now, now + SWEEP_RETRY_MS)).filter(|_| is_due)
 }
@@ -134,7 +145,8 @@ pub(super) fn sweep(engine: &mut Engine) {
 /// Advances an overdue sweep with the writes to the store, because timers may not run while requests keep arriving.
 #[inline(never)]
 pub(super) fn catch_up(engine: &mut Engine) {
-    let Engine { keyspace, persist, loading, replication, .. } = engine;
+    let may_sweep = engine.may_sweep();
+    let Engine { keyspace, persist, loading, .. } = engine;
     let now = keyspace.now();
     let has_failed = loading.next_sweep > now + SWEEP_INTERVAL_MS || persist.after_postponement(now) != Some(now);
     if !keyspace.stored.is_sweep_overdue(persist.sizes().1) || has_failed {
@@ -143,7 +155,7 @@ pub(super) fn catch_up(engine: &mut Engine) {
     if persist.snapshots.is_running() {
         return persist.finish_without_ticks();
     }
-    if keyspace.tracker.has_other_cuts() || replication.is_loading_snapshot() || loading.is_active() {
+    if !may_sweep {
         return;
     }
     let last_id = keyspace.stored.ledger().map_or(0, |ledger| ledger.last_id);

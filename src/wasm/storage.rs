@@ -174,6 +174,9 @@ impl Door {
             inner.engine.keyspace.stored.discard_staged();
             let advice = match damaged.cause {
                 Cause::Corrupt => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
+                Cause::Memory if inner.engine.memory.has_store_failed() => {
+                    ". The storage is full or failing, so maxstorage could not move enough values out of memory"
+                }
                 Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",
                 Cause::Databases => ". Raise the databases option (--databases for a server)",
                 Cause::Unsupported => "",
@@ -226,9 +229,19 @@ impl Door {
         });
     }
 
+    /// See [`crate::engine::Engine::rewrite_in_place`].
+    pub fn rewrite_in_place(&mut self, bytes: u32, object_bytes: f64, is_last_resort: bool) -> bool {
+        self.inner.engine.rewrite_in_place(bytes.into(), object_bytes as u64, is_last_resort)
+    }
+
     /// See [`crate::engine::Engine::postpone_write`].
     pub fn postpone_write(&mut self, error: String) -> bool {
         self.inner.engine.postpone_write(error)
+    }
+
+    /// Answers write commands with MISCONF, because the store has lost writes that it had confirmed, and takes no more.
+    pub fn refuse_writes(&mut self, reason: String) {
+        self.inner.engine.persist.refuse_writes(reason);
     }
 
     /// Takes the result of the reads: the first object and whether the second exists, or the store's error.

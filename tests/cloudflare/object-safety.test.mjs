@@ -1,5 +1,5 @@
 // A Durable Object keeps its data through rollbacks, changed limits and a full SQLite database, and wakes up cheaply.
-// safety-scenarios.mjs has the steps.
+// The safety folder has the steps.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -9,9 +9,9 @@ import { bundleWorker, startWorker } from "../support/workerd.mjs";
 const MB = 1 << 20;
 const sized = (short, long) => (runsAllCases ? long : short);
 
-const path = JSON.stringify(join(import.meta.dirname, "safety-scenarios.mjs"));
+const path = JSON.stringify(join(import.meta.dirname, "safety/scenarios.mjs"));
 const worker = startWorker(await bundleWorker(`export * from ${path}; export { default } from ${path};`), {
-  durableObjects: { Cache: "Cache", Next: "Next" },
+  durableObjects: { Cache: "Cache", Next: "Next", Plain: "Plain" },
   // It provides setMaxPageCountForTest().
   compatibilityFlags: ["experimental"],
 });
@@ -28,7 +28,10 @@ for (const method of ["transactionSync", "transaction"]) {
   test(`a write in a ${method}() that rolls back leaves a whole value`, () => run("writesInRollbacks", method, true));
   test(`without maxstorage, ${method}() rolls back no earlier write`, () => run("writesInRollbacks", method, false));
   test(`a setting survives the rollback of ${method}()`, () => run("settingsInRollbacks", method));
+  test(`without onRollback, no write succeeds after a lost ${method}()`, () => run("retryWithoutRestart", method));
 }
+test("without onRollback and a log, no write succeeds after a rollback", () =>
+  run("retryWithoutRestart", "transaction", { appendonly: "no" }));
 test("a command that repeats a rolled-back one is stored", () => run("retryAfterRollback"));
 test("a synchronous client acknowledges nothing after a rollback", () => run("retryWithSameClient"));
 test("nested transactions roll back only the application's rows", () => run("nestedRollbacks"));
@@ -72,3 +75,26 @@ for (const bytes of [2000, 20_000])
   test(`a store full of ${bytes}-byte hashes serves reads, goes idle and can be flushed`, () =>
     run("readsInFullStore", true, bytes));
 test("a shrink into a full store is rolled back", () => run("shrinkIntoFullStore"));
+
+for (const [memoryLimit, config] of [
+  ["12mb", { "maxmemory-policy": "allkeys-lru" }],
+  ["12mb", { "maxmemory-policy": "noeviction" }],
+  ["12mb", { appendonly: "no" }],
+  ["16mb", { maxmemory: "4mb" }],
+  ["96mb", { maxmemory: "2mb" }],
+  ["96mb", { maxmemory: "2mb", "maxmemory-policy": "noeviction" }],
+])
+  test(`a store without space for a second copy keeps all keys in ${memoryLimit} with ${JSON.stringify(config)}`, () =>
+    run("lowerMemoryInFullStore", memoryLimit, config));
+test("without maxstorage, a store needs no space for a second snapshot", () => run("overwriteInTightStore"));
+test("a start that lacks both memory and storage names both, and changes nothing", () => run("lowerMemoryTooFar"));
+
+for (const appendonly of ["yes", "no"])
+  test(`a full store evicts values that the log may read, with appendonly ${appendonly}`, async (t) => {
+    const share = await run("evictValuesReadByLog", { appendonly });
+    t.diagnostic(`pages take ${share} of the store`);
+    assert.ok(share > 0.6);
+  });
+test("deleting a value that the log may read frees its space in a full store", () => run("deleteValueReadByLog"));
+test("DEL does not confirm an eviction that a full store has not logged", () => run("deleteAfterPostponedEviction"));
+test("a full store serves reads although eviction frees too little", () => run("expireBesideOneValue"));

@@ -49,6 +49,7 @@ export class AttachedStore {
       failure: (error) => this.#failure(error),
     });
     store.onEmptied?.((done) => this.#driver.isClosed || this.#empty("deleted", done).catch(ignore));
+    store.onRolledBack?.((why) => this.#driver.isClosed || this.#door.rarely((engine) => engine.refuse_writes(why)));
     store.onDataLost?.(() => this.#driver.checkPresence());
   }
 
@@ -129,6 +130,8 @@ export class AttachedStore {
     return new Promise((resolve, reject) => {
       this.#waiters.add({ goal: this.#door.requestDurable(erasing), resolve, reject });
       this.#owner.work(() => this.#driver.run());
+      // In a Durable Object's transaction() or blockConcurrencyWhile(), a timer may not fire until that has ended.
+      if (this.store.hold && this.#waiters.isWaiting) this.flush();
       // A browser always finishes the write in progress, which starts the ticks. A timer now would only slow it down.
       if (!this.#driver.isBusy || !isInBrowser(this.store)) this.#waiters.keepTicking();
     });

@@ -35,6 +35,10 @@ export class DurabilityWaiters {
     this.#hooks = hooks;
   }
 
+  get isWaiting(): boolean {
+    return this.#waiters.length > 0;
+  }
+
   add(waiter: Waiter): void {
     this.#waiters.push(waiter);
   }

@@ -1,45 +1,106 @@
-// Handles a write that a full Durable Object has refused: it evicts stored values, or else postpones the write if no
-// client depends on it, or else restarts the object.
+// Handles a write that a full Durable Object has refused. It takes the first of these remedies that applies:
 //
-// A value is normally deleted only after the log says that its key is gone, but a full store has no room for that record.
-// Here the values go first, and one transaction commits their deletion together with the log.
+// 1. Rewrite the snapshot in place, if the old one, the log and the orphaned values take much more space than a new one.
+// 2. Evict stored values.
+// 3. Postpone the write, if no client depends on it.
+// 4. Rewrite the snapshot in place, if that may help at all.
+// 5. Restart the object.
+//
+// Data is normally deleted only after its replacement is stored, but a full store has no room for both. Here the deletions
+// go first, and one transaction commits them together with the writes.
 import type { Door } from "../../engine/door.js";
 import { ACTION_NONE, ERASE_NOTHING } from "../../generated/numbers.js";
-import type { Store } from "../../storage/adapter.js";
+import type { Reclaimer, Store } from "../../storage/adapter.js";
+import { deleteObjects } from "../erase.js";
+import { now } from "../steps.js";
 import { messageOf } from "./errors.js";
 
-/** Frees space, and repeats the write in progress if that has `failed`. */
-export function reclaimSpace(door: Door, store: Store, failed?: () => unknown): void {
-  const reclaimer = store.reclaimer!;
-  let goal: number | undefined;
-  const free = (): boolean => {
-    const { lacking } = reclaimer;
-    reclaimer.lacking = 0;
-    const hasFreed = lacking > 0 && door.rarely((engine) => engine.free_storage(lacking));
-    if (hasFreed) goal = door.requestDurable(ERASE_NOTHING);
-    return hasFreed;
-  };
-  const write = (attempt: () => unknown): void => {
+type Write = () => unknown;
+
+class Reclamation {
+  readonly #door: Door;
+  readonly #store: Store;
+  readonly #reclaimer: Reclaimer;
+  /** The write in progress. */
+  #write: Write | undefined;
+  /** The size of the last refused write. */
+  #lacking = 0;
+  /** The state that must be durable before the transaction ends, once anything has been deleted. */
+  #goal: number | undefined;
+  #hasRewritten = false;
+  #hasFreedSinceRewrite = false;
+
+  constructor(door: Door, store: Store, failed: Write | undefined) {
+    this.#door = door;
+    this.#store = store;
+    this.#reclaimer = store.reclaimer!;
+    this.#write = failed;
+  }
+
+  run(): void {
+    this.#free();
     for (;;) {
       try {
-        attempt();
-        return door.wrote(undefined, false);
+        return this.#finish();
       } catch (error) {
-        if (free()) continue;
-        if (door.rarely((engine) => engine.postpone_write(messageOf(error)))) return;
-        throw error;
+        // Deletions that are not stored could come up again after every restart, so they justify any rewrite.
+        if (!this.#rewrite(this.#hasFreedSinceRewrite ? 0 : this.#lacking, true)) throw error;
       }
     }
-  };
-  reclaimer.transaction(() => {
-    free();
-    if (failed) write(failed);
-    // This throws if the record of the deletions had to be postponed.
-    while (goal !== undefined && !door.isDurable(goal)) {
+  }
+
+  /** Throws if the store is still too full, also if the record of the deletions had to be postponed. */
+  #finish(): void {
+    const door = this.#door;
+    this.#finishWrite();
+    while (this.#goal !== undefined && !door.isDurable(this.#goal)) {
       const request = door.nextRequest(0);
-      if (request?.kind === "write") write(() => store.write(request.operations, request.durable));
+      if (request?.kind === "write") this.#write = () => this.#store.write(request.operations, request.durable);
       else if (door.storeAction(false) === ACTION_NONE) throw new Error("storage is full");
-      else if (!free()) door.tick();
+      else if (!this.#free()) door.tick();
+      this.#finishWrite();
     }
-  });
+  }
+
+  #finishWrite(): void {
+    while (this.#write) {
+      try {
+        this.#write();
+        this.#door.wrote(undefined, false);
+      } catch (error) {
+        if (this.#free()) continue;
+        if (!this.#door.rarely((engine) => engine.postpone_write(messageOf(error)))) throw error;
+      }
+      this.#write = undefined;
+    }
+  }
+
+  #free(): boolean {
+    if (this.#reclaimer.lacking === 0) return false;
+    this.#lacking = this.#reclaimer.lacking;
+    if (this.#rewrite(this.#lacking, false)) return true;
+    this.#reclaimer.lacking = 0;
+    if (!this.#door.rarely((engine) => engine.free_storage(this.#lacking))) return false;
+    this.#hasFreedSinceRewrite = true;
+    this.#goal = this.#door.requestDurable(ERASE_NOTHING);
+    return true;
+  }
+
+  #rewrite(bytes: number, isLastResort: boolean): boolean {
+    if (this.#hasRewritten && !this.#hasFreedSinceRewrite) return false;
+    const objectBytes = this.#reclaimer.objectBytes();
+    if (!this.#door.rarely((engine) => engine.rewrite_in_place(bytes, objectBytes, isLastResort))) return false;
+    this.#hasRewritten = true;
+    this.#hasFreedSinceRewrite = false;
+    this.#write = undefined;
+    this.#reclaimer.lacking = 0;
+    now(deleteObjects(this.#store));
+    this.#goal = this.#door.requestDurable(ERASE_NOTHING);
+    return true;
+  }
+}
+
+/** Frees space, and repeats the write in progress if that has `failed`. */
+export function reclaimSpace(door: Door, store: Store, failed?: Write): void {
+  store.reclaimer!.transaction(() => new Reclamation(door, store, failed).run());
 }

@@ -83,6 +83,11 @@ export class ObjectTable {
     return [...this.#directory.ids.keys()].sort();
   }
 
+  totalBytes(): number {
+    if (this.#directory.layout === "absent") return 0;
+    return this.#sql.exec("SELECT total(length(bytes)) AS bytes FROM cachelet").toArray()[0]!["bytes"] as number;
+  }
+
   /** Selects from an object's rows, starting at a part. The rows are fetched on demand if the cursor is iterable. */
   select(columns: string, name: string, firstPart = 0, order = ""): Iterable<Row> {
     const { layout, ids } = this.#directory;

@@ -21,8 +21,8 @@ const logs = new WeakMap<SqlStorage, RedoLog>();
 export class RedoLog implements Sql {
   /** Called after a rollback whose statements could not be repeated. */
   onLost: (() => void) | undefined;
-  /** Set when an asynchronous transaction ends. Its statements are not repeated. */
-  mayBeRolledBack = false;
+  /** Called when an asynchronous transaction ends. If it was rolled back, its statements are not repeated. */
+  onAsyncEnd: (() => void) | undefined;
   readonly #storage: SqlStorage;
   readonly #transact: Transact;
   /** The writes of the application's open transaction. Undefined stands for one beyond {@link MAX_BYTES}. */
@@ -43,7 +43,7 @@ export class RedoLog implements Sql {
     const { transaction } = storage;
     if (!transaction) return;
     Reflect.set(storage, "transaction", (...args: unknown[]) =>
-      transaction.apply(storage, args).finally(() => (this.mayBeRolledBack = true)),
+      transaction.apply(storage, args).finally(() => this.onAsyncEnd?.()),
     );
   }
 

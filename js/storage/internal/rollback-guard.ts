@@ -40,17 +40,31 @@ export class RollbackGuard {
     this.#deletion = holds;
   }
 
-  /** Throws after a rollback. The caller checks the last write to `exempt` by itself. */
-  check(exempt?: Subject): void {
-    const last = this.#last?.subject === exempt ? undefined : this.#last;
-    if (this.#failure || last?.holds() === false || this.#deletion?.() === false) this.fail(ROLLED_BACK);
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
   }
 
-  /** Refuses all further changes, because memory and the store differ. */
+  /** The caller checks the last write to `exempt` by itself. */
+  isRolledBack(exempt?: Subject): boolean {
+    const last = this.#last?.subject === exempt ? undefined : this.#last;
+    return this.hasFailed || last?.holds() === false || this.#deletion?.() === false;
+  }
+
+  /** Throws after a rollback. */
+  check(exempt?: Subject): void {
+    if (this.isRolledBack(exempt)) this.fail(ROLLED_BACK);
+  }
+
+  /** Refuses all further changes, because memory and the store differ. Returns their error message. */
+  refuse(reason: string): string {
+    return (this.#failure ??= `${this.#description}: ${reason}, so the object must restart`);
+  }
+
+  /** Like {@link refuse}, and asks for the restart. */
   fail(reason: string): never {
-    this.#failure ??= `${this.#description}: ${reason}, so the object must restart`;
-    this.#onRollback?.(this.#failure);
-    throw new StorageError(this.#failure);
+    const message = this.refuse(reason);
+    this.#onRollback?.(message);
+    throw new StorageError(message);
   }
 
   /** Runs a transaction, and forgets its changes if it throws. */

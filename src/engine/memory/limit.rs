@@ -396,9 +396,24 @@ impl Engine {
         if self.memory.excess(0, incoming) == 0 || self.replication.leaves_eviction() || self.shared.is_passive() {
             return 0;
         }
+        self.memory.excess(self.uncounted_bytes(), incoming)
+    }
+
+    fn uncounted_bytes(&self) -> usize {
         let Engine { memory, keyspace, persist, replication, effects, sessions, .. } = self;
         let held = (self.scripts.heap_bytes(), self.clients().bytes());
-        memory.excess(memory.not_counted(keyspace, persist, replication, effects, sessions, held), incoming)
+        memory.not_counted(keyspace, persist, replication, effects, sessions, held)
+    }
+
+    /// The memory of the data that a snapshot would contain, loaded or not. It errs on the high side.
+    pub(in crate::engine) fn resident_bytes(&self) -> usize {
+        if self.keyspace.key_count() == 0 {
+            return 0;
+        }
+        // The sizes of stored values are rounded up by as much as an eighth.
+        let cached = self.keyspace.cached_bytes() / 9 * 8;
+        let other = self.memory.startup + self.uncounted_bytes() - self.memory.working_set.bytes();
+        self.memory.data_bytes().saturating_sub(other + cached)
     }
 
     /// Whether `incoming` bytes of data fit below `maxmemory`, now or after eviction.

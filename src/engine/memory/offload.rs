@@ -168,6 +168,11 @@ impl Memory {
         self.store_failed_at = i64::MIN;
     }
 
+    /// Whether the store has refused a value since [`Memory::retry_store`].
+    pub fn has_store_failed(&self) -> bool {
+        self.store_failed_at != i64::MIN
+    }
+
     /// Whether values should be moved out of memory.
     pub(in crate::engine) fn is_over_budget(&self) -> bool {
         self.data_bytes() > self.budget()

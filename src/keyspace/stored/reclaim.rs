@@ -76,6 +76,11 @@ impl StoredValues {
         }
     }
 
+    /// The size of the values that only a sweep can delete.
+    pub fn orphaned_bytes(&self) -> u64 {
+        self.ledger().map_or(0, |ledger| ledger.orphaned)
+    }
+
     /// Whether any released values have not been deleted yet.
     pub fn has_released(&self) -> bool {
         !self.reclaim.released.is_empty()
@@ -168,6 +173,29 @@ impl Keyspace {
         }
         self.stored.delete_released(0, u64::MAX);
         bytes
+    }
+
+    /// Deletes all values that no key refers to. All keys must be loaded, and no snapshot or log may be left in the store.
+    pub fn delete_unused_now(&mut self) {
+        if self.tracker.has_other_cuts() {
+            self.give_up_cuts();
+        }
+        self.delete_released_now();
+        self.stored.reclaim.sweep = None;
+        self.begin_sweep(0);
+        self.stored.end_snapshot(0, true);
+        self.finish_sweep();
+    }
+
+    /// Runs the remaining steps of a sweep whose snapshot is stored, and returns the size of its orphans.
+    pub fn finish_sweep(&mut self) -> u64 {
+        let before = self.stored.orphaned_bytes();
+        while self.stored.is_sweeping() {
+            if self.sweep_some().is_err() {
+                self.stored.request_sweep();
+            }
+        }
+        before - self.stored.orphaned_bytes()
     }
 
     /// Records that a database has been flushed. The sweep counts the values of its unloaded keys.

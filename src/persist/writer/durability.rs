@@ -120,6 +120,12 @@ impl Persistence {
             }
     }
 
+    /// Refuses even the writes that would change nothing in memory, because the store no longer matches that.
+    pub fn refuse_writes(&mut self, reason: String) {
+        self.log.failure = Some(reason);
+        self.postponement.has_log = false;
+    }
+
     /// The error for a refused write, in Redis' wording where it has one.
     pub(crate) fn refusal(&self) -> Option<Fault> {
         if let Some(error) = self.log.failure.as_ref().filter(|_| !self.postponement.has_log) {

@@ -71,6 +71,7 @@ impl Garbage {
     /// Forgets all objects, because the store is empty.
     pub(super) fn clear(&mut self) {
         self.names.clear();
+        self.is_referenced = false;
         self.budget = 0;
     }
 }

@@ -163,20 +163,26 @@ impl Persistence {
 
     /// Records that the store is empty, and drops all unwritten data. Nothing is written until the next change.
     pub fn become_dormant(&mut self, space: &mut Keyspace) {
+        self.forget_objects(space);
+        space.stored.reset();
+        self.history.loaded_keys = 0;
+        (self.changes, self.is_dormant) = (0, true);
+    }
+
+    /// Records that the store has no snapshot and no log, and drops all unwritten data.
+    fn forget_objects(&mut self, space: &mut Keyspace) {
         self.cancel_snapshot(space);
         self.log.reset();
         self.queue.end();
         self.garbage.clear();
         self.erasure.reset(space);
         self.quota.reset();
-        space.stored.reset();
         self.awaits_space = false;
         self.postponement = Postponement::default();
         let (snapshots, history) = (&mut self.snapshots, &mut self.history);
         (snapshots.manifest, snapshots.stored_bytes, snapshots.lacks_manifest) = (Manifest::default(), 0, true);
         (snapshots.queued, snapshots.pace) = (None, Default::default());
-        (history.failure, history.saves.failed, history.loaded_keys) = (None, false, 0);
-        (self.changes, self.is_dormant) = (0, true);
+        (history.failure, history.saves.failed) = (None, false);
         if let Some(state) = self.on_demand.as_mut() {
             state.reset(space);
         }
@@ -186,21 +192,28 @@ impl Persistence {
 
     /// Records that the store is empty, and writes everything in memory to it again.
     pub fn rewrite_store(&mut self, space: &mut Keyspace) {
-        // Replies that were waiting for the log keep waiting, now for the snapshot.
-        let (written, durable) = (self.log.written, self.log.durable);
-        let reason = if self.log.is_on() { Reason::Rewrite } else { Reason::Save };
         let had_data = self.log.is_on() || self.snapshots.manifest.snapshot > 0;
         if space.stored.ledger().is_some() {
             // Their values were in the store.
             space.drop_where(&|entry| entry.reference().is_some());
         }
-        self.become_dormant(space);
+        self.rewrite_objects(space);
+        space.stored.reset();
         if space.stored.is_active() {
             // An erasure that failed has left its values.
             space.stored.request_sweep();
         }
+        self.history.loaded_keys = 0;
+        self.snapshots.queued = self.snapshots.queued.filter(|_| had_data);
+    }
+
+    /// Records that the store has no snapshot and no log, and queues a snapshot of all loaded keys.
+    pub(crate) fn rewrite_objects(&mut self, space: &mut Keyspace) {
+        // Replies that were waiting for the log keep waiting, now for the snapshot.
+        let (written, durable) = (self.log.written, self.log.durable);
+        self.forget_objects(space);
         (self.log.written, self.log.durable, self.changes, self.is_dormant) = (written, durable, 1, false);
-        self.snapshots.queued = had_data.then_some(reason);
+        self.snapshots.queued = Some(if self.log.is_on() { Reason::Rewrite } else { Reason::Save });
     }
 
     /// Whether the store is dormant, and there is nothing to log.

@@ -14,7 +14,7 @@ const MAX_DOUBLINGS: u64 = 6;
 /// Its numbers count the changes that clients have made.
 #[derive(Default)]
 pub(super) struct Postponement {
-    /// The changes that snapshots have removed from `Persistence::changes`.
+    /// The changes that are not in `Persistence::changes`, mostly because a snapshot has removed them.
     saved: u64,
     /// The changes when the log was last written completely.
     logged: u64,
@@ -22,6 +22,8 @@ pub(super) struct Postponement {
     since: Option<u64>,
     /// The log's last failure was a postponement.
     pub has_log: bool,
+    /// The log has unwritten evictions, on which no client depends yet.
+    has_evictions: bool,
 }
 
 impl Postponement {
@@ -41,7 +43,26 @@ impl Persistence {
         self.postponement.has_log = false;
         if !self.log.has_unwritten() {
             self.postponement.logged = self.client_changes();
+            self.postponement.has_evictions = false;
         }
+    }
+
+    /// Takes the count of the evictions that are being logged, if their write could be postponed.
+    pub(crate) fn note_evictions(&mut self, count: &mut u64) {
+        if self.log.is_on() && self.store.is_some_and(|store| store.holds_output) {
+            self.postponement.has_evictions |= std::mem::take(count) > 0;
+        }
+    }
+
+    /// Whether a write command must call [`Persistence::depend_on_evictions`].
+    #[inline(always)]
+    pub(crate) fn may_postpone_evictions(&self) -> bool {
+        self.postponement.has_evictions
+    }
+
+    /// Counts the unwritten evictions as a client's change. DEL may find an evicted key gone, so that key must not return.
+    pub(crate) fn depend_on_evictions(&mut self) {
+        self.postponement.saved += u64::from(std::mem::take(&mut self.postponement.has_evictions));
     }
 
     /// Ends the write in progress with an error. Returns false and does nothing if a client's change depends on it.

@@ -201,6 +201,9 @@ impl Persistence {
         self.snapshots.set_manifest(plan.manifest);
         self.erasure.finish_snapshot();
         self.snapshot_fits(covered);
+        if begins_log && self.log.needs_snapshot() {
+            self.note_logged();
+        }
         if begins_log {
             self.log.establish(covered);
         }

@@ -1,7 +1,7 @@
 //! The extra work of the write path for the values that `maxstorage` keeps in the store. See `keyspace::stored`.
 
-use super::{Fsync, Persistence, Reason};
-use crate::keyspace::{EffectReader, Keyspace};
+use super::{Fsync, Persistence};
+use crate::keyspace::EffectReader;
 
 impl Persistence {
     /// The last effect whose released values may be deleted, or `None` while a recovery would not read the log.
@@ -18,15 +18,9 @@ impl Persistence {
         Some(self.log.durable)
     }
 
-    /// Lets nothing count as durable until a new snapshot has replaced the log. Returns false and does nothing if a
-    /// snapshot is about to be committed.
-    pub(crate) fn replace_log(&mut self, space: &mut Keyspace) -> bool {
-        if !self.try_cancel_snapshot(space) {
-            return false;
-        }
-        self.log.is_established = false;
-        self.snapshots.queued = Some(Reason::Rewrite);
-        true
+    /// Whether the next snapshot keeps none of the stored objects, as after a recovery that has staged values.
+    pub(crate) fn replaces_all_objects(&self) -> bool {
+        self.garbage.is_referenced
     }
 
     /// Logs an empty unit, because its frame records the ledger. No unit may be open.

@@ -1,0 +1,192 @@
+// Runs in workerd: the scenarios of object-safety.test.mjs.
+import { takeCounts } from "../../bench/cloudflare/meter.mjs";
+import { check, range, same } from "../../contract/registry.mjs";
+import { sleep, until } from "../../support/wait.mjs";
+import { FULL_STORE_SCENARIOS } from "./full-store.mjs";
+import { below, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
+
+export { Cache, Next, Plain } from "./subject.mjs";
+
+const SCENARIOS = {
+  async readsInRollbacks(env, method) {
+    const object = new Subject(env.Cache, docs({ maxmemory: "2mb" }));
+    await object.fill("page:", 100, 20_000);
+    for (const round of range(80)) {
+      const write = (db) => range(20).forEach((at) => db.hset(`hash:${20 * round + at}`, "field", text(at, 2000)));
+      if (!(await isAcknowledged(object.inside(write), /rolled back/))) await object.inside(write);
+      const read = (db, storage) => rollBack(storage, method, () => db.get(`page:${round}`));
+      await isAcknowledged(object.inside(read), /rolled back/);
+    }
+    if (method === "transactionSync") same(object.starts, 1, "the number of starts");
+    await object.restart();
+    await object.each(1600, (db, at) => check(db.hget(`hash:${at}`, "field") === text(at % 20, 2000), `hash ${at}`));
+    same(await object.count("page:", 100, 20_000), 100, "the pages");
+  },
+
+  async writesInRollbacks(env, method, hasMaxstorage) {
+    for (const bytes of [10, 5000, 200_000, 1_500_000]) {
+      const object = new Subject(env.Cache, hasMaxstorage ? docs() : {});
+      await object.client.set("key", text(0, bytes));
+      const request = object.inside((db, storage) => {
+        db.set("earlier", text(2, 3000));
+        return rollBack(storage, method, () => db.set("key", text(1, bytes)));
+      });
+      const hasSucceeded = await isAcknowledged(request, /rolled back/);
+      await object.restart();
+      const [value, earlier] = await object.client.mget("key", "earlier");
+      const allowed = method === "transactionSync" ? [1] : [0, 1];
+      check(allowed.map((index) => text(index, bytes)).includes(value), `the value of ${bytes} bytes is intact`);
+      check(!hasSucceeded || earlier === text(2, 3000), "the write before the transaction is stored");
+    }
+  },
+
+  async retryAfterRollback(env) {
+    const object = new Subject(env.Cache, {});
+    await object.client.set("session", "ada");
+    await object.inside((db, storage) =>
+      storage.transaction(async (transaction) => {
+        db.del("session");
+        await db.durable();
+        transaction.rollback();
+      }),
+    );
+    await until("the deletion", () => isAcknowledged(object.client.del("session"), /rolled back/));
+    await object.restart();
+    same(await object.client.get("session"), null, "the session");
+  },
+
+  /** The client is not read from `this.db` again, as in a class that opens the database by itself. */
+  async retryWithSameClient(env) {
+    const object = new Subject(env.Cache, {});
+    await object.client.set("session", "ada");
+    const request = object.inside(async (db, storage) => {
+      await storage.transaction(async (transaction) => {
+        db.del("session");
+        await db.durable();
+        transaction.rollback();
+      });
+      db.del("session");
+    });
+    same(await isAcknowledged(request, /rolled back/), false, "the acknowledgement");
+    same(await object.client.get("session"), "ada", "the session");
+  },
+
+  async retryWithoutRestart(env, method, config) {
+    const object = new Subject(env.Plain, { config: { appendfsync: "always", ...config } });
+    await object.inside((db) => (db.set("session", "ada"), db.durable()));
+    const rollbacks = {
+      transaction: (db, storage) =>
+        storage.transaction(async (transaction) => {
+          db.del("session");
+          await db.durable();
+          transaction.rollback();
+        }),
+      transactionSync: (db, storage) =>
+        rollBack(storage, method, () => {
+          db.del("session");
+          range(100).forEach((index) => db.set("page", text(index, 100_000)));
+        }),
+    };
+    await isAcknowledged(object.inside(rollbacks[method]), /rolled back/);
+    const succeeds = (work, reason) => isAcknowledged(object.inside(work), reason);
+    same(await succeeds((db) => db.del("session"), /MISCONF.*rolled back/), false, "the repeated DEL");
+    same(await succeeds((db) => db.durable(), /rolled back/), false, "durable()");
+    same(await object.inside((db) => db.get("other")), null, "a read");
+    await object.restart();
+    same(await object.inside((db) => db.del("session")), 1, "DEL after a restart");
+  },
+
+  async nestedRollbacks(env) {
+    const object = new Subject(env.Cache, docs());
+    await object.inside((db, storage) =>
+      rollBack(storage, "transactionSync", () => {
+        storage.kv.put("own", 1);
+        db.set("page:0", text(0, 5000));
+        void rollBack(storage, "transactionSync", () => db.set("page:1", text(1, 5000)));
+        storage.transactionSync(() => db.set("page:2", text(2, 5000)));
+      }),
+    );
+    await object.restart();
+    same(await object.count("page:", 3, 5000), 3, "the pages");
+    check(await object.inside((db, storage) => !storage.kv.get("own")), "the application's row is rolled back");
+  },
+
+  async largeRollback(env) {
+    const object = new Subject(env.Cache, docs());
+    await object.fill("page:", 100, 100_000);
+    const overwrite = (db) => range(100).forEach((index) => db.set(`page:${index}`, text(1000, 100_000)));
+    const request = object.inside((db, storage) => rollBack(storage, "transactionSync", () => overwrite(db)));
+    same(await isAcknowledged(request, /rolled back/), false, "the acknowledgement");
+    same(await object.count("page:", 100, 100_000), 100, "the pages");
+  },
+
+  async settingsInRollbacks(env, method) {
+    const object = new Subject(env.Cache, {});
+    await object.inside((db, storage) => rollBack(storage, method, () => db.call("CONFIG", "SET", "maxstorage", 1e9)));
+    await object.restart();
+    same(await object.client.call("CONFIG", "GET", "maxstorage"), { maxstorage: "1000000000" }, "the setting");
+  },
+
+  async alarmInRollback(env) {
+    const object = new Subject(env.Cache, {});
+    await object.inside((db, storage) => rollBack(storage, "transactionSync", () => db.set("key", 1, { ex: 5000 })));
+    await until("the alarm", () => object.inside((db, storage) => storage.getAlarm()));
+  },
+
+  async evictPages(env, policy, isRestarted) {
+    const object = new Subject(env.Cache, docs({ maxstorage: "20mb", "maxmemory-policy": policy }));
+    await object.each(50_000, (db, index) => db.set(`session:${index}`, text(index, 100), { ex: 5000 }), 2000);
+    const pages = Math.floor((20 * MB) / 100_000);
+    await object.fill("page:", pages + 1, 100_000, { ex: 9000 });
+    if (isRestarted) await object.restart().then(() => object.fill("session:", 1, 100));
+    same(await object.count("page:", pages + 1, 100_000), pages, "the pages");
+    same(await object.client.dbsize(), 50_000 + pages, "the keys");
+  },
+
+  async lowerMemory(env, isOneDeploy) {
+    const object = new Subject(env.Cache, {});
+    await object.fill("page:", 350, 100_000);
+    await object.fill("session:", 5000, 100);
+    if (!isOneDeploy) await object.restart({ config: docs().config });
+    for (const fields of [docs(), docs()]) {
+      await object.restart(fields);
+      same(await object.count("page:", 350, 100_000), 350, "the pages");
+      same(await object.count("session:", 5000, 100), 5000, "the sessions");
+    }
+  },
+
+  async wakeAfterUpdates(env, pageBytes) {
+    const object = new Subject(env.Cache, docs());
+    const members = range(5000).flatMap((index) => [index, `player:${index}`]);
+    await object.each(150, (db, index) => db.call("ZADD", `board:${index}`, ...members), 1);
+    await object.fill("page:", 5000, pageBytes);
+    await sleep(2000);
+    const before = await object.bytesPerWake("page:");
+    const scores = range(150).fill(0);
+    const increment = (db, index) => same(db.zincrby(`board:${index}`, 1, "player:0"), ++scores[index], "the score");
+    takeCounts();
+    await object.each(250, (db) => increment(db, below(150)), 1);
+    const { rowsWritten, bytesWritten } = takeCounts();
+    const after = await object.bytesPerWake("page:");
+    await object.each(150, increment);
+    return { before, after, rowsWritten, bytesWritten };
+  },
+
+  async wakeWithSmallValues(env, policy) {
+    const object = new Subject(env.Cache, docs({ "maxmemory-policy": policy }));
+    await isAcknowledged(object.fill("key:", 26_000, 700), /OOM/);
+    return object.bytesPerWake("key:");
+  },
+
+  ...FULL_STORE_SCENARIOS,
+};
+
+export default {
+  async fetch(request, env) {
+    const [name, ...args] = await request.json();
+    const result = await SCENARIOS[name](env, ...args);
+    // Its background work would count in the next scenario.
+    await subject.restart();
+    return Response.json(result ?? null);
+  },
+};
