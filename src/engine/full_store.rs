@@ -38,10 +38,7 @@ impl Engine {
         if !is_wanted || self.is_loading_keyspace() || self.load_all().is_err() {
             return false;
         }
-        self.persist.rewrite_objects(&mut self.keyspace);
-        if self.keyspace.stored.is_active() {
-            self.keyspace.delete_unused_now();
-        }
+        self.replication.with_position(&mut self.persist, |persist| persist.rewrite_in_place(&mut self.keyspace));
         self.memory.retry_store();
         self.finish();
         true

@@ -1,17 +1,37 @@
 // A Durable Object keeps its data through rollbacks, changed limits and a full SQLite database, and wakes up cheaply.
-// The safety folder has the steps.
+// The classes and the site are those of getting-started.md and maxstorage.md. The safety folder has the steps.
 import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { root } from "../../scripts/shell.mjs";
 import { runsAllCases } from "../memory/support/selection.mjs";
+import { parseExamples } from "../packaging/doc-examples.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const MB = 1 << 20;
 const sized = (short, long) => (runsAllCases ? long : short);
 
-const path = JSON.stringify(join(import.meta.dirname, "safety/scenarios.mjs"));
-const worker = startWorker(await bundleWorker(`export * from ${path}; export { default } from ${path};`), {
-  durableObjects: { Cache: "Cache", Next: "Next", Plain: "Plain" },
+/** Returns a page's first example as a module specifier. */
+function exampleOf(page) {
+  const [{ code }] = parseExamples(readFileSync(join(root, "docs", page), "utf8")).examples;
+  const path = join(directory, `${page}.ts`);
+  writeFileSync(path, code);
+  return JSON.stringify(path);
+}
+
+// Inside the checkout, the examples import the same build as the scenarios.
+const directory = mkdtempSync(join(root, "target", "safety-"));
+const source = `
+import app, { Cache as Started } from ${exampleOf("getting-started.md")};
+import { Cache as Documented } from ${exampleOf("maxstorage.md")};
+import { createWorker } from ${JSON.stringify(join(import.meta.dirname, "safety/scenarios.mjs"))};
+
+export const { Cache, Docs, Next, Plain, handler } = createWorker(app, Started, Documented);
+export default handler;`;
+const bundle = await bundleWorker(source).finally(() => rmSync(directory, { recursive: true }));
+const worker = startWorker(bundle, {
+  durableObjects: { Cache: "Cache", Docs: "Docs", Next: "Next", Plain: "Plain" },
   // It provides setMaxPageCountForTest().
   compatibilityFlags: ["experimental"],
 });

@@ -142,6 +142,15 @@ export const ROLLBACK_STEPS = {
     await compareAfterRestart(world, "rollback");
   },
 
+  /** SQLite has space for the data, but not for a second copy. The usual checks allow no restart and no eviction for that. */
+  async tight(world, { bytes, during }, run) {
+    const { disk } = world.subject;
+    disk.limitTo(bytes);
+    for (const step of during) await run(step);
+    disk.limitTo(Infinity);
+    world.count("writes that SQLite refused", disk.refusals);
+  },
+
   /** SQLite has only `spare` more bytes for the steps in `during`. `isEvictable` says that the stored keys are. */
   async full(world, { spare, isEvictable, during }, run) {
     const { subject, settings, statistics, rules } = world;

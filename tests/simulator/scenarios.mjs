@@ -165,9 +165,40 @@ const fullSqlite = {
   },
 };
 
+const tightSqlite = {
+  maxBytes: 20_000,
+  settings: () => ({ ...SQLITE, memoryLimit: 48 * MB, maxmemory: 0, maxstorage: AMPLE_STORAGE }),
+  steps(planner) {
+    const { random, generator } = planner;
+    const pages = populate("string", "page:", 6 * MB, random.logUniform(10_000, 200_000));
+    const anyPage = () => pages.prefix + random.below(pages.count);
+    generator.otherKeys.push(...range(4, anyPage));
+    const update = () => request([["SETRANGE", anyPage(), "0", random.pick(["", "changed"])]]);
+    const overwrite = () => request([["SET", anyPage(), `<bytes:${random.below(100)}:${pages.size}>`]]);
+    const writes = () => range(random.logUniform(10, 150), random.pick([update, overwrite]));
+    const crash = () => [
+      { kind: "crash", operations: random.logUniform(1, 400), during: [...writes(), planner.save()], compare: true },
+    ];
+    const other = () => planner.some(6, { request: 10, save: 2, background: 2, unload: 1, restart: 1 });
+    const work = () => range(6, () => random.pick([writes, crash, other, () => [pages]])()).flat();
+    const limits = (memoryLimit, maxmemory, maxstorage) => ({ kind: "limits", memoryLimit, maxmemory, maxstorage });
+    const lower = limits(random.pick([8, 10, 48]) * MB, random.pick([0, 3]) * MB, AMPLE_STORAGE);
+    const during = [...residentKeys(random), pages, ...work(), lower, ...work()];
+    return [limits(48 * MB, 0, 0), { kind: "tight", bytes: 10 * MB, during }];
+  },
+};
+
 /** The interval is prime, so that a scenario meets every other setting that depends on a remainder of the seed. */
 const INTERVAL = 13;
-const SCENARIOS = { 0: rollbacks, 1: rollbacks, 2: changedLimits, 3: fullStorage, 5: wakeUps, 8: fullSqlite };
+const SCENARIOS = {
+  0: rollbacks,
+  1: rollbacks,
+  2: changedLimits,
+  3: fullStorage,
+  5: wakeUps,
+  8: fullSqlite,
+  11: tightSqlite,
+};
 
 /** Returns undefined for a seed that mixes all steps. */
 export const scenarioOf = (seed) => SCENARIOS[seed % INTERVAL];

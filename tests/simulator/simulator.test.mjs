@@ -18,8 +18,8 @@ const COMMAND_SEEDS = [
   60, 89, 115, 116, 167, 285, 444, 520,
 ];
 
-/** These cover packs, rows, a replica, a slot migration, rollbacks, changed limits and every kind of fault. */
-const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407];
+/** These cover packs, rows, a replica, a slot migration, rollbacks, changed limits, a tight SQLite and every kind of fault. */
+const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 1181];
 
 /**
  * These depend on the layout of the heap: many small copies for a snapshot, a push of two large elements, a replica's

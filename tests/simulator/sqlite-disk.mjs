@@ -25,6 +25,7 @@ export class SqliteDisk {
   bytesRead = 0;
   bytesWritten = 0;
   rowsWritten = 0;
+  refusals = 0;
   /** Wraps the synchronous part of each event. */
   enclose = (work) => work();
   #db = new Database();
@@ -71,6 +72,7 @@ export class SqliteDisk {
     } catch (error) {
       if (this.#beginIfEnded()) this.#abort(`SQLite ended the transaction: ${error.message}, in ${query}`);
       const code = error.message.includes("is full") ? "SQLITE_FULL" : "SQLITE_ERROR";
+      this.refusals += Number(code === "SQLITE_FULL");
       throw new Error(`${error.message}: ${code}`, { cause: error });
     }
   }

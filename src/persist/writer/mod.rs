@@ -207,8 +207,21 @@ impl Persistence {
         self.snapshots.queued = self.snapshots.queued.filter(|_| had_data);
     }
 
+    /// Starts over in a store whose objects the host is about to delete. Only the values that keys refer to remain.
+    pub(crate) fn rewrite_in_place(&mut self, space: &mut Keyspace) {
+        let interrupted = self.snapshots.running.as_ref().map(|running| (running.reason, running.plan.origin));
+        self.rewrite_objects(space);
+        if space.stored.is_active() {
+            space.delete_unused_now();
+        }
+        if let Some((reason, origin)) = interrupted {
+            self.snapshots.queued = None;
+            self.repeat_snapshot(space, reason, origin);
+        }
+    }
+
     /// Records that the store has no snapshot and no log, and queues a snapshot of all loaded keys.
-    pub(crate) fn rewrite_objects(&mut self, space: &mut Keyspace) {
+    fn rewrite_objects(&mut self, space: &mut Keyspace) {
         // Replies that were waiting for the log keep waiting, now for the snapshot.
         let (written, durable) = (self.log.written, self.log.durable);
         self.forget_objects(space);

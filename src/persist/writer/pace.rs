@@ -202,6 +202,11 @@ impl Persistence {
             return;
         };
         (self.snapshots.pace, self.snapshots.is_awaited) = (Pace { is_stalled: false, ..pace }, is_awaited);
+        self.repeat_snapshot(space, reason, origin);
+    }
+
+    /// Begins a snapshot in place of a cancelled one, whose callers keep waiting.
+    pub(super) fn repeat_snapshot(&mut self, space: &mut Keyspace, reason: super::Reason, origin: u64) {
         self.begin_snapshot(space, reason);
         if let Some(running) = &mut self.snapshots.running {
             running.plan.origin = origin;

@@ -7,6 +7,7 @@ import { docs, isAcknowledged, MB, Subject, text } from "./subject.mjs";
 export const FULL_STORE_SCENARIOS = {
   async fullStore(env, capacity, config) {
     const object = config ? new Subject(env.Cache, docs(config), capacity) : new Subject(env.Next, {}, capacity);
+    await object.signIn();
     const pages = Math.ceil((1.3 * capacity) / 100_000);
     await object.fill("session:", 2000, 100, { ex: 5000 });
     await object.fill("page:", pages, 100_000, { ex: 9000 });
@@ -75,6 +76,7 @@ export const FULL_STORE_SCENARIOS = {
   /** 15 MB of pages in a store of 20 MB, which has no space for a second copy. */
   async lowerMemoryInFullStore(env, memoryLimit, config) {
     const object = new Subject(env.Cache, {}, 20 * MB);
+    await object.signIn();
     await object.fill("page:", 300, 50_000);
     await object.fill("session:", 1000, 100);
     for (const round of range(2)) {
@@ -151,7 +153,7 @@ export const FULL_STORE_SCENARIOS = {
 
   /** The only stored value frees too little for the log of the expired keys. */
   async expireBesideOneValue(env) {
-    const object = new Subject(env.Cache, docs(), 4 * MB);
+    const object = new Subject(env.Docs, {}, 4 * MB);
     await object.createOwnTable();
     await object.fill("page:", 1, 1100);
     await object.fill("key:", 5000, 20);

@@ -3,13 +3,12 @@ import { takeCounts } from "../../bench/cloudflare/meter.mjs";
 import { check, range, same } from "../../contract/registry.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 import { FULL_STORE_SCENARIOS } from "./full-store.mjs";
-import { below, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
-
-export { Cache, Next, Plain } from "./subject.mjs";
+import { below, createClasses, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
 
 const SCENARIOS = {
   async readsInRollbacks(env, method) {
     const object = new Subject(env.Cache, docs({ maxmemory: "2mb" }));
+    await object.signIn();
     await object.fill("page:", 100, 20_000);
     for (const round of range(80)) {
       const write = (db) => range(20).forEach((at) => db.hset(`hash:${20 * round + at}`, "field", text(at, 2000)));
@@ -25,7 +24,8 @@ const SCENARIOS = {
 
   async writesInRollbacks(env, method, hasMaxstorage) {
     for (const bytes of [10, 5000, 200_000, 1_500_000]) {
-      const object = new Subject(env.Cache, hasMaxstorage ? docs() : {});
+      const object = new Subject(hasMaxstorage ? env.Docs : env.Cache, {});
+      await object.signIn();
       await object.client.set("key", text(0, bytes));
       const request = object.inside((db, storage) => {
         db.set("earlier", text(2, 3000));
@@ -97,7 +97,7 @@ const SCENARIOS = {
   },
 
   async nestedRollbacks(env) {
-    const object = new Subject(env.Cache, docs());
+    const object = new Subject(env.Docs, {});
     await object.inside((db, storage) =>
       rollBack(storage, "transactionSync", () => {
         storage.kv.put("own", 1);
@@ -112,7 +112,7 @@ const SCENARIOS = {
   },
 
   async largeRollback(env) {
-    const object = new Subject(env.Cache, docs());
+    const object = new Subject(env.Docs, {});
     await object.fill("page:", 100, 100_000);
     const overwrite = (db) => range(100).forEach((index) => db.set(`page:${index}`, text(1000, 100_000)));
     const request = object.inside((db, storage) => rollBack(storage, "transactionSync", () => overwrite(db)));
@@ -135,16 +135,18 @@ const SCENARIOS = {
 
   async evictPages(env, policy, isRestarted) {
     const object = new Subject(env.Cache, docs({ maxstorage: "20mb", "maxmemory-policy": policy }));
+    await object.signIn();
     await object.each(50_000, (db, index) => db.set(`session:${index}`, text(index, 100), { ex: 5000 }), 2000);
     const pages = Math.floor((20 * MB) / 100_000);
     await object.fill("page:", pages + 1, 100_000, { ex: 9000 });
     if (isRestarted) await object.restart().then(() => object.fill("session:", 1, 100));
     same(await object.count("page:", pages + 1, 100_000), pages, "the pages");
-    same(await object.client.dbsize(), 50_000 + pages, "the keys");
+    same(await object.count("session:", 50_000, 100), 50_000, "the sessions");
   },
 
   async lowerMemory(env, isOneDeploy) {
     const object = new Subject(env.Cache, {});
+    await object.signIn();
     await object.fill("page:", 350, 100_000);
     await object.fill("session:", 5000, 100);
     if (!isOneDeploy) await object.restart({ config: docs().config });
@@ -156,7 +158,8 @@ const SCENARIOS = {
   },
 
   async wakeAfterUpdates(env, pageBytes) {
-    const object = new Subject(env.Cache, docs());
+    const object = new Subject(env.Docs, {});
+    await object.signIn();
     const members = range(5000).flatMap((index) => [index, `player:${index}`]);
     await object.each(150, (db, index) => db.call("ZADD", `board:${index}`, ...members), 1);
     await object.fill("page:", 5000, pageBytes);
@@ -181,12 +184,15 @@ const SCENARIOS = {
   ...FULL_STORE_SCENARIOS,
 };
 
-export default {
+const handler = {
   async fetch(request, env) {
     const [name, ...args] = await request.json();
     const result = await SCENARIOS[name](env, ...args);
+    if (subject.cookie) await subject.checkSignedIn();
     // Its background work would count in the next scenario.
     await subject.restart();
     return Response.json(result ?? null);
   },
 };
+
+export const createWorker = (...examples) => ({ handler, ...createClasses(...examples) });

@@ -2,9 +2,9 @@
 import { DurableObject } from "cloudflare:workers";
 import { openSync } from "cachelet";
 import { durableObject } from "cachelet/storage/durable-object";
-import { cacheletClient, CacheletObject, NextCacheObject } from "cachelet/durable-object";
+import { cacheletClient, NextCacheObject } from "cachelet/durable-object";
 import { meterStorage, takeCounts } from "../../bench/cloudflare/meter.mjs";
-import { check, range } from "../../contract/registry.mjs";
+import { check, range, same } from "../../contract/registry.mjs";
 
 export const MB = 1 << 20;
 const SQLITE_PAGE_BYTES = 4096;
@@ -42,9 +42,18 @@ class PlainObject extends DurableObject {
   }
 }
 
-export const Plain = testable(PlainObject);
-export const Cache = testable(CacheletObject);
-export const Next = testable(NextCacheObject);
+/** The Hono application of getting-started.md. */
+let site;
+
+export function createClasses(app, Started, Documented) {
+  site = app;
+  return {
+    Cache: testable(Started),
+    Docs: testable(Documented),
+    Next: testable(NextCacheObject),
+    Plain: testable(PlainObject),
+  };
+}
 
 export class Subject {
   starts = 0;
@@ -66,6 +75,24 @@ export class Subject {
   async restart(fields = this.fields) {
     await this.inside((db, storage, ctx) => ctx.abort("restart")).catch(() => {});
     this.fields = fields;
+  }
+
+  /** Sends a request to the site, with this object as its database. */
+  #request(path, init) {
+    const { namespace, name } = this;
+    const CACHE = { idFromName: () => namespace.idFromName(name), get: (...args) => namespace.get(...args) };
+    return site.request(path, init, { CACHE });
+  }
+
+  /** Adds two keys: the session and the rate limit. */
+  async signIn() {
+    const response = await this.#request("/sign-in/ada", { method: "POST" });
+    [this.cookie] = response.headers.get("Set-Cookie").split(";");
+  }
+
+  async checkSignedIn() {
+    const response = await this.#request("/", { headers: { Cookie: this.cookie } });
+    same(await response.text(), "Hello, ada\n", "the site's greeting");
   }
 
   /** Calls `work` for each index, in requests of `batch` calls. */
