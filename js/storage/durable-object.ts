@@ -163,7 +163,7 @@ class SqlStore implements Store {
   }
 
   #reclaim(work: () => void): void {
-    warnOnce(`${this.description} is full. Delete data, or lower maxstorage`);
+    warnOnce(`${this.description} is full. Delete keys or your own rows, or lower maxstorage if it is set`);
     try {
       this.#sql.transaction(work);
     } catch (error) {

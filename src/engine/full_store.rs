@@ -12,8 +12,8 @@ use crate::keyspace::{Ledger, Victims};
 /// application's own.
 const HEADROOM_SHARE: u64 = 64;
 
-/// A rewrite may write this many bytes for each byte that it frees. Otherwise every few writes could cause another.
-const MAX_REWRITE_COST: u64 = 8;
+/// A rewrite must free this fraction of the space that it replaces. Otherwise every few writes could cause another.
+const MIN_GAIN_SHARE: u64 = 9;
 
 /// The space to free after a write of `bytes` was refused.
 fn goal(bytes: u64, ledger: Ledger) -> u64 {
@@ -27,14 +27,16 @@ impl Engine {
     /// If it `is_last_resort`, the object would otherwise restart, so the rewrite need not be cheap or certain to fit.
     pub fn rewrite_in_place(&mut self, bytes: u64, object_bytes: u64, is_last_resort: bool) -> bool {
         let Some(ledger) = self.reclaimable() else { return false };
-        let snapshot = self.resident_bytes() as u64;
-        let gain = (ledger.orphaned + object_bytes).saturating_sub(snapshot);
-        let is_worthwhile = if is_last_resort {
-            gain.max(ledger.orphaned) >= bytes
+        let replaced = ledger.orphaned + object_bytes;
+        let is_wanted = if self.persist.replaces_all_objects() {
+            true
+        } else if is_last_resort {
+            let gain = replaced.saturating_sub(self.resident_bytes() as u64).max(ledger.orphaned);
+            gain >= bytes || self.persist.has_unlogged_deletions(&self.keyspace)
         } else {
-            gain >= goal(bytes, ledger).max(snapshot / MAX_REWRITE_COST) && self.may_sweep()
+            let max_snapshot = replaced.checked_sub(goal(bytes, ledger).max(replaced / MIN_GAIN_SHARE));
+            self.may_sweep() && max_snapshot.is_some_and(|max_bytes| self.fit_snapshot(max_bytes))
         };
-        let is_wanted = is_worthwhile || self.persist.replaces_all_objects();
         if !is_wanted || self.is_loading_keyspace() || self.load_all().is_err() {
             return false;
         }
@@ -42,6 +44,28 @@ impl Engine {
         self.memory.retry_store();
         self.finish();
         true
+    }
+
+    /// Whether a snapshot would take at most `max_bytes`.
+    ///
+    /// If values cannot move out and no stored one can make room, `maxmemory` is about to evict its whole excess. Where a part
+    /// of that suffices, this evicts the part, so that the other values can move out after the rewrite.
+    fn fit_snapshot(&mut self, max_bytes: u64) -> bool {
+        let surplus = |engine: &Engine| (engine.resident_bytes() as u64).saturating_sub(max_bytes);
+        let is_stuck =
+            self.persist.awaits_space && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.live == 0);
+        let excess = if is_stuck && self.eviction().is_allowed_now() { self.excess_after(0) as u64 } else { 0 };
+        if (1..excess).contains(&surplus(self)) && self.load_all().is_ok() {
+            while surplus(self) > 0 && self.excess_after(0) > 0 {
+                if !self.can_record_evictions(false) || self.keyspace.evict_one() == 0 {
+                    break;
+                }
+                self.settle_changes();
+                self.keyspace.free_garbage();
+            }
+            self.finish();
+        }
+        surplus(self) == 0
     }
 
     /// Deletes and evicts values for a refused write of `bytes`. Returns whether it has changed anything.

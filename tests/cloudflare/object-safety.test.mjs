@@ -118,3 +118,12 @@ for (const appendonly of ["yes", "no"])
 test("deleting a value that the log may read frees its space in a full store", () => run("deleteValueReadByLog"));
 test("DEL does not confirm an eviction that a full store has not logged", () => run("deleteAfterPostponedEviction"));
 test("a full store serves reads although eviction frees too little", () => run("expireBesideOneValue"));
+
+test("a SAVE that did not fit blocks no logged write", () => run("writeAfterFailedSave"));
+test("deleting small keys works in a full store", () => run("deleteFromFullStore", 300, 100));
+test("deleting large keys works in a full store", () => run("deleteFromFullStore", 20_000, 1));
+test("a store without any space evicts a few values, so that the others can move out", async (t) => {
+  const share = await run("lowerMaxmemoryWithoutSpace");
+  t.diagnostic(`${share} of the pages remain`);
+  assert.ok(share > 0.8);
+});

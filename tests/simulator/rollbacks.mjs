@@ -163,8 +163,7 @@ export const ROLLBACK_STEPS = {
     rules.maxstorage = Math.max(1, stored / 2);
     for (const step of during) {
       disk.limitTo(limit);
-      // Without eviction, a snapshot may not fit. That fails SAVE, and would make the later steps fail with MISCONF.
-      if (!mustSucceed) subject.db.instance.door.configure("stop-writes-on-bgsave-error", ["no"]);
+      // Without eviction, a snapshot may not fit, which fails SAVE.
       if (!(await aborts(disk, () => run({ ...step, mayFail: !mustSucceed })))) continue;
       if (mustSucceed) throw new Failure("a full SQLite restarts instead of evicting", disk.abortReason);
       await reopenAfterCrash(world);

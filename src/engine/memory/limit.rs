@@ -392,7 +392,7 @@ impl Engine {
     }
 
     /// By how much memory would be over its limit with `incoming` more bytes of data.
-    fn excess_after(&self, incoming: usize) -> usize {
+    pub(in crate::engine) fn excess_after(&self, incoming: usize) -> usize {
         if self.memory.excess(0, incoming) == 0 || self.replication.leaves_eviction() || self.shared.is_passive() {
             return 0;
         }

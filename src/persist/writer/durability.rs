@@ -115,8 +115,7 @@ impl Persistence {
         self.log.has_failed() && !self.postponement.has_log
             || match self.quota.is_full() {
                 true => self.quota.refusal(&self.settings).is_some(),
-                // Deleting keys is the remedy for a lack of memory, so that failure must not block writes.
-                false => saves.failed && !saves.lacked_memory && self.settings.stops_on_error(),
+                false => saves.failed && !saves.allows_writes && self.settings.stops_on_error(),
             }
     }
 

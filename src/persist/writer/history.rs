@@ -10,8 +10,8 @@ pub(crate) struct Outcomes {
     pub took: i64,
     /// Whether the last one failed.
     pub failed: bool,
-    /// It failed for lack of memory, and not with an error of the store.
-    pub(super) lacked_memory: bool,
+    /// Its failure blocks no write, because deleting keys is the remedy: it lacked memory, or was postponed beside a log.
+    pub(super) allows_writes: bool,
     /// The number of failures since the last success.
     pub failures: u64,
     /// The bytes that the last one copied on write.
@@ -66,13 +66,13 @@ impl Default for History {
 impl History {
     /// Records the end of a snapshot, which has failed if [`History::failure`] is set.
     pub(super) fn record(&mut self, reason: Reason, copied: usize, took_us: i64) {
-        let (failed, lacked_memory) = (self.failure.is_some(), self.lacked_memory());
+        let (failed, allows_writes) = (self.failure.is_some(), self.lacked_memory());
         let past = match reason {
             Reason::Save => &mut self.saves,
             Reason::Rewrite => &mut self.rewrites,
         };
         let (took, failures) = (took_us.div_euclid(1000), if failed { past.failures + 1 } else { 0 });
-        *past = Outcomes { count: past.count + 1, took, failed, lacked_memory, failures, copied };
+        *past = Outcomes { count: past.count + 1, took, failed, allows_writes, failures, copied };
     }
 
     pub(super) fn lacked_memory(&self) -> bool {

@@ -119,13 +119,13 @@ impl Persistence {
         self.snapshots.set_manifest(recovered.manifest);
         (self.snapshots.number, self.snapshots.lacks_manifest) = (recovered.number, recovered.lacks_manifest);
         (self.changes, self.shared.unread) = (recovered.changes, recovered.unread);
-        self.note_logged();
         if let Some(state) = self.on_demand.as_mut() {
             match recovered.needs_rewrite {
                 true => state.reset(space),
                 false => state.end_indexing(recovered.is_deferred, space),
             }
         }
+        self.note_logged(space);
         if store.in_browser {
             self.erasure.enable();
             // A database that has data only in the store cannot make room by clearing it.

@@ -18,6 +18,8 @@ pub(super) struct Postponement {
     saved: u64,
     /// The changes when the log was last written completely.
     logged: u64,
+    /// The number of keys at that time.
+    logged_keys: usize,
     /// The changes when a write was last postponed, until a snapshot succeeds.
     since: Option<u64>,
     /// The log's last failure was a postponement.
@@ -39,12 +41,18 @@ impl Persistence {
     }
 
     /// Follows a recovery, and each write to the log.
-    pub(super) fn note_logged(&mut self) {
+    pub(super) fn note_logged(&mut self, space: &Keyspace) {
         self.postponement.has_log = false;
         if !self.log.has_unwritten() {
             self.postponement.logged = self.client_changes();
+            self.postponement.logged_keys = space.key_count();
             self.postponement.has_evictions = false;
         }
+    }
+
+    /// Whether the unwritten effects delete more keys than they add.
+    pub(crate) fn has_unlogged_deletions(&self, space: &Keyspace) -> bool {
+        space.key_count() < self.postponement.logged_keys
     }
 
     /// Takes the count of the evictions that are being logged, if their write could be postponed.
@@ -75,6 +83,7 @@ impl Persistence {
         if self.snapshots.is_running() {
             self.fail_snapshot(space, Failure::Store(error), false);
         }
+        self.history.saves.allows_writes |= self.log.is_on();
         self.postponement.since = Some(self.client_changes());
         self.postponement.has_log |= is_log;
         true
@@ -89,6 +98,7 @@ impl Persistence {
     pub(crate) fn after_postponement(&self, at: i64) -> Option<i64> {
         let Some(since) = self.postponement.since.filter(|_| !self.log.needs_snapshot()) else { return Some(at) };
         let pause = RETRY_MS << self.history.rewrites.failures.min(MAX_DOUBLINGS);
-        (since != self.client_changes()).then_some(at.max(self.history.last_try + pause))
+        // No client can change anything while writes wait for this snapshot.
+        (since != self.client_changes() || self.refuses()).then_some(at.max(self.history.last_try + pause))
     }
 }

@@ -202,7 +202,7 @@ impl Persistence {
         self.erasure.finish_snapshot();
         self.snapshot_fits(covered);
         if begins_log && self.log.needs_snapshot() {
-            self.note_logged();
+            self.note_logged(space);
         }
         if begins_log {
             self.log.establish(covered);

@@ -97,6 +97,42 @@ export const FULL_STORE_SCENARIOS = {
     same(await object.count("page:", 120, 50_000), 120, "the pages");
   },
 
+  async writeAfterFailedSave(env) {
+    const object = new Subject(env.Cache, {}, 6 * MB);
+    await object.createOwnTable();
+    await object.fill("key:", 5000, 500);
+    await object.client.call("SAVE");
+    await object.fill("new:", 100, 500);
+    await object.takeFreeSpace();
+    same(await isAcknowledged(object.client.call("SAVE"), /ERR/), false, "SAVE");
+    await object.inside((db, { sql }) => void sql.exec("DELETE FROM own"));
+    same(await object.client.del("key:0"), 1, "DEL");
+  },
+
+  async deleteFromFullStore(env, bytes, batch) {
+    const object = new Subject(env.Cache, {}, 4 * MB);
+    let count = 0;
+    for (const size of [10 * batch, batch, 1]) {
+      const add = (db) => range(size).forEach((at) => db.set(`key:${count + at}`, text(count + at, bytes)));
+      while (await isAcknowledged(object.inside(add), /is full/)) count += size;
+    }
+    for (let at = 0; await isAcknowledged(object.client.set(`tiny:${at}`, text(at, 100)), /is full/);) at++;
+    for (const round of range(20)) await object.client.del(...range(batch).map((at) => `key:${round * batch + at}`));
+    await object.restart();
+    same(await object.count("key:", count, bytes), count - 20 * batch, "the keys");
+  },
+
+  async lowerMaxmemoryWithoutSpace(env) {
+    const object = new Subject(env.Cache, {}, 26 * MB);
+    await object.createOwnTable();
+    await object.fill("page:", 2000, 10_000);
+    await object.takeFreeSpace();
+    await object.restart({ ...docs({ maxmemory: "4mb", "maxmemory-policy": "allkeys-lru" }), memoryLimit: "64mb" });
+    await object.count("page:", 2000, 10_000);
+    await object.restart();
+    return (await object.count("page:", 2000, 10_000)) / 2000;
+  },
+
   async lowerMemoryTooFar(env) {
     const object = new Subject(env.Cache, {}, 20 * MB);
     await object.fill("page:", 300, 50_000);
