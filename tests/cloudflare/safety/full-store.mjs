@@ -4,6 +4,9 @@ import { check, range, same } from "../../contract/registry.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 import { docs, isAcknowledged, MB, Subject, text } from "./subject.mjs";
 
+const untilIdle = (object) =>
+  until("nothing is scheduled", () => object.inside((db) => db.instance.door.nextTick() < 0));
+
 export const FULL_STORE_SCENARIOS = {
   async fullStore(env, capacity, config) {
     const object = config ? new Subject(env.Cache, docs(config), capacity) : new Subject(env.Next, {}, capacity);
@@ -39,7 +42,7 @@ export const FULL_STORE_SCENARIOS = {
     const read = (db, at) => check(db.hget(`hash:${at}`, "field") === text(at, bytes), `hash ${at} is intact`);
     await object.each(count, read);
     check((await object.client.dbsize()) < count + 10, "the sessions have expired");
-    await until("nothing is scheduled", () => object.inside((db) => db.instance.door.nextTick() < 0));
+    await untilIdle(object);
     same(object.starts, starts + 1, "the number of starts");
     if (!hasMaxstorage) return;
     await object.client.flushall();
@@ -102,6 +105,8 @@ export const FULL_STORE_SCENARIOS = {
     await object.createOwnTable();
     await object.fill("key:", 5000, 500);
     await object.client.call("SAVE");
+    // The objects that this snapshot replaces would otherwise provide the space for the next.
+    await untilIdle(object);
     await object.fill("new:", 100, 500);
     await object.takeFreeSpace();
     same(await isAcknowledged(object.client.call("SAVE"), /ERR/), false, "SAVE");
