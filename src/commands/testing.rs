@@ -1,26 +1,14 @@
 //! A test harness that runs data commands directly on a keyspace, without a session or admission checks.
 
-use super::{Context, Outcome, Pass, FAMILIES};
+use super::{Context, Outcome, FAMILIES};
 use crate::keyspace::{Changes, Keyspace};
-use crate::memory::{note_shortage, Need};
-use crate::resp::{Args, Fault, Reply, Span};
-
-/// Refuses every need, as the engine does in a dry run.
-struct NoRoom;
-
-impl super::Room for NoRoom {
-    fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
-        note_shortage(need.clone(), 0);
-        Err(Fault::NO_MEMORY)
-    }
-}
+use crate::resp::{Args, Reply, Span};
 
 /// A keyspace and what the last command changed in it.
 pub(super) struct Bench {
     pub(super) space: Keyspace,
     pub(super) db: usize,
     pub(super) resp3: bool,
-    pub(super) pass: Pass,
     pub(super) changes: Changes,
 }
 
@@ -29,7 +17,7 @@ impl Bench {
     pub(super) fn new(seed: u64) -> Self {
         let mut space = Keyspace::new(16, seed);
         space.set_clock(1_000_000);
-        let mut bench = Bench { space, db: 0, resp3: false, pass: Pass::Execute, changes: Changes::default() };
+        let mut bench = Bench { space, db: 0, resp3: false, changes: Changes::default() };
         bench.record();
         bench
     }
@@ -70,8 +58,7 @@ impl Bench {
             reply: Reply::new(&mut out, self.resp3),
             name: declared.spec.name,
             in_script: false,
-            room: if self.pass.is_measuring() { &mut NoRoom } else { &mut super::PlainRoom },
-            pass: self.pass,
+            room: &mut super::PlainRoom,
         };
         match declared.run.expect("a handler")(&mut context, Args::new(&bytes, &spans)) {
             Ok(Outcome::Done) => {}

@@ -77,6 +77,6 @@ impl Door {
         if !STORES_VALUES {
             return Ok(());
         }
-        self.inner.engine.open_stored_values().map_err(|reason| JsError::new(&reason))
+        crate::engine::open_stored_values(&mut self.inner.engine).map_err(|reason| JsError::new(&reason))
     }
 }

@@ -23,10 +23,6 @@ impl Backlog {
         self.size
     }
 
-    pub(super) fn heap_bytes(&self) -> usize {
-        self.ring.capacity()
-    }
-
     pub(super) fn held(&self) -> usize {
         self.held
     }
