@@ -84,7 +84,7 @@ async function step(name, force, inputs, work) {
 function wasmInputs() {
   const sources = filesBelow(join(root, "src")).map((file) => `src/${file}`);
   const passes = filesBelow(join(root, "scripts/shrink")).map((file) => `scripts/shrink/${file}`);
-  return fingerprint(isQuick ? ["quick"] : [], ["Cargo.toml", "Cargo.lock", "wasm-pack.toml", "scripts/build.mjs", "scripts/glue.mjs", "scripts/packed.mjs", ...passes, ...bindgenSources(), ...sources]);
+  return fingerprint(isQuick ? ["quick", process.env.CACHELET_AUDIT ?? ""] : [], ["Cargo.toml", "Cargo.lock", "wasm-pack.toml", "scripts/build.mjs", "scripts/glue.mjs", "scripts/packed.mjs", ...passes, ...bindgenSources(), ...sources]);
 }
 
 /** Compiles the full engine and its glue into the manifest's `out-dir`. */
@@ -118,7 +118,9 @@ async function compiled(title, manifest, folder, features, files) {
   const { passes, "silence-checks": silencesChecks } = profile === "release" ? manifest.shrink : {};
   const relocations = silencesChecks ? ["-Clink-arg=--emit-relocs"] : [];
   const env = wasmEnv(rust, { ...manifest.rustc, flags: [...(manifest.rustc.flags ?? []), ...relocations, ...stack] });
-  const compile = () => run(rust.cargo, args, { env });
+  // See src/memory/audit.rs.
+  const audit = profile === "quick" ? process.env.CACHELET_AUDIT : undefined;
+  const compile = () => run(rust.cargo, args, { env: { ...env, CACHELET_AUDIT: audit } });
   if (!(await withProgress(`compiling ${title} with Rust ${rust.version} (one to three minutes)`, compile))) {
     throw new Advice("the engine did not compile; see the compiler's message above.");
   }

@@ -114,6 +114,28 @@ fn the_modules_of_the_engine_import_each_other_without_cycles() {
     assert_no_cycle(imports, "import");
 }
 
+#[test]
+fn the_files_of_memory_management_import_each_other_without_cycles() {
+    let mut files = Vec::new();
+    sources(Path::new("src/engine/memory"), &mut files);
+    let mut imports = BTreeMap::new();
+    for (name, text) in &files {
+        let module = Path::new(name).file_stem().unwrap().to_string_lossy().into_owned();
+        imports.insert(module, text.split("super::").skip(1).filter_map(|path| path.split("::").next()).collect());
+    }
+    assert_eq!(imports["eviction"], BTreeSet::from(["rule"]), "imports are recognized");
+    assert_no_cycle(imports, "import");
+}
+
+#[test]
+fn only_one_file_of_the_engine_evicts_keys() {
+    let mut files = Vec::new();
+    sources(Path::new("src"), &mut files);
+    let evicts = |text: &str| [".evict_among(", ".evict_many(", ".evict_large("].iter().any(|call| text.contains(call));
+    files.retain(|(name, text)| !name.starts_with("src/keyspace/") && evicts(text));
+    assert_eq!(files.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["src/engine/memory/eviction.rs"]);
+}
+
 /// Fails if a graph has a cycle. It maps each node to the nodes that it uses.
 fn assert_no_cycle(mut graph: BTreeMap<String, BTreeSet<&str>>, kind: &str) {
     // Remove the nodes that use none of the remaining ones, or that none of them uses. Only cycles are left.

@@ -30,6 +30,7 @@ crate::commands! {
         since "2.2.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.access.update offset:int value:int",
         reply "int",
+        marks [VALIDATES],
         run setbit,
     }
     /// Returns one bit of a string; bits past its end are 0.
@@ -66,6 +67,7 @@ crate::commands! {
         since "3.2.0", cost "O(1) for each operation", flags [WRITE DENYOOM],
         args "key@RW.access.update.variable_flags [operation=(GET get-block=(encoding offset:int) | write=([OVERFLOW overflow-block=(WRAP | SAT | FAIL)] write-operation=(SET set-block=(encoding offset:int value:int) | INCRBY incrby-block=(encoding offset:int increment:int))))...]",
         reply "[int?]",
+        marks [VALIDATES],
         run bitfield,
     }
     /// Reads integer fields at bit offsets in a string.
@@ -117,6 +119,15 @@ fn with_padded_string<T>(
     Ok(done)
 }
 
+/// Ends a dry run, with WRONGTYPE if the key is not a string.
+#[inline(always)]
+fn validate_string(ctx: &mut Context, key: &[u8]) -> Result<(), Fault> {
+    if ctx.pass.is_measuring() {
+        ctx.keys.string_mut(key)?;
+    }
+    ctx.pass.validated()
+}
+
 fn setbit(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let offset = offset(args.at(2), ctx.keys.space().limits.bulk)?;
@@ -125,6 +136,7 @@ fn setbit(ctx: &mut Context, args: Args) -> Handled {
         Some(1) => true,
         _ => return Err(BAD_BIT),
     };
+    validate_string(ctx, key)?;
     let mask = 0x80 >> (offset & 7);
     let (was, changed) = with_padded_string(&mut ctx.keys, ctx.room, key, offset, |bytes, has_grown| {
         let byte = &mut bytes[(offset >> 3) as usize];

@@ -19,6 +19,43 @@ pub struct Context<'e> {
     pub in_script: bool,
     /// Checks for memory beyond the command's arguments.
     pub room: &'e mut dyn Room,
+    /// Whether the command may change data.
+    pub pass: Pass,
+}
+
+/// The purpose for which a handler runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Pass {
+    /// The command has been admitted.
+    Execute,
+    /// A dry run of a command marked `VALIDATES` or `BUILDS`, which must not change data. A refused command or a no-op
+    /// ends with its usual reply, and a valid write states a shortage.
+    Measure,
+}
+
+impl Pass {
+    /// Whether this is a dry run.
+    #[inline(always)]
+    pub fn is_measuring(self) -> bool {
+        self == Pass::Measure
+    }
+
+    /// Marks the point from which the command is certain to write. A dry run ends here.
+    #[inline(always)]
+    pub fn validated(self) -> Result<(), Fault> {
+        if self.is_measuring() {
+            request_admission();
+            return Err(Fault::NO_MEMORY);
+        }
+        Ok(())
+    }
+}
+
+/// States that the command needs only the memory that admission estimates for it.
+#[cold]
+#[inline(never)]
+fn request_admission() {
+    note_shortage(Need::default(), 0);
 }
 
 impl Context<'_> {

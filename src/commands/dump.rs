@@ -148,6 +148,9 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let is_corrupt = value.as_ref().is_err_and(|error| error.kind != rdb::Kind::NoMemory);
     if !is_corrupt && expire_at.is_some_and(|at| ctx.keys.is_past(at)) {
         drop(value);
+        if ctx.pass.is_measuring() && ctx.keys.exists(key) {
+            ctx.pass.validated()?;
+        }
         if ctx.keys.delete(key) {
             ctx.keys.effect(&[b"DEL", key]);
         }
@@ -157,6 +160,8 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let value = value.map_err(|error| match &error.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => {
+            // The checksum has matched.
+            crate::memory::note_validated();
             note_progress(error.offset as usize, body.len());
             ctx.room.expect(&need_with_rewrite(ctx.room, 1));
             Fault::NO_MEMORY

@@ -6,6 +6,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
+use super::sorted_sets::update_member;
 use super::{double, Context, DataHandler, Handled, Outcome};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
@@ -22,6 +23,7 @@ crate::commands! {
         since "3.2.0", cost "O(log N) for each member", flags [WRITE DENYOOM],
         args "key@RW.update [condition=(NX | XX)] [CH] data=(longitude:double latitude:double member)...",
         reply "int",
+        marks [OWN_EFFECT VALIDATES],
         run geoadd,
     }
     /// Returns the distance between two members.
@@ -187,11 +189,11 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
     let apply = |set: &mut SortedSet| -> Result<(), Fault> {
         for place in places {
             let score = geohash::score(position(args, place)?);
-            let change = set.update(args.at(place + 2), &limits, |old| match old {
+            let change = update_member(set, args.at(place + 2), &limits, ctx.pass, |old| match old {
                 None if xx => None,
                 Some(_) if nx => None,
                 _ => Some(score),
-            });
+            })?;
             added += (change == Change::Added) as u64;
             updated += (change == Change::Updated) as u64;
         }
@@ -199,11 +201,14 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
     };
     match ctx.keys.sorted_set_mut(key)? {
         Some(set) => {
-            set.prepare(words / 3, &limits);
+            if !ctx.pass.is_measuring() {
+                set.prepare(words / 3, &limits);
+            }
             apply(set)?;
         }
         None if xx => {}
         None => {
+            ctx.pass.validated()?;
             let mut set = SortedSet::sized(words / 3, args.at(at + 2).len(), &limits);
             apply(&mut set)?;
             ctx.keys.put(key, Value::SortedSet(set));

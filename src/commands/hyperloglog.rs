@@ -25,7 +25,7 @@ crate::commands! {
     "pfcount" {
         since "2.8.9", cost "O(1) with a small constant, O(N) with a large one for N keys", flags [READONLY MAY_REPLICATE],
         args "key@RW.access...",
-        reply "int",
+        reply "int", logs super::estimate::copies::<1>,
         run pfcount,
     }
     /// Merges HyperLogLogs into the destination key.
@@ -76,6 +76,9 @@ fn open<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k mut Vec<u8>>, F
 
 fn pfadd(ctx: &mut Context, args: Args) -> Handled {
     let (key, max_sparse_bytes) = (args.at(1), ctx.keys.space().limits.sparse);
+    if ctx.pass.is_measuring() {
+        open(&mut ctx.keys, key)?;
+    }
     // Elements are only hashed, but a command marked `BUILDS` must call `reserve` before it changes anything.
     ctx.room.reserve(&crate::memory::Need::default())?;
     let (mut updated, mut is_corrupt) = (0, false);

@@ -11,6 +11,7 @@
 //!     reply "bytes?",                       <- the reply shape for typed clients: see below
 //!     tips "…", also "…",                   <- optional: command tips, and additional ACL categories
 //!     marks [REPEATS], secret "1 AUTH 2",   <- optional: see `spec::marks` and `Spec::secret`
+//!     stores add_pairs, logs effects,       <- optional: memory estimates, see `estimate`
 //!     run get,                              <- `fn get(ctx: &mut Context, args: Args) -> Handled`
 //! }
 //! ```
@@ -40,6 +41,8 @@
 //! - Write the reply directly. A write that returns data calls `ctx.reply.check()` or `ctx.reply.reserve()` first.
 //! - Collect references to elements with the `gather` module, whose allocations can fail.
 //! - Call `ctx.room.reserve()` for a new value, and for effects that are larger than the arguments.
+//! - A command that stores its arguments has the mark `VALIDATES`, and calls `ctx.pass.validated()?` between its last
+//!   check and its first change, so that no key is evicted for a write that is then refused.
 //!
 //! # Reply shapes
 //! | Shape | Meaning |
@@ -59,6 +62,7 @@ pub mod bitmaps;
 mod context;
 mod gather;
 pub mod dump;
+pub mod estimate;
 pub mod geo;
 pub mod grammar;
 pub mod hashes;
@@ -84,9 +88,11 @@ pub mod streams;
 pub mod strings;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod validation_tests;
 
 pub use context::{
-    database, deadline, double, int, int_in, Context, DataHandler, Handled, Options, Outcome, PlainRoom, Room,
+    database, deadline, double, int, int_in, Context, DataHandler, Handled, Options, Outcome, Pass, PlainRoom, Room,
     TimeoutReply, Wait,
 };
 pub use size::Size;

@@ -24,7 +24,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.insert member...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run sadd,
     }
     /// Removes members from a set.
@@ -183,11 +183,14 @@ fn sadd(ctx: &mut Context, args: Args) -> Handled {
     let count = members.len();
     let add = |set: &mut Set| members.filter(|member| set.add(member, &limits)).count();
     let added = match ctx.keys.set_mut(key)? {
+        Some(set) if ctx.pass.is_measuring() && args.iter_from(2).all(|member| set.contains(member)) => 0,
         Some(set) => {
+            ctx.pass.validated()?;
             set.prepare(count, &limits);
             add(set)
         }
         None => {
+            ctx.pass.validated()?;
             let mut set = Set::for_members(args.at(2), count, &limits);
             let added = add(&mut set);
             ctx.keys.put(key, Value::Set(set));

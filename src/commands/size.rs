@@ -41,6 +41,11 @@ impl Size {
         args.iter_from(0).map(<[u8]>::len).collect()
     }
 
+    /// The sizes of a command's arguments before index `at`, and of the others.
+    pub(super) fn split(args: Args, at: usize) -> [Size; 2] {
+        [args.iter_from(0).take(at).map(<[u8]>::len).collect(), args.iter_from(at).map(<[u8]>::len).collect()]
+    }
+
     /// Adds a string.
     #[inline]
     pub fn add(&mut self, length: usize) {

@@ -294,6 +294,19 @@ fn check_records(
     let Some(mut need) = changes.need_for_more_records(name.len(), may_expire).filter(|need| !need.fits()) else {
         return Ok(());
     };
+    add_miss_events(keys, &mut need, unread)?;
+    need.piece(name.len()).add(&rest());
+    note_shortage(need, 0);
+    Err(Fault::NO_MEMORY)
+}
+
+/// Adds the events so far, and those for the `unread` keys that are missing.
+fn add_miss_events(
+    keys: &mut Keys,
+    need: &mut Need,
+    unread: &mut dyn Iterator<Item = (Item, &[Pattern])>,
+) -> Result<(), Fault> {
+    let changes = &keys.space().changes;
     // The next attempt makes these events again.
     let mut names: Size = changes.events.iter().map(|event| event.key.len()).collect();
     if changes.record_events & Class::KEY_MISS != 0 {
@@ -312,15 +325,32 @@ fn check_records(
     if list > list_growth(&keys.space().changes.events, 2) {
         need.piece(list);
     }
-    need.piece(list / 2).piece(name.len().max(names.longest)).add(&rest());
+    need.piece(list / 2).piece(names.longest);
     need.blocks(names.count.saturating_mul(allocated(1)).saturating_add(names.bytes), names.longest);
-    note_shortage(need, 0);
-    Err(Fault::NO_MEMORY)
+    Ok(())
 }
 
 /// Returns the elements within LIMIT, sorted. Equal elements keep their original order, except in a set, which has no
 /// order and breaks ties by comparing bytes.
 fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
+    let mut lacks_list = false;
+    let chosen = try_to_choose(keys, plan, value, &mut lacks_list);
+    if lacks_list {
+        // Keys must not be evicted for the list if the events then have no room.
+        let mut need = Need::default();
+        let unread = elements(value, 0, false).take(plan.range(value.len()).len());
+        add_miss_events(keys, &mut need, &mut unread.map(|element| (element, &plan.gets[..])))?;
+        crate::memory::note_later_need(need);
+    }
+    chosen
+}
+
+fn try_to_choose<'e>(
+    keys: &mut Keys,
+    plan: &Plan,
+    value: ValueRef<'e>,
+    lacks_list: &mut bool,
+) -> Result<Vec<Item<'e>>, Fault> {
     let range = plan.range(value.len());
     // Which elements are chosen is not known yet, so the first ones stand in for them. GET can replace them all.
     let copies =
@@ -391,7 +421,11 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     let (mut top, mut chosen) = match top.and_then(|top| Ok((top, sortable(range.len(), &whole)?))) {
         Ok(both) => both,
         // Validate the scores first, so that keys are not evicted for a sort that would fail anyway.
-        Err(shortage) => return visit(&mut |_| {}).inspect_err(|_| _ = missed()).and(Err(shortage)),
+        Err(shortage) => {
+            visit(&mut |_| {}).inspect_err(|_| _ = missed())?;
+            *lacks_list = true;
+            return Err(shortage);
+        }
     };
     visit(&mut |weighed| {
         if floor.as_ref().is_none_or(|floor| order(&weighed, floor).is_gt()) {

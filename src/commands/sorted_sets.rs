@@ -9,11 +9,12 @@ mod ranges;
 #[cfg(test)]
 mod tests;
 
-use super::{double, Context, DataHandler, Handled, Outcome};
+use super::{double, Context, DataHandler, Handled, Outcome, Pass};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::sorted_set::{Change, Range, SortedSet};
+use crate::structures::Limits;
 pub(super) use combine::{need_to_store, record_stored, SCORE_TEXT};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
@@ -31,6 +32,7 @@ commands! {
         since "1.2.0", cost "O(log N) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.update [condition=(NX | XX)] [comparison=(GT | LT)] [CH] [INCR] data=(score:double member)...",
         reply "int | incr: double?",
+        marks [OWN_EFFECT VALIDATES],
         run zadd,
     }
     /// Adds to the score of a member, which starts from 0.
@@ -38,6 +40,7 @@ commands! {
         since "1.2.0", cost "O(log N)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update increment:int member",
         reply "double",
+        marks [OWN_EFFECT VALIDATES],
         run zincrby,
     }
     /// Removes members from a sorted set and returns the number removed.
@@ -350,6 +353,25 @@ struct AddOptions {
     incr: bool,
 }
 
+/// Calls [`SortedSet::update`], but ends a dry run if the member would change.
+#[inline(always)]
+pub(super) fn update_member(
+    set: &mut SortedSet,
+    member: &[u8],
+    limits: &Limits,
+    pass: Pass,
+    decide: impl FnOnce(Option<f64>) -> Option<f64>,
+) -> Result<Change, Fault> {
+    if !pass.is_measuring() {
+        return Ok(set.update(member, limits, decide));
+    }
+    let old = set.score(member);
+    if decide(old).is_some_and(|score| Some(score) != old) {
+        pass.validated()?;
+    }
+    Ok(Change::Unchanged)
+}
+
 fn zadd(ctx: &mut Context, args: Args) -> Handled {
     add(ctx, args, AddOptions::default())
 }
@@ -401,7 +423,7 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
         for pair in (at..args.len()).step_by(2) {
             let given = if pair == at { first } else { double(args.at(pair))? };
             last = None;
-            let change = set.update(args.at(pair + 1), &limits, |old| {
+            let change = update_member(set, args.at(pair + 1), &limits, ctx.pass, |old| {
                 let score = match old {
                     None if xx => return None,
                     None => given,
@@ -417,7 +439,7 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
                 };
                 last = Some(score);
                 last
-            });
+            })?;
             match change {
                 Change::Added => added += 1,
                 Change::Updated => updated += 1,
@@ -429,11 +451,14 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
     };
     match ctx.keys.sorted_set_mut(key)? {
         Some(set) => {
-            set.prepare(words / 2, &limits);
+            if !ctx.pass.is_measuring() {
+                set.prepare(words / 2, &limits);
+            }
             apply(set)?;
         }
         None if xx => {}
         None => {
+            ctx.pass.validated()?;
             let mut set = SortedSet::sized(words / 2, args.at(at + 1).len(), &limits);
             apply(&mut set)?;
             ctx.keys.put(key, Value::SortedSet(set));

@@ -93,8 +93,8 @@ pub mod marks {
     pub const WHOLE_KEYSPACE: u32 = 1 << 14;
     /// The command may use its keys in a database other than the selected one.
     pub const OTHER_DATABASE: u32 = 1 << 15;
-    /// The command gives a TTL to each pair of name and value, so its effects have more words than its arguments.
-    pub const TIMED_PAIRS: u32 = 1 << 16;
+    /// The command changes hash fields, which its events may list.
+    pub const CHANGES_FIELDS: u32 = 1 << 16;
     /// The command sets its key to one of its arguments, and is logged without a copy of that value.
     pub const SETS_STRING: u32 = 1 << 17;
     /// The command only deletes whole keys, whatever their values, so a full browser store accepts it.
@@ -116,8 +116,9 @@ pub mod marks {
     pub const ONLY_TTL: u32 = 1 << 25;
     /// The command stores its arguments and is always its own effect, so they are logged without a further copy.
     pub const OWN_EFFECT: u32 = 1 << 26;
-    /// The command ends with a stream entry. A large one is copied only once, into a node of its own.
-    pub const ADDS_ENTRY: u32 = 1 << 27;
+    /// The handler calls `Pass::validated` after every check that can refuse the command or make it a no-op, and before
+    /// it changes data or copies its arguments. The engine can therefore run it before it evicts keys for it.
+    pub const VALIDATES: u32 = 1 << 27;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[
@@ -164,6 +165,9 @@ pub const CATEGORIES: &[&str] = &[
 /// A function that calls its callback with the argument index and access flags of every key.
 pub type KeysBy = fn(Args, &mut dyn FnMut(usize, &'static str));
 
+/// A function that measures the effects of a command.
+pub type Logs = fn(Args) -> Option<[super::Size; 2]>;
+
 /// The declaration of one command or subcommand.
 #[derive(Debug)]
 pub struct Spec {
@@ -200,6 +204,10 @@ pub struct Spec {
     /// and then each option whose values are secret, with the number of values. Other options are assumed to take one value.
     /// List those that do not with a `-`, as in `5 AUTH 1 -COPY 0 -KEYS *`, where `*` stands for all that follow.
     pub secret: &'static str,
+    /// Adds the memory for storing large arguments, in place of the default of [`Spec::add_stored`].
+    pub stores: Option<fn(&mut crate::memory::Need, Args)>,
+    /// Replaces the default of [`Spec::logged_sizes`], unless it returns `None`.
+    pub logs: Option<Logs>,
 }
 
 impl Spec {
@@ -397,6 +405,8 @@ macro_rules! commands {
                 $(, keys_by $keys_by:expr)?
                 $(, marks [$($mark:ident)*])?
                 $(, secret $secret:literal)?
+                $(, stores $stores:expr)?
+                $(, logs $logs:expr)?
                 $(, run $run:expr)?
                 $(,)?
             }
@@ -425,6 +435,8 @@ macro_rules! commands {
                     also: $crate::commands!(@first $($also,)? ""),
                     marks: 0 $($(| $crate::commands::spec::marks::$mark)*)?,
                     secret: $crate::commands!(@first $($secret,)? ""),
+                    stores: $crate::commands!(@handler $($stores)?),
+                    logs: $crate::commands!(@handler $($logs)?),
                 },
                 run: $crate::commands!(@handler $($run)?),
             },

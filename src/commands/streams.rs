@@ -62,7 +62,7 @@ commands! {
         args "key@RW.update [NOMKSTREAM] [condition=(KEEPREF | DELREF | ACKED)] [idmp=(IDMPAUTO pid | IDMP idmp=(pid iid))] [trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])] id-selector=(* | id) data=(field value)...",
         reply "bytes?",
         tips "nondeterministic_output",
-        marks [ADDS_ENTRY],
+        marks [VALIDATES], stores add::xadd_need, logs add::xadd_effects,
         run xadd,
     }
     /// Scans for idle pending entries and transfers them to a consumer.
@@ -116,6 +116,7 @@ commands! {
         since "5.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.insert group id-selector=(id | $) [MKSTREAM] [ENTRIESREAD entriesread:int]",
         reply "ok",
+        marks [VALIDATES],
         run xgroup_create,
     }
     /// Adds a consumer to a group.
@@ -123,6 +124,7 @@ commands! {
         since "6.2.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.insert group consumer",
         reply "int",
+        marks [VALIDATES],
         run xgroup_createconsumer,
     }
     /// Deletes a consumer and returns the number of pending entries it had.
@@ -159,6 +161,7 @@ commands! {
         since "8.6.2", cost "O(log N) for N idempotency IDs", flags [WRITE DENYOOM FAST],
         args "key@RW.update pid iid stream-id",
         reply "ok",
+        marks [VALIDATES], logs super::estimate::copies::<3>,
         run xidmprecord,
     }
     /// Inspects streams and consumer groups.
@@ -399,7 +402,9 @@ fn xsetid(ctx: &mut Context, args: Args) -> Handled {
 
 /// An error that quotes two arguments. `parts` are the strings before, between and after them.
 fn quoting_error(parts: [&str; 3], first: &[u8], second: &[u8]) -> Fault {
-    Fault::made([parts[0].as_bytes(), c_text(first), parts[1].as_bytes(), c_text(second), parts[2].as_bytes()].concat())
+    // Truncate long arguments if memory is short.
+    let quote = if crate::memory::is_room_for(2 * (first.len() + second.len())) { c_text } else { crate::resp::quoted };
+    Fault::made([parts[0].as_bytes(), quote(first), parts[1].as_bytes(), quote(second), parts[2].as_bytes()].concat())
 }
 
 /// The error for a missing key or consumer group.

@@ -40,6 +40,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update",
         reply "big",
+        marks [VALIDATES],
         run decr,
     }
     /// Decrements a counter by an integer and returns the new value. A missing key counts as 0.
@@ -47,6 +48,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update decrement:int",
         reply "big",
+        marks [VALIDATES],
         run decrby,
     }
     /// Deletes a key, optionally only if its value or digest matches a condition.
@@ -107,7 +109,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update value",
         reply "bytes?",
-        marks [SETS_STRING],
+        marks [SETS_STRING VALIDATES],
         run getset,
     }
     /// Increments a counter by one and returns the new value. A missing key counts as 0.
@@ -115,6 +117,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update",
         reply "big",
+        marks [VALIDATES],
         run incr,
     }
     /// Increments a counter by an integer and returns the new value. A missing key counts as 0.
@@ -122,6 +125,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update increment:int",
         reply "big",
+        marks [VALIDATES],
         run incrby,
     }
     /// Increments a counter by a floating point number and returns the new value. A missing key counts as 0.
@@ -129,6 +133,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update increment:double",
         reply "bytes",
+        marks [VALIDATES],
         run incrbyfloat,
     }
     /// Increments a counter within optional bounds and sets its TTL. Returns the value and the applied increment, which is 0 if a bound refuses it.
@@ -136,6 +141,7 @@ crate::commands! {
         since "8.8.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update [increment=(BYFLOAT float:double | BYINT integer:int)] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)] [ENX]",
         reply "[big big] | byfloat: [double double]",
+        marks [VALIDATES],
         run increx,
     }
     /// Returns the longest common subsequence of two strings, its length or its match positions.
@@ -160,7 +166,7 @@ crate::commands! {
         args "data=(key@OW.update value)...",
         reply "ok",
         tips "request_policy:multi_shard response_policy:all_succeeded",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run mset,
     }
     /// Sets several keys to strings with a TTL, optionally only if all or none of them exist.
@@ -168,7 +174,7 @@ crate::commands! {
         since "8.4.0", cost "O(N) for N keys", flags [WRITE DENYOOM MOVABLEKEYS],
         args "numkeys:int data=(key@OW.update value)... [condition=(NX | XX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)]",
         reply "int",
-        marks [TIMED_PAIRS],
+        marks [VALIDATES], logs values::msetex_effects,
         run msetex,
     }
     /// Sets several keys to strings, only if none of them exist.
@@ -176,7 +182,7 @@ crate::commands! {
         since "1.0.1", cost "O(N) for N keys", flags [WRITE DENYOOM],
         args "data=(key@OW.insert value)...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run msetnx,
     }
     /// Sets a key to a string with a TTL in milliseconds.
@@ -184,7 +190,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@OW.update milliseconds:int value",
         reply "ok",
-        marks [SETS_STRING],
+        marks [SETS_STRING VALIDATES],
         run psetex,
     }
     /// Sets a key to a string, replacing any value. Options add a TTL or make the write conditional.
@@ -192,7 +198,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.access.update.variable_flags value [condition=(NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest)] [GET] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)]",
         reply "ok? | get: bytes?",
-        marks [SETS_STRING],
+        marks [SETS_STRING VALIDATES],
         run set,
     }
     /// Sets a key to a string with a TTL in seconds.
@@ -200,7 +206,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@OW.update seconds:int value",
         reply "ok",
-        marks [SETS_STRING],
+        marks [SETS_STRING VALIDATES],
         run setex,
     }
     /// Sets a key to a string unless it exists.
@@ -208,7 +214,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@OW.insert value",
         reply "int",
-        marks [SETS_STRING],
+        marks [SETS_STRING VALIDATES],
         run setnx,
     }
     /// Overwrites a string from an offset, padding with zero bytes if needed, and returns the new length.

@@ -1,14 +1,26 @@
 //! A test harness that runs data commands directly on a keyspace, without a session or admission checks.
 
-use super::{Context, Outcome, FAMILIES};
+use super::{Context, Outcome, Pass, FAMILIES};
 use crate::keyspace::{Changes, Keyspace};
-use crate::resp::{Args, Reply, Span};
+use crate::memory::{note_shortage, Need};
+use crate::resp::{Args, Fault, Reply, Span};
+
+/// Refuses every need, as the engine does in a dry run.
+struct NoRoom;
+
+impl super::Room for NoRoom {
+    fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
+        note_shortage(need.clone(), 0);
+        Err(Fault::NO_MEMORY)
+    }
+}
 
 /// A keyspace and what the last command changed in it.
 pub(super) struct Bench {
     pub(super) space: Keyspace,
     pub(super) db: usize,
     pub(super) resp3: bool,
+    pub(super) pass: Pass,
     pub(super) changes: Changes,
 }
 
@@ -17,7 +29,7 @@ impl Bench {
     pub(super) fn new(seed: u64) -> Self {
         let mut space = Keyspace::new(16, seed);
         space.set_clock(1_000_000);
-        let mut bench = Bench { space, db: 0, resp3: false, changes: Changes::default() };
+        let mut bench = Bench { space, db: 0, resp3: false, pass: Pass::Execute, changes: Changes::default() };
         bench.record();
         bench
     }
@@ -58,7 +70,8 @@ impl Bench {
             reply: Reply::new(&mut out, self.resp3),
             name: declared.spec.name,
             in_script: false,
-            room: &mut super::PlainRoom,
+            room: if self.pass.is_measuring() { &mut NoRoom } else { &mut super::PlainRoom },
+            pass: self.pass,
         };
         match declared.run.expect("a handler")(&mut context, Args::new(&bytes, &spans)) {
             Ok(Outcome::Done) => {}

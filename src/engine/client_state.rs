@@ -1,40 +1,23 @@
 //! Estimates the memory that clients hold: sessions, blocked commands, subscriptions, watched keys, tracked prefixes
 //! and users. It also estimates how much a command such as SUBSCRIBE or WATCH would add.
 //!
-//! Eviction cannot free this memory, so `memory/clients.rs` uses the estimates to keep it from displacing all keys.
+//! Eviction cannot free this memory, so `memory/clients.rs` uses the estimates to keep it from using up the working space.
 
-use super::memory::{EvictionRules, MIN_CLIENTS, SHARE};
-use super::{Acl, Engine, Scripts, Session, SessionId, Sessions, Subscriptions, TrackingTable, Waits, Watches};
+use super::memory::MIN_CLIENTS;
+use super::{Engine, Session, SessionId};
 use crate::commands::spec::{flags, Spec};
-use crate::memory::{list_growth, Need, Usage, RESERVE};
+use crate::memory::{list_growth, Need, RESERVE};
 use crate::resp::Parser;
 
 /// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
 const REGISTRATION: usize = 96;
 
-/// The parts of the engine that hold the state of clients.
-pub(super) struct Clients<'e> {
-    sessions: &'e Sessions,
-    waits: &'e Waits,
-    watches: &'e Watches,
-    subscriptions: &'e Subscriptions,
-    tracking: &'e TrackingTable,
-    acl: &'e Acl,
-}
-
-impl Clients<'_> {
+impl Engine {
     /// The approximate memory of all sessions, their registrations and the users, without buffers. O(1).
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn client_bytes(&self) -> usize {
         let sessions = self.sessions.open_count() * (size_of::<Session>() + size_of::<Parser>());
         let names = self.waits.count() + self.waits.keys() + self.tracking.counts().2;
         sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
-    }
-
-    /// Whether clients and cached scripts have used up their share of the memory limit, and more would displace keys.
-    pub(super) fn is_share_used(&self, usage: Usage, eviction: &EvictionRules, scripts: &Scripts) -> bool {
-        usage.free() < usage.limit / 8
-            && eviction.is_enabled()
-            && self.bytes() + scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
     }
 
     /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
@@ -52,14 +35,5 @@ impl Clients<'_> {
             "server" => self.acl.add_growth(need),
             _ => {}
         }
-    }
-}
-
-impl Engine {
-    /// Borrows the parts that hold the state of clients.
-    #[inline]
-    pub(super) fn clients(&self) -> Clients<'_> {
-        let Engine { sessions, waits, watches, subscriptions, tracking, acl, .. } = self;
-        Clients { sessions, waits, watches, subscriptions, tracking, acl }
     }
 }

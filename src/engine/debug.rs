@@ -1,8 +1,7 @@
 //! The DEBUG command, on which the test suites of servers and clients rely. It requires `enable-debug-command`.
 
 use super::config::parse_memory;
-use super::memory::{offloader, Eviction};
-use super::value_loading::{load_value, make_room_for_any_value};
+use super::memory::Eviction;
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
@@ -129,7 +128,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         (b"digest", 2) => {
             let mut digest = digest::of_all(&engine.keyspace);
             if STORES_VALUES && digest.is_err() {
-                make_room_for_any_value(engine);
+                engine.make_room_for_any_value();
                 digest = digest::of_all(&engine.keyspace);
             }
             call.reply().simple(&digest?.text());
@@ -143,7 +142,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
                 let mut value = digest_in(&engine.keyspace);
                 if STORES_VALUES && matches!(value, Some(Err(_))) {
                     // Unlike the digest, loading makes room for a stored value.
-                    load_value(engine, engine.keyspace.handle(db, key), true, Eviction::None)?;
+                    engine.load_value(engine.keyspace.handle(db, key), true, Eviction::NONE)?;
                     value = digest_in(&engine.keyspace);
                 }
                 reply.simple(&value.transpose()?.unwrap_or_default().text());
@@ -176,7 +175,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;
-            load_value(engine, engine.keyspace.handle(db, args.at(2)), true, Eviction::None)?;
+            engine.load_value(engine.keyspace.handle(db, args.at(2)), true, Eviction::NONE)?;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
@@ -238,7 +237,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"unload-values", 2) if crate::keyspace::STORES_VALUES => {
-            offloader(engine).unload_all();
+            engine.unload_all();
             call.reply().ok();
         }
         _ => return Err(Fault::bad_subcommand(args)),
@@ -269,7 +268,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let db = engine.sessions.caller(call.session).db;
-    load_value(engine, engine.keyspace.handle(db, call.args.at(2)), true, Eviction::None)?;
+    engine.load_value(engine.keyspace.handle(db, call.args.at(2)), true, Eviction::NONE)?;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;

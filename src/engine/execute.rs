@@ -11,12 +11,11 @@ use super::may_write::RequestFlags;
 use super::memory::{reply_bounds, Supply};
 use super::session::ClientRef;
 use super::table::{Command, Run};
-use super::value_loading::load_and_admit;
-use super::{stored_values, Engine, Metrics, SessionId, Table};
+use super::{Engine, Metrics, SessionId, Table};
 use crate::commands::spec::{flags, marks};
-use crate::commands::{Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, Pass};
 use crate::keyspace::Words;
-use crate::memory::{promise, waive_margin};
+use crate::memory::{audit, promise, waive_margin};
 use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
@@ -115,11 +114,12 @@ impl Engine {
             self.metrics.end_timing(self.sessions.get(id), command, args, begun, self.keyspace.now());
         }
         promise(0);
+        self.memory.measured = None;
         crate::memory::note_list(0, 0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         let is_storing = self.keyspace.stored.is_active();
-        let muted = if is_storing { stored_values::end_command(self, id, db, command, args) } else { None };
+        let muted = if is_storing { self.end_use_of_values(id, db, command, args) } else { None };
         if let Some(set) = self.keyspace.changes.set_effect.take() {
             set.with_words(args, |words| self.record(db, Some(words), false));
         } else if let Some(effect) = self.keyspace.changes.spliced_effect.take() {
@@ -135,6 +135,7 @@ impl Engine {
                 (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
             self.record(db, verbatim.then_some(Words::Given(args)), false);
         }
+        audit::end(command.spec.name);
         if let Some(muted) = muted {
             self.effects.mute(muted);
         }
@@ -159,10 +160,11 @@ impl Engine {
             self.remove_expired_for(db, command, args);
         }
         if self.keyspace.stored.is_active() {
-            load_and_admit(self, (id, db), command, args)?;
+            self.load_and_admit((id, db), command, args)?;
         }
         match command.run {
             Run::Data(handler) => {
+                audit::begin(|| self.memory.usage());
                 let databases = self.keyspace.databases();
                 let is_repeated = self.keyspace.is_repeated();
                 let is_measuring = std::mem::take(&mut self.memory.is_measuring);
@@ -172,7 +174,7 @@ impl Engine {
                     replication: &mut self.replication,
                     effects: &self.effects,
                     is_repeated,
-                    has_policy: self.keyspace.policy().order.is_some(),
+                    request_bytes: args.size(),
                     is_measuring,
                 };
                 let start = out.len();
@@ -185,11 +187,16 @@ impl Engine {
                         .within(reply_bounds(command, args))
                         .up_to(max_length),
                     room,
+                    pass: if is_measuring { Pass::Measure } else { Pass::Execute },
                     name: command.spec.name,
                     databases,
                     in_script: self.scripts.is_executing(),
                 };
-                match handler(&mut context, args) {
+                let handled = handler(&mut context, args);
+                if audit::IS_ON && (handled.is_err() || is_lost()) {
+                    audit::end(command.spec.name);
+                }
+                match handled {
                     handled if is_scoped => scope::limit_reply(handled, out, start),
                     handled => handled,
                 }
@@ -201,7 +208,7 @@ impl Engine {
 
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
-        let fault = if self.eviction().is_paused() && fault.is_out_of_memory() { &paused } else { fault };
+        let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
         self.metrics.count_error(fault.code());
         let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

@@ -4,7 +4,7 @@
 //! Both delete data before its replacement is stored, because there is no room for the usual order. The host must therefore
 //! make all changes durable in the same transaction, or else roll it back and discard the engine.
 
-use super::memory::MAX_BULK;
+use super::memory::{Cause, Choice, MAX_BULK};
 use super::Engine;
 use crate::keyspace::{Ledger, Victims};
 
@@ -54,10 +54,11 @@ impl Engine {
         let surplus = |engine: &Engine| (engine.resident_bytes() as u64).saturating_sub(max_bytes);
         let is_stuck =
             self.persist.awaits_space && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.live == 0);
-        let excess = if is_stuck && self.eviction().is_allowed_now() { self.excess_after(0) as u64 } else { 0 };
+        let excess = if is_stuck && self.may_evict_now() { self.excess_after(0) as u64 } else { 0 };
         if (1..excess).contains(&surplus(self)) && self.load_all().is_ok() {
-            while surplus(self) > 0 && self.excess_after(0) > 0 {
-                if !self.can_record_evictions(false) || self.keyspace.evict_one() == 0 {
+            self.keyspace.free_garbage();
+            while surplus(self) > 0 {
+                if !self.can_record_evictions(false) || self.evict(Cause::Maxmemory, Choice::One) == 0 {
                     break;
                 }
                 self.settle_changes();
@@ -83,7 +84,7 @@ impl Engine {
         let mut has_evicted = false;
         for _ in 0..MAX_BULK {
             let is_enough = freed >= goal || victims == Victims::Stored && has_enough_orphans(self);
-            if is_enough || !self.eviction().is_allowed_now() || !self.evict_stored(victims) {
+            if is_enough || !self.may_evict_now() || !self.evict_stored(victims) {
                 break;
             }
             has_evicted = true;

@@ -290,7 +290,7 @@ fn stats(engine: &Engine, text: &mut Section) {
     text.line("pubsub_channels", channels);
     text.line("pubsub_patterns", patterns);
     text.line("pubsubshard_channels", shard_channels);
-    let (moved, missed) = engine.memory.moves();
+    let (moved, missed) = (engine.memory.moved_blocks, engine.memory.failed_moves);
     text.line("active_defrag_hits", moved);
     text.line("active_defrag_misses", missed);
     let (keys, items, prefixes) = engine.tracking.counts();

@@ -10,7 +10,7 @@ use super::memory::{has_room_for_reply, Spilled};
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
 use crate::memory::{can_allocate_block, leaving, reserve_urgently, RESERVE};
-use crate::resp::{join, Args, Fault, Parsed, Reply};
+use crate::resp::{join, Args, Fault, Parsed, Reply, Span};
 
 const WRITES_PAUSED: Fault =
     Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover, a shutdown or a snapshot");
@@ -21,6 +21,9 @@ const TURN_BYTES: usize = 256 << 10;
 /// A buffer grows to the full size of an argument once this fraction of it has arrived. A buffer that kept doubling
 /// would become too large to move, and leave no contiguous space for the next size.
 const ARRIVED_SHARE: usize = 16;
+
+/// Room for the options that may follow a large argument, which would otherwise move the whole buffer.
+const OPTIONS_BYTES: usize = 4 << 10;
 
 /// Prefetches the keys of the requests at the start of `input`. Returns the length of those requests.
 #[cfg(feature = "fast-paths")]
@@ -66,6 +69,7 @@ impl Engine {
         let held = session.pending.len();
         // The buffer doubles, but not beyond the known size of the request.
         let coming = if needed > 0 { needed.saturating_sub(session.unprocessed()) } else { held };
+        let coming = coming + if needed > RESERVE { OPTIONS_BYTES } else { 0 };
         let more = rest.len().max(if coming / ARRIVED_SHARE <= held { coming } else { held });
         let skips_steps = more > RESERVE.max(rest.len()) && more / 4 > held;
         let least = if skips_steps { more } else { rest.len() };
@@ -93,11 +97,7 @@ impl Engine {
             let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
         };
-        let make_room = |engine: &mut Self| match skips_steps {
-            true => engine.make_piece_for_request(held + more, size),
-            false => engine.make_piece_for_input(held + more, size),
-        };
-        if !(grow(self) || make_room(self) && grow(self) || grow_urgently(self)) {
+        if !(grow(self) || self.make_piece_for_request(held + more, size) && grow(self) || grow_urgently(self)) {
             return self.discard_request(id, rest);
         }
         let Some(session) = self.sessions.get_mut(id) else { return false };
@@ -229,7 +229,7 @@ impl Engine {
                     0 => break,
                     bytes
                         if std::mem::replace(&mut made_room_for, bytes) != bytes
-                            && self.make_piece_for_input(bytes, parser.progress().0) => {}
+                            && self.make_piece_for_request(bytes, parser.progress().0) => {}
                     _ => at += parser.refuse_after_parsed().unwrap_or(0),
                 },
                 Ok(Parsed::Nothing(taken)) => {
@@ -248,7 +248,7 @@ impl Engine {
                     if !has_room_for_reply(&mut out) {
                         self.grow_output(&mut out);
                     }
-                    self.memory.output_in_use = out.capacity();
+                    self.memory.output_in_use = out.capacity() + args.len() * size_of::<Span>();
                     if !self.run(id, args, &mut out) {
                         break;
                     }

@@ -376,19 +376,8 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
     leave(engine, call, Kind::Shard)
 }
 
-/// Frees memory for the subscribers' copies of a message, if they could exhaust it.
-fn make_room_for_message(engine: &mut Engine, kind: Kind, args: Args) -> Result<(), Fault> {
-    let may_lack = |usage: Usage| {
-        usage.is_close() || args.size().saturating_mul(engine.sessions.open_count()) > usage.ungrown() / 2
-    };
-    if engine.subscriptions.is_empty() || !engine.memory.usage().is_some_and(may_lack) {
-        return Ok(());
-    }
-    engine.make_room_for_copies(engine.subscriptions.receivers(kind, args.at(1)), args.size())
-}
-
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
-    make_room_for_message(engine, Kind::Channel, call.args)?;
+    engine.make_room_for_message(Kind::Channel, call.args)?;
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // The cluster bus carries the message to all nodes, including replicas.
@@ -403,7 +392,7 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
-    make_room_for_message(engine, Kind::Shard, call.args)?;
+    engine.make_room_for_message(Kind::Shard, call.args)?;
     let (channel, message) = (call.args.at(1), call.args.at(2));
     let receivers = engine.publish_to_shard(channel, message);
     match engine.cluster.is_enabled() {
@@ -489,3 +478,16 @@ pub(crate) const NOTIFY_KEYEVENT: u32 = 1 << 1;
 #[cfg(test)]
 #[path = "pubsub_tests.rs"]
 mod tests;
+
+impl Engine {
+    /// Frees memory for the subscribers' copies of a message, if they could exhaust it.
+    fn make_room_for_message(&mut self, kind: Kind, args: Args) -> Result<(), Fault> {
+        let may_lack = |usage: Usage| {
+            usage.is_close() || args.size().saturating_mul(self.sessions.open_count()) > usage.ungrown() / 2
+        };
+        if self.subscriptions.is_empty() || !self.memory.usage().is_some_and(may_lack) {
+            return Ok(());
+        }
+        self.make_room_for_copies(self.subscriptions.receivers(kind, args.at(1)), args.size())
+    }
+}

@@ -4,8 +4,9 @@
 //! chooses a remedy: evict a quarter of the evictable keys or, if that has not helped and every key is evictable, clear
 //! the store first. If there is no remedy, it closes the connections whose replies would acknowledge dropped writes.
 
+use super::memory::{Cause, Choice};
 use super::Engine;
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Keyspace, Victims};
 use crate::persist::{FailedAttempt, Remedy};
 
 /// Each attempt evicts this fraction of the evictable keys.
@@ -34,7 +35,7 @@ impl Engine {
     #[cold]
     pub(super) fn make_room_in_store(&mut self) {
         if let Some(attempt) = self.persist.failed_attempt() {
-            let may_evict = self.eviction().is_enabled() && !self.pauses.is_active();
+            let may_evict = self.evicts() && !self.pauses.is_active();
             let (fallback, count) = choose_remedy(&attempt, &self.keyspace, may_evict);
             let remedy = if count > 0 && self.evict_for_store(count) { Remedy::Evicted } else { fallback };
             self.persist.end_attempt(remedy, &self.keyspace);
@@ -54,9 +55,10 @@ impl Engine {
         let before = self.keyspace.key_count();
         // A value that is larger than the whole store would displace every other key, and then itself.
         let stored = self.persist.sizes().0.max(MIN_OVERSIZED);
-        if !self.keyspace.evict_large(usize::try_from(stored).unwrap_or(usize::MAX), None) {
+        let cause = Cause::Storage(Victims::All);
+        if self.evict(cause, Choice::Large(usize::try_from(stored).unwrap_or(usize::MAX), None)) == 0 {
             for _ in 0..count {
-                if self.keyspace.evict_one() == 0 {
+                if self.evict(cause, Choice::One) == 0 {
                     break;
                 }
                 self.settle_changes();

@@ -1,7 +1,7 @@
 //! Evicts keys when the stored values exceed `maxstorage`, or when the store is full before that. Only keys whose values
 //! are in the store are evicted, because no other key would free any of it.
 
-use super::memory::MAX_BULK;
+use super::memory::{Cause, Choice, MAX_BULK};
 use super::Engine;
 use crate::keyspace::Victims;
 
@@ -12,10 +12,8 @@ impl Engine {
         if self.expiry.may_defer() {
             self.remove_expired(&|engine| engine.keyspace.stored.is_full());
         }
-        if !self.eviction().is_allowed_now() {
-            return !self.keyspace.stored.is_full()
-                || self.eviction().is_enabled()
-                || self.replication.leaves_eviction();
+        if !self.may_evict_now() {
+            return !self.keyspace.stored.is_full() || self.evicts() || self.replication.leaves_eviction();
         }
         for _ in 0..MAX_BULK {
             if !self.keyspace.stored.is_full() || !self.can_record_evictions(false) {
@@ -35,7 +33,7 @@ impl Engine {
     /// Evicts one key. Returns false if there is none, loaded or not.
     pub(super) fn evict_stored(&mut self, victims: Victims) -> bool {
         self.load_stored_candidates();
-        while self.keyspace.evict_among(victims) == 0 {
+        while self.evict(Cause::Storage(victims), Choice::One) == 0 {
             if !self.load_stored_sample() {
                 return false;
             }

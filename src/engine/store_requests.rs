@@ -4,8 +4,7 @@
 //! `crate::persist` chooses the writes. This file adds the work that needs the rest of the engine, such as finding
 //! memory for a write and unblocking the clients that wait for it.
 
-use super::memory::Eviction;
-use super::stored_values::{catch_up, delete_released};
+use super::stored_values::delete_released;
 use super::Engine;
 use crate::persist::{ReadResult, Replies, Write, WriteError};
 
@@ -18,7 +17,7 @@ impl Engine {
             self.make_room_in_store();
         }
         if self.keyspace.stored.is_active() && !self.scripts.is_running() && !self.effects.is_in_unit() {
-            catch_up(self);
+            self.catch_up_sweep();
         }
         if self.persist.needs_driving() && !self.scripts.is_running() {
             self.prepare_checkpoint();
@@ -35,9 +34,7 @@ impl Engine {
         if self.keyspace.stored.is_active() && !self.effects.is_in_unit() {
             delete_released(&mut self.keyspace, &mut self.persist);
         }
-        if let Some(need) = self.memory.need_for_log_part(&self.persist) {
-            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
-        }
+        self.make_room_for_log_part();
         self.persist.next_write(self.keyspace.now(), flushing)
     }
 

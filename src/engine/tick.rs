@@ -3,7 +3,7 @@
 //! The engine has no timers, so the host calls [`Engine::tick`] at the time that [`Engine::next_tick`] returns. Each
 //! tick does only a slice of the work, so that commands can run in between.
 
-use super::{stored_values, Engine};
+use super::Engine;
 
 impl Engine {
     /// Runs one slice of background work: timeouts, expiration, eviction, lazy freeing, snapshots, replication and the
@@ -42,7 +42,7 @@ impl Engine {
         more |= !self.pauses.is_stepping_down() && self.drop_some();
         more |= self.keyspace.free_some(2000);
         self.loading.tick_notes(&mut self.keyspace, &mut self.persist);
-        stored_values::sweep(self);
+        self.sweep_values();
         self.prepare_checkpoint();
         let commands = self.metrics.stats.commands;
         self.advance_snapshot(|persist, space| persist.tick(space, commands));
@@ -86,7 +86,7 @@ impl Engine {
             self.pauses.next_deadline(),
             self.loading.history.due(),
             self.persist.next_tick(now),
-            stored_values::next_sweep(self).map(|at| at.max(now + 1)),
+            self.next_value_sweep().map(|at| at.max(now + 1)),
             self.replication.next_tick(self.keyspace.now()),
             self.cluster.next_tick(),
             self.sentinel.next_tick(),

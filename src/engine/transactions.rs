@@ -135,7 +135,10 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
     engine.memory.queue_in_use = transaction.heap_bytes();
+    engine.sessions.note_buffers(call.session);
+    let output = engine.memory.output_in_use;
     for (command, args) in &transaction.queue {
+        engine.memory.output_in_use = call.out.capacity();
         if !has_room_for_reply(call.out) {
             engine.grow_output(call.out);
         }
@@ -148,6 +151,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         engine.run_inside(call.session, *command, args.args(), call.out, OnWait::Refuse);
     }
     engine.memory.queue_in_use = 0;
+    engine.memory.output_in_use = output;
     engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     if let Some(session) = engine.sessions.get_mut(call.session) {
         session.transaction = None;

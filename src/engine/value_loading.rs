@@ -1,7 +1,7 @@
 //! Loads the stored values that a command needs, as `loading` loads its keys, and keeps them in memory until it has run.
 //! `keyspace::stored` has the design. If a value cannot be loaded, the command returns the error and has changed nothing.
 
-use super::memory::{offloader, Eviction};
+use super::memory::Eviction;
 use super::table::Command;
 use super::{Engine, SessionId};
 use crate::commands::spec::{flags, marks, Spec};
@@ -109,20 +109,6 @@ pub(super) fn read_value(space: &Keyspace, db: usize, key: &[u8]) -> Result<Opti
     value.transpose().map_err(|error| Unloadable::new(space, key, error))
 }
 
-/// Frees memory for [`read_value`] to read the largest stored value, as far as that is possible without eviction. O(keys).
-pub(super) fn make_room_for_any_value(engine: &mut Engine) {
-    let mut provided = 0;
-    // Making room can move an even larger value out.
-    loop {
-        let entries = (0..engine.keyspace.databases()).flat_map(|db| engine.keyspace.database(db).iter());
-        let largest = entries.filter_map(Entry::reference).map(Reference::memory).max();
-        let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
-        engine.memory.retry_store();
-        engine.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::None);
-        provided = bytes;
-    }
-}
-
 /// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
 pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result<(), Unloadable> {
     let total = begin_use(space, db, spec, args)?;
@@ -139,102 +125,110 @@ pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args
     Ok(())
 }
 
-/// Loads the values of a command that is about to run, and checks again that there is memory for it.
-#[inline(never)]
-pub(super) fn load_and_admit(
-    engine: &mut Engine,
-    (id, db): (SessionId, usize),
-    command: Command,
-    args: Args,
-) -> Result<(), Fault> {
-    let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
-    let before = last_id(engine);
-    // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
-    let loaded = load_values(engine, db, command, args)?;
-    if loaded == 0 && last_id(engine) == before || !command.needs.any {
-        return Ok(());
+impl Engine {
+    /// Frees memory for [`read_value`] to read the largest stored value, as far as that is possible without eviction. O(keys).
+    pub(super) fn make_room_for_any_value(&mut self) {
+        let mut provided = 0;
+        // Making room can move an even larger value out.
+        loop {
+            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
+            let largest = entries.filter_map(Entry::reference).map(Reference::memory).max();
+            let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
+            self.memory.retry_store();
+            self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
+            provided = bytes;
+        }
     }
-    // The values occupy the room that writes leave for them, so this write need not leave it a second time.
-    engine.memory.just_loaded = loaded;
-    let is_admitted = !engine.keyspace.replays && engine.is_room_for(id, command, args);
-    engine.memory.just_loaded = 0;
-    if is_admitted {
-        return Ok(());
-    }
-    // A command that was accepted before need not leave memory for other clients.
-    let effects = args.size() + 16 * args.len();
-    let fits = engine.keyspace.is_repeated()
-        && engine.persist.is_room_in_log(effects)
-        && engine.replication.is_room_in_stream(effects)
-        && engine.check_replay_memory(id, command, args).is_ok();
-    fits.then_some(()).ok_or(Fault::NO_MEMORY)
-}
 
-/// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
-pub(super) fn load_values(engine: &mut Engine, db: usize, command: Command, args: Args) -> Result<usize, Unloadable> {
-    let total = begin_use(&mut engine.keyspace, db, command.spec, args)?;
-    // The estimate is up to an eighth too high.
-    if engine.memory.usage().is_some_and(|usage| total / 9 * 8 > usage.limit) {
-        return Err(Unloadable::no_memory(total));
+    /// Loads the values of a command that is about to run, and checks again that there is memory for it.
+    #[inline(never)]
+    pub(super) fn load_and_admit(
+        &mut self,
+        (id, db): (SessionId, usize),
+        command: Command,
+        args: Args,
+    ) -> Result<(), Fault> {
+        let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
+        let before = last_id(self);
+        // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
+        let loaded = self.load_values(db, command, args)?;
+        if command.needs.keeps {
+            self.check_growth(db, command.spec, args, 0)?;
+        }
+        if loaded == 0 && last_id(self) == before || !command.needs.any {
+            return Ok(());
+        }
+        // The values occupy the room that writes leave for them, so this write need not leave it a second time.
+        self.memory.just_loaded = loaded;
+        let admitted = if self.keyspace.replays { Err(Fault::NO_MEMORY) } else { self.admit(id, command, args) };
+        self.memory.just_loaded = 0;
+        let Err(fault) = admitted else { return Ok(()) };
+        // A command that was accepted before need not leave memory for other clients.
+        let effects = args.size() + 16 * args.len();
+        let fits = self.keyspace.is_repeated()
+            && self.persist.is_room_in_log(effects)
+            && self.replication.is_room_in_stream(effects)
+            && self.check_replay_memory(id, command, args).is_ok();
+        fits.then_some(()).ok_or(fault)
     }
-    offloader(engine).make_room(total);
-    if total == 0 {
-        return Ok(0);
-    }
-    // Nothing may be evicted for the first values if the last ones cannot fit.
-    let limit = engine.memory.usage().map_or(usize::MAX, |usage| usage.limit);
-    let eviction = if total <= engine.memory.max_room_for_values() {
-        Eviction::SparingKeys(command, args)
-    } else {
-        Eviction::None
-    };
-    let mut need = Need::default();
-    need.spare = total / 9 * 8;
-    if total > RESERVE && engine.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
-        engine.memory.retry_store();
-        if !engine.provide(&need, eviction) {
+
+    /// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
+    pub(super) fn load_values(&mut self, db: usize, command: Command, args: Args) -> Result<usize, Unloadable> {
+        let total = begin_use(&mut self.keyspace, db, command.spec, args)?;
+        if Reference::min_memory(total) > self.memory.hard_limit() {
             return Err(Unloadable::no_memory(total));
         }
-    }
-    for index in 0..engine.keyspace.keys_in_use().len() {
-        load_value(engine, engine.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
-    }
-    let is_large_write = command.spec.has(flags::WRITE) && total > limit / PINNED_SHARE;
-    if let Some(state) = engine.persist.on_demand.as_mut().filter(|_| is_large_write) {
-        // A patch with this command would need that memory whenever its chunk is loaded.
-        for index in 0..engine.keyspace.keys_in_use().len() {
-            state.pin(engine.keyspace.keys_in_use()[index].position(), &mut engine.keyspace);
+        self.unload_for(total);
+        if total == 0 {
+            return Ok(0);
         }
-    }
-    Ok(total)
-}
-
-/// Loads the value of a key, if it is unloaded.
-pub(super) fn load_value(
-    engine: &mut Engine,
-    key: Handle,
-    is_bulk: bool,
-    eviction: Eviction,
-) -> Result<(), Unloadable> {
-    while let Some(reference) = unloaded_at(&engine.keyspace, key) {
-        let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
-        let value = loop {
-            let needed = match resume(&engine.keyspace, &mut loader) {
-                Ok(value) => break value,
-                Err(StoredError::NoMemory(needed)) => needed,
-                Err(error) => return Err(Unloadable::new(&engine.keyspace, key, error)),
-            };
-            attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
-            engine.memory.retry_store();
-            std::mem::swap(&mut engine.loading.decoder, &mut loader.decoder);
-            let has_room = attempts.1 <= MAX_ATTEMPTS
-                && engine.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
-            std::mem::swap(&mut engine.loading.decoder, &mut loader.decoder);
-            if !has_room {
-                return Err(Unloadable::no_memory(reference.memory()));
+        let eviction = Eviction::sparing(command, args);
+        // Nothing may be evicted for the first values if the last ones cannot fit.
+        let mut need = Need::default();
+        need.spare = Reference::min_memory(total);
+        if total > RESERVE && self.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
+            self.memory.retry_store();
+            if !self.provide(&need, eviction) {
+                return Err(Unloadable::no_memory(total));
             }
-        };
-        engine.keyspace.cache_value(key, reference, value, is_bulk);
+        }
+        for index in 0..self.keyspace.keys_in_use().len() {
+            self.load_value(self.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
+        }
+        let is_large_write = command.spec.has(flags::WRITE) && total > self.memory.hard_limit() / PINNED_SHARE;
+        if let Some(state) = self.persist.on_demand.as_mut().filter(|_| is_large_write) {
+            // A patch with this command would need that memory whenever its chunk is loaded.
+            for index in 0..self.keyspace.keys_in_use().len() {
+                state.pin(self.keyspace.keys_in_use()[index].position(), &mut self.keyspace);
+            }
+        }
+        Ok(total)
     }
-    Ok(())
+
+    /// Loads the value of a key, if it is unloaded.
+    pub(super) fn load_value(&mut self, key: Handle, is_bulk: bool, eviction: Eviction) -> Result<(), Unloadable> {
+        while let Some(reference) = unloaded_at(&self.keyspace, key) {
+            let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
+            let value = loop {
+                let needed = match resume(&self.keyspace, &mut loader) {
+                    Ok(value) => break value,
+                    Err(StoredError::NoMemory(needed)) => needed,
+                    Err(error) => return Err(Unloadable::new(&self.keyspace, key, error)),
+                };
+                attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
+                self.memory.retry_store();
+                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
+                self.memory.partly_loaded = if loader.position() > 0 { reference.memory() } else { 0 };
+                let has_room = attempts.1 <= MAX_ATTEMPTS
+                    && self.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
+                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
+                self.memory.partly_loaded = 0;
+                if !has_room {
+                    return Err(Unloadable::no_memory(reference.memory()));
+                }
+            };
+            self.keyspace.cache_value(key, reference, value, is_bulk);
+        }
+        Ok(())
+    }
 }

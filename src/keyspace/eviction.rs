@@ -165,14 +165,14 @@ impl Keyspace {
         self.access.decay_minutes = decay_minutes.unwrap_or(self.access.decay_minutes);
     }
 
-    /// Evicts one key by the policy, or removes an expired one. Returns the number of keys examined, or 0 if none can
-    /// be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
-    pub fn evict_one(&mut self) -> usize {
-        self.evict_among(Victims::All)
+    #[cfg(test)]
+    pub(super) fn evict_one(&mut self) -> usize {
+        self.evict_among(Victims::All, usize::MAX)
     }
 
-    /// Like [`Keyspace::evict_one`], for a limit that only some keys count towards.
-    pub fn evict_among(&mut self, victims: Victims) -> usize {
+    /// Evicts one key of up to `max_key` bytes by the policy, or removes an expired one. Returns the number of keys
+    /// examined, or 0 if none can be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
+    pub fn evict_among(&mut self, victims: Victims, max_key: usize) -> usize {
         if STORES_VALUES && std::mem::replace(&mut self.eviction.pooled, victims) != victims {
             self.eviction.pool.clear();
         }
@@ -180,8 +180,10 @@ impl Keyspace {
         let (mut examined, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
             if round >= SPARED_ROUNDS && (self.spares_keys() || has_skipped) {
-                // All or nearly all candidates are spared, or have names too long to copy.
-                let found = self.evictable().find(|(_, entry)| victims.include(entry) && copier.admits(entry.key()));
+                // All or nearly all candidates are spared, are too large, or have names too long to copy.
+                let found = self.evictable().find(|(_, entry)| {
+                    victims.include(entry) && entry.is_within(max_key) && copier.admits(entry.key())
+                });
                 let found = found.map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
                 let Some((db, key, deadline)) = found else { return 0 };
                 self.evict(db, &key, deadline <= self.now);
@@ -211,7 +213,7 @@ impl Keyspace {
                     self.eviction.pool.push(Candidate { score: offered, db, place });
                     break;
                 }
-                if !copier.admits(entry.key()) {
+                if !entry.is_within(max_key) || !copier.admits(entry.key()) {
                     has_skipped = true;
                     continue;
                 }
@@ -225,13 +227,18 @@ impl Keyspace {
 
     /// Evicts the key that the policy ranks first among those with an allocation of more than `bytes`. Returns whether
     /// there is one. With `only`, a database and a key, it considers no other. Otherwise it is O(keys).
-    pub fn evict_large(&mut self, bytes: usize, only: Option<(usize, &[u8])>) -> bool {
+    pub fn evict_large(&mut self, bytes: usize, only: Option<(usize, &[u8])>, max_key: usize) -> bool {
         let Some(order) = self.eviction.policy.order else { return false };
+        if let Some((_, key)) = only {
+            // A script spares its keys, but no longer needs a value that it overwrites.
+            let hash = self.hash_of(key);
+            self.eviction.spared.retain(|&spared| spared != hash);
+        }
         let mut copier = self.changes.key_copier();
         let mut qualifies = |entry: &Entry| {
             let mut is_large = false;
             entry.visit_large_blocks(&mut |block| is_large |= block.len() > bytes);
-            is_large && self.is_evictable(entry) && copier.admits(entry.key())
+            is_large && self.is_evictable(entry) && entry.is_within(max_key) && copier.admits(entry.key())
         };
         let victim = match only {
             Some((db, key)) => self.find(db, key).filter(|entry| qualifies(entry)).map(|entry| (db, entry)),
@@ -278,9 +285,9 @@ impl Keyspace {
     }
 
     /// Evicts about `bytes` of keys in bulk, for when choosing them one by one would take too long. It takes the best
-    /// candidates of one segment after another, at most a quarter of each. Stops after `max_keys`, and returns the
-    /// number of evicted keys.
-    pub fn evict_many(&mut self, bytes: usize, max_keys: usize) -> usize {
+    /// candidates of one segment after another, at most a quarter of each. Stops after `max_keys`, skips the keys
+    /// that would take the total above `max_bytes`, and returns the number of evicted keys.
+    pub fn evict_many(&mut self, bytes: usize, max_keys: usize, max_bytes: usize) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut freed, mut count) = (0, 0);
         let mut key = Vec::new();
@@ -303,7 +310,7 @@ impl Keyspace {
                 // Evicting one key at a time needs no memory. The next call starts at this segment, to find that out at
                 // once.
                 self.eviction.next = (db, segment);
-                return count + (self.evict_one() > 0) as usize;
+                return count + usize::from(count == 0 && self.evict_among(Victims::All, max_bytes) > 0);
             };
             for hash in victims {
                 if freed >= bytes || count >= max_keys || count > 0 && self.changes.is_batch_full() {
@@ -312,11 +319,15 @@ impl Keyspace {
                 let place = Place { segment, hash };
                 let entry = self.databases[db].find_hash(place).filter(|_| !self.eviction.spares(hash));
                 let Some(entry) = entry.filter(|entry| self.changes.key_copier().admits(entry.key())) else { continue };
+                let size = entry.footprint(0);
+                if size > max_bytes - freed {
+                    continue;
+                }
                 let is_due = entry.deadline() <= self.now;
                 key.clear();
                 key.reserve_exact(entry.key().len());
                 key.extend_from_slice(entry.key());
-                freed += entry.footprint(1);
+                freed += size;
                 count += 1;
                 self.evict(db, &key, is_due);
             }

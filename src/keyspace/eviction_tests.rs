@@ -149,11 +149,11 @@ fn bulk_eviction_stops_at_its_target_and_evicts_one_key_without_memory() {
     let mut space = space(policy(false, Order::LeastRecent));
     (0..1000).for_each(|i| put(&mut space, 0, &format!("{{a}}{i}"), None));
     let each = space.databases[0].iter().next().expect("a key").footprint(1);
-    let gone = space.evict_many(10 * each, usize::MAX);
+    let gone = space.evict_many(10 * each, usize::MAX, usize::MAX);
     assert!((5..=20).contains(&gone), "{gone}");
     assert_eq!(space.database(0).len(), 1000 - gone);
-    assert_eq!(space.evict_many(usize::MAX, 7), 7);
+    assert_eq!(space.evict_many(usize::MAX, 7, usize::MAX), 7);
     crate::memory::tests::MOST.set(100);
-    assert_eq!(space.evict_many(10 * each, usize::MAX), 1);
+    assert_eq!(space.evict_many(10 * each, usize::MAX, usize::MAX), 1);
     crate::memory::tests::MOST.set(usize::MAX);
 }

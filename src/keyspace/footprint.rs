@@ -78,6 +78,24 @@ impl Entry {
         need
     }
 
+    /// Adds the allocations that its value may make, besides the new elements, when it grows by `bytes`.
+    pub fn add_growth(&self, need: &mut Need, bytes: usize, limits: &super::EncodingLimits, has_long_forms: bool) {
+        match self.value() {
+            // A large string checks for itself. A short one lies in its entry, which moves.
+            ValueRef::Str(_) => need.piece(self.block_bytes()),
+            ValueRef::List(list) => need.piece(list.largest_growth(has_long_forms)),
+            ValueRef::Stream(stream) => need
+                .piece(stream.if_built().log.largest_growth(limits.stream, bytes))
+                .piece(stream.idempotency.as_ref().map_or(0, |state| state.largest_growth())),
+            // Every allocation of a document can fail safely.
+            #[cfg(feature = "json")]
+            ValueRef::Json(_) => need,
+            // The index doubles, or a compact encoding becomes a table.
+            value if matches!(value.encoding(), "hashtable" | "skiplist") => need.piece(4 * value.len()),
+            value => need.piece(2 * self.footprint(1) + 64 * value.len()),
+        };
+    }
+
     /// The size of its largest element, or 0 for a string or a compact encoding. O(elements).
     pub fn largest_element(&self) -> usize {
         let mut largest = 0;

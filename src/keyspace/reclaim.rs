@@ -8,6 +8,16 @@ use crate::bytes::hash_bytes;
 use crate::structures::order::sort_by_key;
 use crate::structures::sorted_set::SortedSet;
 
+/// Members of a set from which its size is estimated.
+const SAMPLES: usize = 32;
+
+impl Entry {
+    /// Whether it takes at most `bytes`. A sample could miss a set's large members, so all are counted.
+    pub(super) fn is_within(&self, bytes: usize) -> bool {
+        bytes == usize::MAX || self.footprint(SAMPLES) <= bytes && self.footprint(0) <= bytes
+    }
+}
+
 impl Keyspace {
     /// The hash that identifies a key for [`Keyspace::spare`].
     pub fn hash_of(&self, key: &[u8]) -> u64 {
@@ -48,9 +58,10 @@ impl Keyspace {
         })
     }
 
-    /// The loaded keys that the policy may not evict.
-    pub fn survivors(&self) -> impl Iterator<Item = &Entry> {
-        self.databases.iter().flat_map(|database| database.iter()).filter(|entry| !self.is_evictable(entry))
+    /// The loaded keys that the policy may not evict, or that take more than `max_key` bytes.
+    pub fn survivors(&self, max_key: usize) -> impl Iterator<Item = &Entry> {
+        let entries = self.databases.iter().flat_map(|database| database.iter());
+        entries.filter(move |entry| !self.is_evictable(entry) || !entry.is_within(max_key))
     }
 
     /// Releases the spare capacity of growing strings, and returns whether there may have been any. How much they have
@@ -74,19 +85,11 @@ impl Keyspace {
         has_freed
     }
 
-    /// Whether eviction can free `bytes`. It visits about as many keys as that eviction would remove.
-    pub fn can_reclaim(&self, bytes: usize) -> bool {
-        self.can_reclaim_net(bytes, &|_| 0)
-    }
-
-    /// The same, if evicting a key also takes memory, which `cost` computes from its name.
-    pub fn can_reclaim_net(&self, mut bytes: usize, cost: &dyn Fn(&[u8]) -> usize) -> bool {
-        /// Members of a set from which its size is estimated.
-        const SAMPLES: usize = 32;
+    /// Whether evicting keys of up to `max_key` bytes can free `bytes`. It visits about as many keys as that would remove.
+    pub fn can_reclaim(&self, mut bytes: usize, max_key: usize) -> bool {
         bytes == 0
-            || self.evictable().any(|(_, entry)| {
-                let freed = entry.footprint(SAMPLES) + size_of::<Entry>();
-                bytes = bytes.saturating_sub(freed.saturating_sub(cost(entry.key())));
+            || self.evictable().map(|(_, entry)| entry.footprint(SAMPLES)).filter(|&size| size <= max_key).any(|size| {
+                bytes = bytes.saturating_sub(size + size_of::<Entry>());
                 bytes == 0
             })
     }

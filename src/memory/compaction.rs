@@ -351,16 +351,16 @@ impl Map {
 
     /// The window of `bytes` that takes the least time to clear, among those whose blocks may be movable and fit
     /// elsewhere. Ties go to the last one. A few large values are cheaper to move than many small keys.
-    pub fn window(&self, bytes: usize) -> Option<Range<usize>> {
+    /// The free memory outside must exceed the blocks by `1 / waste_share`, because some holes are too small.
+    pub fn window(&self, bytes: usize, waste_share: usize) -> Option<Range<usize>> {
         let step = 1usize << self.shift;
         let free: usize = self.parts.iter().map(|part| step.saturating_sub(part.used)).sum();
         let (mut best, mut least) = (None, usize::MAX);
         let weigh = |part: &Part| [part.used as u64, part.blocks as u64, u64::from(part.is_fixed)];
         for (window, sums) in self.windows(bytes, weigh) {
             let [used, blocks, fixed] = sums.map(|sum| sum as usize);
-            // The free memory outside is fragmented, and some pieces are too small.
             let outside = free.saturating_sub(window.len().saturating_sub(used));
-            if fixed == 0 && outside >= used + used / 4 && blocks + used / BLOCK_COST <= least {
+            if fixed == 0 && outside >= used + used / waste_share && blocks + used / BLOCK_COST <= least {
                 let large = self.plan_moves(&window);
                 let cost = large.map(|large| blocks + large.max(used) / BLOCK_COST);
                 if let Some(cost) = cost.filter(|&cost| cost <= least) {

@@ -5,6 +5,7 @@
 //! `src/wasm` wraps the WebAssembly allocator, and tests wrap the system's. The counters are atomics only so that they
 //! can be in a static. With one thread, an update costs a load and a store.
 
+pub mod audit;
 mod compaction;
 mod forwarding;
 mod large_blocks;
@@ -20,8 +21,8 @@ pub use largest::{
     reset_largest_element, NAME_COPIES,
 };
 pub use need::{
-    exclude_from_miss, held_list, is_margin_waived, is_shortage_stated, missed, note_later_need, note_list,
-    note_progress, note_shortage, take_shortage, waive_margin, Need, UNCHECKED,
+    exclude_from_miss, held_list, is_margin_waived, missed, note_later_need, note_list, note_progress, note_shortage,
+    note_validated, take_shortage, take_validated, waive_margin, Need, UNCHECKED,
 };
 pub use probe::Probe;
 
@@ -499,6 +500,7 @@ impl<H: Heap> Counted<H> {
     fn count(&self, more: usize, less: usize) {
         let used = self.used.load(Relaxed).wrapping_add(more).wrapping_sub(less);
         self.used.store(used, Relaxed);
+        audit::note_used(used);
         if used > self.peak.load(Relaxed) {
             self.peak.store(used, Relaxed);
         }
@@ -578,6 +580,10 @@ impl<H: Heap> Counted<H> {
         }
         if !block.is_null() {
             let size = unsafe { self.heap.size_of(block) };
+            if audit::IS_ON && size > before {
+                // A block that has grown in place might have had to move.
+                audit::note_allocation(self.used.load(Relaxed) + size, SPARING.get());
+            }
             if Some(block) == old {
                 self.count(size, before);
             } else {

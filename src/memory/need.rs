@@ -47,10 +47,8 @@ pub struct Need {
     /// It may use half of the memory that writes leave free. A full database must still take a client's own state, and
     /// a replica the writes that its equally full master has accepted.
     pub halves_margin: bool,
-    /// Its largest piece is the new place of a value that moves, and `spare` covers what a replay needs for that.
-    pub is_move: bool,
-    /// Most of it was provided when the command was admitted, so a refusal would waste that eviction.
-    pub is_mostly_provided: bool,
+    /// The part of `stored` that exists already. If it has to move, `spare` covers what a replay needs for that.
+    pub existing: usize,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }
@@ -59,6 +57,11 @@ impl Need {
     /// The need of an operation that stores a value of `bytes`, without any allocations yet.
     pub fn storing(bytes: usize) -> Need {
         Need { stored: bytes, ..Need::default() }
+    }
+
+    /// The bytes by which the data grows.
+    pub fn added(&self) -> usize {
+        self.stored.saturating_sub(self.existing)
     }
 
     /// Adds one contiguous allocation.
@@ -149,6 +152,9 @@ impl Need {
 
     /// The sum of its allocations.
     pub fn total(&self) -> usize {
+        if self.pieces[0] == 0 && self.scattered <= CHUNK {
+            return self.scattered;
+        }
         self.pieces().fold(0, usize::saturating_add)
     }
 
@@ -195,6 +201,7 @@ thread_local! {
     static LATER: Cell<Option<Need>> = const { Cell::new(None) };
     /// The size of the running command's list of items, and of the indexes that sort it.
     static LIST: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
+    static IS_VALIDATED: Cell<bool> = const { Cell::new(false) };
     static IS_MARGIN_WAIVED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -212,14 +219,17 @@ pub fn exclude_from_miss(bytes: usize) {
 /// States all that the failing command needs. If `used`, the memory in use now, is not 0, it also needs what it holds.
 pub fn note_shortage(need: Need, used: usize) {
     STATED.set(Some((need, used)));
+    note_validated();
 }
 
-/// Whether the failing command has called [`note_shortage`].
-pub fn is_shortage_stated() -> bool {
-    let stated = STATED.take();
-    let is_stated = stated.is_some();
-    STATED.set(stated);
-    is_stated
+/// States that the failing command is valid, and lacks only memory. [`note_shortage`] implies this.
+pub fn note_validated() {
+    IS_VALIDATED.set(true);
+}
+
+/// Whether the failing command has called [`note_validated`]. This forgets it.
+pub fn take_validated() -> bool {
+    IS_VALIDATED.take()
 }
 
 /// States that the failing command has done `done` of `total` units of work, and needs memory in proportion.
@@ -246,7 +256,7 @@ pub fn held_list() -> usize {
 
 /// The bytes that the last failure lacked, or 0. This forgets the failure.
 pub fn missed() -> usize {
-    let (missed, ..) = (MISS.take().0, PROGRESS.take(), LATER.take());
+    let (missed, ..) = (MISS.take().0, PROGRESS.take(), LATER.take(), take_validated());
     STATED.take().map_or(missed, |(need, _)| need.total())
 }
 
@@ -261,9 +271,8 @@ pub fn is_margin_waived() -> bool {
 }
 
 /// The memory that a failed command needs in order to succeed. `used` is the memory in use after it has released its
-/// own. `reply` is the size of its reply, if the reply did not fit. With `is_contiguous`, the memory that it held
-/// counts as one allocation.
-pub fn take_shortage(used: usize, reply: Option<usize>, is_contiguous: bool) -> Need {
+/// own. `reply` is the size of its reply, if the reply did not fit.
+pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
     let ((missed, used_at_miss), stated, progress) = (MISS.take(), STATED.take(), PROGRESS.take());
     let is_stated = stated.is_some();
     let (mut need, used_then) = stated.unwrap_or((Need::default(), used_at_miss));
@@ -282,12 +291,12 @@ pub fn take_shortage(used: usize, reply: Option<usize>, is_contiguous: bool) -> 
             let (done, total) = progress.filter(|_| held > UNCHECKED).unwrap_or((2, 3));
             let whole = held as u64 * total.max(done) as u64 / done as u64;
             held = usize::try_from(whole + whole / 16).unwrap_or(usize::MAX).max(RESERVE);
-            need.stored = if progress.is_some() { held } else { 0 };
+            need.stored = if progress.is_some() { held.saturating_add(missed) } else { 0 };
             need.piece(missed);
         }
     }
     let largest = if held >= need.largest_element { need.largest_element } else { 0 };
-    need.blocks(held, if is_contiguous { held } else { largest });
+    need.blocks(held, largest);
     need.add(&LATER.take().unwrap_or_default());
     need
 }

@@ -142,7 +142,7 @@ impl Door {
         }));
         inner.engine.memory.set_source(&mut inner.engine.keyspace, &mut inner.engine.persist, Some(allocator::usage));
         inner.engine.memory.set_heap(allocator::ground());
-        inner.engine.memory.set_spill(&spill::HostMemory);
+        inner.engine.memory.spill = Some(&spill::HostMemory);
         Door { inner }
     }
 
@@ -253,7 +253,7 @@ impl Door {
     /// Returns whether it may fit after a write pause.
     pub fn refuse_request(&mut self, session: SessionId) -> bool {
         self.inner.engine.refuse_unread(session, &mut Vec::new());
-        self.inner.engine.eviction().is_paused()
+        self.inner.engine.is_eviction_paused()
     }
 
     /// Exempts a session from ACL checks, because the host has authenticated it.
@@ -366,7 +366,7 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
         inner.reply = new_reply_buffer();
     }
     inner.reply.clear();
-    inner.engine.memory.set_host_buffers(inner.reply.capacity() + inner.spans.capacity() * size_of::<Span>());
+    inner.engine.memory.host_buffers = inner.reply.capacity() + inner.spans.capacity() * size_of::<Span>();
     inner
 }
 

@@ -110,9 +110,9 @@ impl Door {
         self.inner.engine.set_clock(super::micros(now));
         let bytes = self.copy_in(batch)?;
         let engine = &mut self.inner.engine;
-        engine.memory.set_host_input(bytes.len());
+        engine.memory.input_in_use = bytes.len();
         let imported = engine.import_keys(id, &bytes);
-        engine.memory.set_host_input(0);
+        engine.memory.input_in_use = 0;
         imported.map_err(to_js_error)
     }
 

@@ -77,6 +77,6 @@ impl Door {
         if !STORES_VALUES {
             return Ok(());
         }
-        crate::engine::open_stored_values(&mut self.inner.engine).map_err(|reason| JsError::new(&reason))
+        self.inner.engine.open_stored_values().map_err(|reason| JsError::new(&reason))
     }
 }

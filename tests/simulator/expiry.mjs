@@ -55,6 +55,8 @@ export class Expiry {
   #world;
   /** Expired keys and fields that may still be in memory. */
   #due = [];
+  /** The most memory that those take. The model no longer has them. */
+  dueBytes = 0;
   /** The hashes whose expired fields were reclaimed, by database and key. */
   #reclaimed = new Map();
 
@@ -69,6 +71,7 @@ export class Expiry {
     let due;
     // In the very millisecond of its deadline, Redis' background cycle deletes a field that commands still see.
     while ((due = await model.dueBy(simulation.now)).latest === simulation.now) simulation.now++;
+    for (const size of await model.sizes(due.targets)) this.dueBytes += size;
     await model.delete(due.targets);
     this.#due = this.#due.concat(due.targets);
     this.#world.count("expired keys and hashes", due.targets.length);
@@ -117,6 +120,7 @@ export class Expiry {
       expired.filter(({ isLast }) => isLast).map(({ db, key }) => ({ db, key })),
     );
     await world.absorbEvictions("expiration");
+    this.dueBytes = 0;
   }
 
   /**

@@ -1,5 +1,6 @@
-// When the database may evict keys or refuse a request. The bounds are generous, so that they hold for any reasonable
-// implementation, but they never depend on the size of the keys that a command only reads.
+// When the database may evict keys or refuse a request: the rule of docs/memory.md. Only stored data displaces data
+// below the floor. Above it, a request evicts at most the bytes that it lacks. Needs are estimated generously, so that
+// they hold for any reasonable implementation, but the floor depends on no such estimate.
 import { MB } from "../memory/support/values.mjs";
 import { Failure, kilobytes } from "./failure.mjs";
 
@@ -13,8 +14,18 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} assumed what it would store at most, judged by its arguments alone
  * @property {number} deleted the size of a result that it may store and then delete
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
- * @property {number} preliminary what it takes before its whole need can be known: its request, and JSON matches
  * @property {number} named the size of the keys that it names
+ * @property {number} own the size of its valid writes, without their copies
+ * @property {number} grown the new size of the largest value that it creates or extends
+ * @property {number} received the size of its request and argument lists, which is all it needs before validation
+ * @property {boolean} isInvalid whether it consists of plain commands that fail even without a limit
+ */
+
+/**
+ * The model's data before a request, in bytes. It excludes values that `maxstorage` can move out.
+ * @typedef {object} Data
+ * @property {number} bytes
+ * @property {number} largest the size of the largest key, wherever its value is
  */
 
 /** @type {Cost} */
@@ -26,16 +37,25 @@ export const NO_COST = {
   assumed: 0,
   deleted: 0,
   copied: 0,
-  preliminary: 0,
   named: 0,
+  own: 0,
+  grown: 0,
+  received: 0,
+  isInvalid: false,
 };
 
 /** A buffer that doubles holds three times its contents while it moves, and the log holds another copy. */
 const COPIES = 4;
-const BYTES_PER_ELEMENT = 64;
+export const BYTES_PER_ELEMENT = 64;
 
-/** docs/memory.md counts about 90 bytes for each value of a script. Nested arrays are values too, but not elements. */
-const SCRIPT_BYTES_PER_ELEMENT = 112;
+/** The most that start-up memory, the stack, static data and the reserve take of `memoryLimit`. */
+const MAX_FIXED_BYTES = MB;
+
+/** MEMORY USAGE in the model differs from the database's allocations by up to this share. */
+const MEASURING_ERROR = 0.02;
+
+/** A write up to this size may evict before validation, if earlier writes have filled the memory. */
+const SMALL_WRITE_BYTES = 16 << 10;
 
 /** Buffers and the simulator's own commands, which count toward `maxmemory`. */
 const MAXMEMORY_SLACK = 192 << 10;
@@ -52,6 +72,12 @@ const STORE_RETRY_MS = 1000;
 /** The stack, static data, the emergency reserve and fragmentation, which `used_memory` does not include. */
 const unusable = (memoryLimit) => 1.25 * MB + memoryLimit / 16;
 
+export const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+export const largestOf = (numbers) => numbers.reduce((a, b) => Math.max(a, b), 0);
+
+const needOf = ({ request, reply, elements, result, assumed, copied }) =>
+  COPIES * (request + reply + Math.max(result, assumed)) + BYTES_PER_ELEMENT * elements + 2 * copied;
+
 export class MemoryRules {
   /** Writes leave room for a copy of the largest element. */
   largestElement = 0;
@@ -59,6 +85,9 @@ export class MemoryRules {
   buffered = 0;
   /** The size of the log that waits for the store after the request, in or outside the engine's memory. */
   waitingLog = 0;
+  /** The fixed memory that counts toward both limits. */
+  startup = 0;
+  backlog = 0;
 
   /** With `maxstorage`, the bytes in the value store before the request and after it. */
   #stored = [0, 0];
@@ -74,6 +103,34 @@ export class MemoryRules {
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, maxstorage, policy, report });
+  }
+
+  #floorAfter(fixedBytes) {
+    const half = ((this.memoryLimit || Infinity) - fixedBytes - this.backlog) / 2;
+    return Math.max(0, Math.min((this.maxmemory || Infinity) - this.startup - this.backlog, half));
+  }
+
+  /** The fixed memory is known only within bounds, so each check uses the floor that favours the engine. */
+  get minFloor() {
+    return this.#floorAfter(MAX_FIXED_BYTES);
+  }
+
+  get maxFloor() {
+    return this.#floorAfter(this.startup);
+  }
+
+  get slack() {
+    return this.maxFloor / 10;
+  }
+
+  /** With `maxstorage`, a larger value stays in memory. */
+  get maxMovable() {
+    return Math.min(this.memoryLimit / 3 || Infinity, this.maxmemory || Infinity, this.maxstorage);
+  }
+
+  /** Whether a failing or full value store may keep values in memory that could otherwise move out. */
+  mayKeepValues(used) {
+    return this.#hasRecentFault() || this.#mayFillStorage(used, 0);
   }
 
   beginObservation() {
@@ -98,14 +155,12 @@ export class MemoryRules {
   isStorageFull(used, { request, result, named }, sizes) {
     if (this.policy === "noeviction" || !this.#mayFillStorage(used, request + result)) return false;
     // The last victim can be much larger than the excess, and the request itself can delete or replace stored values.
-    const largest = sizes.reduce((a, b) => Math.max(a, b), 0);
-    return this.maxstorage - this.#stored[1] <= largest + request + result + named + MAXSTORAGE_SLACK;
+    return this.maxstorage - this.#stored[1] <= largestOf(sizes) + request + result + named + MAXSTORAGE_SLACK;
   }
 
-  /** By how much a request may exceed `memoryLimit` when `used` bytes are in use. */
-  #overLimit(used, { request, reply, elements, result, assumed, copied }) {
+  /** By how much `needed` more bytes may exceed `memoryLimit` when `used` bytes are in use. */
+  #overLimit(used, needed) {
     if (this.memoryLimit === 0) return -Infinity;
-    const needed = COPIES * (request + reply + Math.max(result, assumed)) + BYTES_PER_ELEMENT * elements + 2 * copied;
     return used + needed + 2 * (this.largestElement + this.buffered) + unusable(this.memoryLimit) - this.memoryLimit;
   }
 
@@ -123,66 +178,98 @@ export class MemoryRules {
     if (this.policy.startsWith("allkeys")) return false;
     const mayGrow = request.hasFlag("denyoom") || request.form !== "plain";
     if (mayGrow && this.#overMaxmemory(used, 2 * request.bytes) > 0) return true;
-    return this.#overLimit(used, { ...NO_COST, request: request.bytes }) > 0;
+    return this.#overLimit(used, COPIES * request.bytes) > 0;
   }
 
   /** Checks an OOM reply for which {@link isFull} is false. `baseline` is the memory in use that is not data. */
-  checkRefusal(request, used, baseline, cost, error) {
+  checkRefusal(request, { used, baseline, data }, cost, error) {
     // The model has no memory limit, so its own refusal comes from a fixed limit of scripts or JSON documents.
     if (cost.reply === Infinity || this.#hasRecentFault()) return;
-    if (error.includes("'maxstorage'") && this.#mayFillStorage(used, cost.request + cost.result)) return;
-    const fits = (bytes) =>
-      this.#overLimit(bytes, cost) <= 0 &&
-      (this.#overMaxmemory(
-        bytes,
-        2 * cost.request + (request.wire.length > 1 || request.form !== "plain" ? cost.result + cost.deleted : 0),
-      ) <= 0 ||
-        (request.form === "plain" && !request.hasFlag("denyoom")));
-    // With an eviction policy, one write may not store a value that exceeds `maxmemory`.
-    if (this.#overMaxmemory(0, 1.25 * Math.max(cost.result, cost.deleted)) > 0 && this.policy !== "noeviction") return;
     const report = (kind) =>
       this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
-    // docs/memory.md: writes fail while the store is this far behind.
-    const isStoreBehind = request.writes && this.waitingLog > this.memoryLimit / 2;
-    // Nor is anything evicted for a script whose values take more than 40% of the limit.
-    const values = /^(?:eval|fcall)/.test(request.form) ? 2 * cost.reply + SCRIPT_BYTES_PER_ELEMENT * cost.elements : 0;
-    const isExempt = cost.request > this.maxRequest(baseline) || isStoreBehind || values > 0.4 * this.memoryLimit;
-    const mustEvict = this.policy.startsWith("allkeys") && !isExempt;
-    if (fits(used)) report("OOM with enough free memory");
-    else if (mustEvict && fits(baseline + cost.named)) report("OOM although eviction would make room");
+    if (error.includes("OOM value too large to move to storage")) {
+      if (!/memoryLimit|maxmemory|maxstorage/.test(error)) report("OOM names no limit");
+      if (!this.#mayOutgrowMemory(baseline + data.bytes, cost)) report("OOM for a value that fits or can move out");
+      return;
+    }
+    if (error.includes("'maxstorage'") && this.#mayFillStorage(used, cost.request + cost.result)) return;
+    // With an eviction policy, one write may not store a value that exceeds `maxmemory`.
+    if (this.#overMaxmemory(0, 1.25 * Math.max(cost.result, cost.deleted)) > 0 && this.policy !== "noeviction") return;
+
+    const isPlain = request.form === "plain";
+    const added = 2 * cost.request + (isPlain && request.wire.length === 1 ? 0 : cost.result + cost.deleted);
+    const fitsMaxmemory = (bytes) => (isPlain && !request.hasFlag("denyoom")) || this.#overMaxmemory(bytes, added) <= 0;
+    const fitsLimit = (bytes) => this.#overLimit(bytes, needOf(cost)) <= 0;
+    if (fitsLimit(used) && fitsMaxmemory(used)) return report("OOM with enough free memory");
+    if (!this.policy.startsWith("allkeys") || cost.request > this.maxRequest(baseline)) return;
+
+    // Keys leave whole, so eviction stops above the floor if the next one exceeds the slack.
+    const reachable = this.maxFloor + Math.max(0, data.largest - this.slack) - cost.own;
+    const remaining = Math.max(cost.named, Math.min(data.bytes, reachable));
+    if (fitsLimit(baseline + this.waitingLog + remaining) && fitsMaxmemory(baseline + cost.named))
+      report("OOM although the floor leaves room");
+  }
+
+  /** Whether a write may leave a value that can neither move out nor stay beside the `resident` bytes. */
+  #mayOutgrowMemory(resident, cost) {
+    const size = (1 + MEASURING_ERROR) * Math.max(cost.grown, cost.named + cost.own);
+    if (!this.maxstorage || cost.own === 0 || size <= this.maxMovable) return false;
+    // A value that could move out until now is not yet among the resident bytes.
+    const added = cost.own + (cost.named <= this.maxMovable ? cost.named : 0);
+    return this.#overMaxmemory(resident, added + this.slack) > 0 || this.#overLimit(resident, needOf(cost)) > 0;
   }
 
   /** Checks that a short read, alone or in a script, has not evicted its own keys from a database that was not full. */
   checkSpared(request, used, victims) {
     const isShortRead = !request.writes && request.wire.length === 1 && request.bytes < 1024;
-    if (!isShortRead || this.#overMaxmemory(used, 0) > 0 || this.#overLimit(used, NO_COST) > 0) return;
+    if (!isShortRead || this.#overMaxmemory(used, 0) > 0 || this.#overLimit(used, 0) > 0) return;
     // The scripts declare no keys, so the engine cannot know those of later commands when it evicts for an earlier one.
     const own = victims.find(({ key }) => request.keyNames.includes(key) && request.commands[0].includes(key));
     if (own)
       this.report(new Failure(`a read evicts its key: ${request.label}`, `${own.key}, ${kilobytes(used)} in use`));
   }
 
-  /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
+  /** Whether earlier writes may have made eviction due, which any command then does. */
+  #isEvictionDue(data, cost) {
+    const used = this.startup + this.backlog + data.bytes;
+    const isSmallWrite = cost.assumed > 0 && cost.request <= SMALL_WRITE_BYTES;
+    return this.#overMaxmemory(used, 0) > 0 || (isSmallWrite && this.#overLimit(used, 0) > 0);
+  }
+
+  /** Checks the data that remains. `sizes` are the victims' parts of `data`. With `isRefused`, the request got OOM. */
+  checkFloor(label, data, cost, sizes, isRefused = false) {
+    if (sizes.length === 0) return;
+    // Such a write must be refused instead of evicting, unless its value can just move out.
+    const growsUnmovable = this.maxstorage > 0 && cost.grown > (1 - MEASURING_ERROR) * this.maxMovable;
+    const own = isRefused || growsUnmovable ? 0 : cost.own;
+    const mayOvershoot = !growsUnmovable && (own > 0 || this.#isEvictionDue(data, cost));
+    const lastKey = mayOvershoot ? largestOf(sizes) : 0;
+    const remaining = data.bytes - sum(sizes);
+    if (remaining + own + lastKey >= (0.9 - MEASURING_ERROR) * this.minFloor) return;
+    const message = `${sizes.length} keys were evicted, leaving ${kilobytes(remaining)} of ${kilobytes(data.bytes)}`;
+    const bounds = `floor ${kilobytes(this.minFloor)}, request ${kilobytes(cost.request)}, own size ${kilobytes(own)}`;
+    this.report(new Failure(`eviction below the floor: ${label}`, `${message}: ${bounds}`));
+  }
+
+  /** Checks that a request lacked the memory of victims of these `sizes`. With `isRefused`, it got OOM nevertheless. */
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
-    const counted = isRefused ? { ...NO_COST, copied: cost.preliminary } : cost;
-    const total = sizes.reduce((sum, size) => sum + size, 0);
-    if ((sizes.length === 0 || this.#hasRecentFault()) && this.policy !== "noeviction") return;
+    if (sizes.length === 0 && this.policy !== "noeviction") return;
+    const hasFailed = isRefused || cost.isInvalid;
+    const { request, result, elements } = hasFailed ? NO_COST : cost;
+    // Evicting a stored value frees only its key.
+    const isStored = (size) => this.maxstorage > 0 && size <= this.maxMovable;
+    const freed = sizes.map((size) => (isStored(size) ? Math.min(size, MAX_RESIDENT_BYTES) : size));
     // Memory can also have gone to something else that stays, such as the replication backlog.
-    const used = Math.max(
-      before,
-      after + (this.maxstorage ? Math.min(total, MAX_RESIDENT_BYTES * sizes.length) : total) - counted.result,
+    const used = Math.max(before, after + sum(this.#hasRecentFault() ? sizes : freed) - result);
+    const lacking = Math.max(
+      this.#overMaxmemory(used, 2 * request + result + BYTES_PER_ELEMENT * elements),
+      this.#overLimit(used, hasFailed ? cost.received : needOf(cost)),
     );
-    const added = 2 * counted.request + counted.result + BYTES_PER_ELEMENT * counted.elements;
-    const allowed = Math.max(this.#overMaxmemory(used, added), this.#overLimit(used, counted));
     // The last victim can be much larger than the memory that was still missing.
-    const excess = total - sizes.reduce((a, b) => Math.max(a, b), 0) - this.deletionBytes * sizes.length;
-    if (this.policy !== "noeviction" && allowed > 0 && excess <= 1.25 * allowed) return;
-    const kind = isRefused
-      ? "eviction for a refused request"
-      : allowed > 0
-        ? "excessive eviction"
-        : "needless eviction";
-    const message = `${sizes.length} keys of ${kilobytes(total)} were evicted: ${this.#describe(before, cost)}, afterwards ${kilobytes(after)}`;
+    const taken = (1 - MEASURING_ERROR) * (sum(freed) - largestOf(freed)) - this.deletionBytes * sizes.length;
+    if (this.policy !== "noeviction" && lacking > 0 && taken <= lacking + this.slack) return;
+    const kind = `${lacking > 0 ? "excessive" : "needless"} eviction${hasFailed ? " for a refused request" : ""}`;
+    const message = `${sizes.length} keys of ${kilobytes(sum(sizes))} were evicted: ${this.#describe(before, cost)}, afterwards ${kilobytes(after)}`;
     this.report(new Failure(`${kind}: ${label}`, message));
   }
 }

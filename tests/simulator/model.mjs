@@ -32,6 +32,15 @@ const FIND_DUE = `
   end
   return {latest, due}`;
 
+/** The total size of the keys, and the size of the largest. */
+const MEASURE = `
+  local total, largest = 0, 0
+  for _, key in ipairs(redis.call('KEYS', '*')) do
+    local size = redis.call('MEMORY', 'USAGE', key, 'SAMPLES', 0)
+    total, largest = total + size, math.max(largest, size)
+  end
+  return {total, largest}`;
+
 /** The commands that delete keys or fields. */
 export const deletions = (targets) =>
   targets.flatMap(({ db, key, fields }) => [
@@ -96,6 +105,15 @@ export class Model {
   /** The memory of each target, in bytes. */
   async sizes(targets) {
     return (await this.askEach(targets, (key) => ["MEMORY", "USAGE", key, "SAMPLES", 0])).map(Number);
+  }
+
+  /** @returns {Promise<import("./memory-rules.mjs").Data>} */
+  async data() {
+    const databases = await this.askEach(everywhere([MEASURE]), (script) => ["EVAL", script, 0]);
+    return {
+      bytes: databases.reduce((bytes, [total]) => bytes + Number(total), 0),
+      largest: Math.max(...databases.map(([, largest]) => Number(largest))),
+    };
   }
 
   /** The keys that commands name. A malformed command names none. */

@@ -12,7 +12,7 @@ import {
 } from "./commands.mjs";
 import { JSON_SHAPES, ORDERS } from "./data.mjs";
 import { Random } from "./random.mjs";
-import { scenarioOf, scenarioSettings, scenarioSteps } from "./scenarios.mjs";
+import { scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./scenarios.mjs";
 
 /**
  * @typedef {object} Settings
@@ -63,6 +63,10 @@ const MAX_CROWD_CAPACITY = 6 * MB;
 
 /** Some seeds first replace all data a few times at `memoryLimit`, as a cache does. That leaves the least free memory. */
 const startsWithTurnover = (seed, memoryLimit) => seed % 10 === 7 && memoryLimit > 0 && memoryLimit <= 16 * MB;
+
+/** Some seeds begin with large requests in a full cache. The lower ones are left to cover the command table. */
+const startsWithTemporaryNeeds = ({ seed, memoryLimit, policy }) =>
+  seed > 600 && seed % 7 === 0 && memoryLimit > 0 && memoryLimit <= 16 * MB && policy !== "noeviction";
 
 /** The first 60 seeds cover the command table without `maxstorage`. */
 const usesMaxstorage = (seed) => seed > 60 && seed % 9 === 2;
@@ -460,5 +464,6 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   else if (hasStore && settings.store !== "shared log" && random.percent(50))
     steps.push({ kind: "restart", downtime: 0, compare: true, squeeze: random.pick([0.3, 0.6, 0.9, 1.1]) });
   if (!hasMaxstorage && settings.store !== "shared log" && random.percent(30)) steps.push(planner.shard());
+  if (startsWithTemporaryNeeds(settings)) steps.unshift(...temporaryNeeds(random, settings));
   return { settings, steps };
 }

@@ -70,6 +70,18 @@ export class Request {
     return this.names.filter((_, at) => at < results.length && results[at].type !== "-");
   }
 
+  /** The valid commands that can add data, given the model's replies. In an aborted transaction, the queued ones. */
+  validWrites(replies) {
+    const frames = replies.map(({ frame }) => frame);
+    const results = this.form === "plain" ? frames : (frames.at(-1)?.items ?? frames.slice(1));
+    const isValidWrite = (at) => this.declarations[at].flags.includes("denyoom") && results[at]?.type !== "-";
+    return new Request(
+      this.commands.filter((_, at) => isValidWrite(at)),
+      "plain",
+      this.keys,
+    );
+  }
+
   /** The pipeline of those commands whose index passes `test`. */
   only(test) {
     const commands = this.commands.filter((_, index) => test(index));

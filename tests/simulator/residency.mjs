@@ -1,14 +1,26 @@
 // Finds the keys whose values cannot be in the value store. Evicting those frees nothing of `maxstorage`.
 import { contentsOf, idOf } from "./contents.mjs";
+import { MAX_RESIDENT_BYTES } from "./memory-rules.mjs";
 
 /** Values are stored from 1 KB on, but the engine only estimates the size of a collection. */
 const MIN_STORED_STRING = 1024;
 const MIN_STORED_COLLECTION = 512;
 
+/** The memory of a key whose value is stored, without its name. */
+const STORED_KEY_BYTES = 56;
+const MAX_STORED_NAME = 8 << 10;
+
+/** Whether a command can give a value field TTLs, idempotency IDs or released entries, which keep it in memory. */
+const mayPin = ([name, ...args]) =>
+  /^(?:hp?expire(?:at)?|h[sg]etex|xidmprecord|xcfgset|xnack)$/i.test(name) ||
+  (/^xadd$/i.test(name) && args.some((arg) => /^idmp/i.test(arg)));
+
 export class Residency {
   #model;
   /** The names of the keys whose values DEBUG UNLOAD-VALUES may have stored, however small they are. */
   #unloaded = new Set();
+  /** The names of the keys whose values may have to stay in memory, however large they are. */
+  #pinned = new Set();
 
   constructor(model) {
     this.#model = model;
@@ -19,13 +31,27 @@ export class Residency {
   }
 
   /** A command such as RENAME passes a stored value on to another key. */
-  noteRequest({ names, keyNames }) {
-    if (names.some((name) => /^(?:rename|copy)/.test(name)) && keyNames.some((key) => this.#unloaded.has(key)))
-      for (const key of keyNames) this.#unloaded.add(key);
+  noteRequest({ commands, names, keyNames }) {
+    for (const [, key] of commands.filter(mayPin)) this.#pinned.add(key);
+    const passOn = (marked, pattern) => {
+      if (names.some((name) => pattern.test(name)) && keyNames.some((key) => marked.has(key)))
+        for (const key of keyNames) marked.add(key);
+    };
+    passOn(this.#unloaded, /^(?:rename|copy)/);
+    passOn(this.#pinned, /^(?:rename|copy|restore)/);
   }
 
-  /** Filters the `sizes` of victims down to the resident ones. The model has not yet run the `request`. */
-  async residentSizes(victims, sizes, request) {
+  /** The most memory that each of these keys takes once every value that can move out has done so. */
+  unmovableSizes(targets, sizes, maxMovable) {
+    return targets.map(({ key }, at) => {
+      const isPinned = this.#pinned.has(key) || key.length > MAX_STORED_NAME;
+      const hasMovableSize = sizes[at] - key.length >= MAX_RESIDENT_BYTES && sizes[at] <= maxMovable;
+      return hasMovableSize && !isPinned ? STORED_KEY_BYTES + key.length : sizes[at];
+    });
+  }
+
+  /** Filters victims of these `sizes` down to the resident ones. The model has not yet run the `request`. */
+  async residentVictims(victims, sizes, request) {
     if (request?.names.includes("swapdb")) return [];
     const model = this.#model;
     const types = await model.askEach(victims, (key) => ["TYPE", key]);
@@ -38,6 +64,6 @@ export class Residency {
         !this.#unloaded.has(key) && sizes[at] < (types[at] === "string" ? MIN_STORED_STRING : MIN_STORED_COLLECTION)
       );
     };
-    return sizes.filter((_, at) => isResident(victims[at], at));
+    return victims.filter(isResident);
   }
 }

@@ -18,6 +18,11 @@ function populate(group, prefix, bytes, size, ttl = LONG_TTL) {
   return { kind: "populate", group, prefix, first: 0, count: Math.ceil(bytes / size), size, ttls: [ttl] };
 }
 
+/** One key, built in requests of about 100 KB. */
+function fill(group, key, count, size) {
+  return { kind: "fill", group, key, count, size, first: 0, order: "sorted", batch: Math.ceil(100_000 / size), ttl: 0 };
+}
+
 const residentKeys = (random) => [
   populate("string", "session:", 300_000, random.pick([100, 900])),
   populate("hash", "timed:", 100_000, 4000),
@@ -188,6 +193,69 @@ const tightSqlite = {
   },
 };
 
+/** Collections that do not fit in memory together are extended in turn. Then one of them outgrows the memory. */
+const largeCollections = {
+  settings: (random) => ({
+    ...anyDisk(random),
+    memoryLimit: 12 * MB,
+    maxmemory: random.pick([0, 3, 6, 6]) * MB,
+    maxstorage: AMPLE_STORAGE,
+  }),
+  steps({ random, capacity }) {
+    const size = random.logUniform(1000, 50_000);
+    const [group, name, ...args] = random.pick([
+      ["stream", "XADD", "*", "field"],
+      ["hash", "HSET", "field"],
+      ["list", "RPUSH"],
+      ["set", "SADD"],
+      ["string", "APPEND"],
+    ]);
+    const append = (turn) => request([[name, `large:${turn % 4}`, ...args, `<bytes:${turn}:12>`]]);
+    const grow = (at, share) => fill(group, `large:${at}`, Math.floor((share * capacity) / size), size);
+    const second = { kind: "clock", ms: 1000, expiry: "active" };
+    return [
+      populate("string", "page:", 2 * MB, 20_000),
+      ...range(4, (at) => grow(at, random.pick([0.15, 0.24, 0.27]))),
+      ...range(12, (turn) => [append(turn), second]).flat(),
+      grow(0, 1),
+      // A comparison needs room to read it, and to load the others beside it.
+      request([["DEL", "large:0"]]),
+    ];
+  },
+};
+
+/** Fills the cache, and sends large requests that store nothing: invalid writes, reads and pops. */
+export function temporaryNeeds(random, { memoryLimit, maxmemory }) {
+  const capacity = maxmemory || memoryLimit;
+  const size = random.pick([800, 5000]);
+  const count = Math.ceil((random.pick([0.2, 0.3, 0.45]) * capacity) / size);
+  const [group, read, pop] = random.pick([
+    ["set", ["SMEMBERS", "large"], ["SPOP", "large", String(count - 1)]],
+    ["list", ["LRANGE", "large", "0", "-1"], ["LPOP", "large", String(count)]],
+    ["hash", ["HGETALL", "large"], ["DUMP", "large"]],
+    ["sorted-set", ["ZRANGE", "large", "0", "-1"], ["ZPOPMIN", "large", String(count)]],
+  ]);
+  const inAnyForm = (argv) => ({ ...request([argv]), form: random.pick(["plain", "plain", "multi", "eval"]) });
+  const invalidWrite = () => {
+    const value = `<bytes:1:${Math.floor(random.pick([0.08, 0.14, 0.28]) * (memoryLimit - MB))}>`;
+    const argv = random.pick([
+      ["SET", "invalid", value, "EX", "0"],
+      ["RPUSH", "string", value],
+      ["XADD", "invalid", "0-0", "field", value],
+      ["ZADD", "invalid", "score", value],
+      ["RESTORE", "invalid", "0", value],
+    ]);
+    return [request([["SET", "string", "value"]]), inAnyForm(argv)];
+  };
+  return [
+    populate("string", "cached:", capacity, size),
+    ...range(3, invalidWrite).flat(),
+    fill(group, "large", count, size),
+    inAnyForm(read),
+    request([pop]),
+  ];
+}
+
 /** The interval is prime, so that a scenario meets every other setting that depends on a remainder of the seed. */
 const INTERVAL = 13;
 const SCENARIOS = {
@@ -197,6 +265,7 @@ const SCENARIOS = {
   3: fullStorage,
   5: wakeUps,
   8: fullSqlite,
+  10: largeCollections,
   11: tightSqlite,
 };
 

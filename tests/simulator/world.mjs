@@ -9,7 +9,7 @@ import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
-import { MAX_RESIDENT_BYTES, MemoryRules, NO_COST } from "./memory-rules.mjs";
+import { BYTES_PER_ELEMENT, largestOf, MAX_RESIDENT_BYTES, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
@@ -21,7 +21,7 @@ import { Subject } from "./subject.mjs";
 import { ask, askAll, infoOf } from "./wire.mjs";
 
 const OUT_OF_MEMORY =
-  /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
+  /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM value too large|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
 const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
 
 const isInjected = ({ text }) => /^-IOERR .*simulated disk: /.test(text.slice(0, 400));
@@ -32,7 +32,7 @@ const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRY
 /** About the least memory of a stored member, from which their number is estimated. */
 const MIN_ELEMENT_BYTES = 40;
 
-/** DUMP learns the size of its reply only with its compressor, for which it frees about three times this much. */
+/** The working memory of DUMP. */
 const COMPRESSOR_BYTES = 256 << 10;
 
 /** The buffers of a snapshot that begins and ends within close(), so that no INFO can report them. */
@@ -41,16 +41,12 @@ const FINAL_SNAPSHOT_BYTES = 2 << 20;
 /** How many operations an asynchronous store completes after each request, depending on the seed. */
 const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
-const LARGE_ARGUMENT = 64 << 10;
-
-/** The memory of a key that is about as large as its DEL and its event, and how many of those fill a large buffer. */
+/** About the memory of a key whose value is stored. */
 const TINY_KEY = 80;
-const MANY_TINY_KEYS = 2000;
 
 /** The default of `zset-max-listpack-entries`. */
 const MAX_LISTPACK_MEMBERS = 128;
 
-const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
 const overwrittenBy = ({ keys }) =>
@@ -203,7 +199,6 @@ export class World {
       reported.some(isUsed) || later.isUnordered || simulation.now !== started || this.#isUnspecified(request);
 
     const victims = [...reported, ...later.victims];
-    const sizes = await this.model.sizes(victims);
     const refused = form === "plain" ? replies.map(isRefusal) : commands.map(() => this.#failedAsWhole(replies));
     const answers = [...replies, ...(form === "plain" ? [] : (replies.at(-1).frame.items ?? []))];
     const failedInside = form !== "plain" && !refused[0] && answers.slice(replies.length - 1).some(isRefusal);
@@ -215,18 +210,12 @@ export class World {
     const fullest = Math.max(used, this.used);
     const checksRefusal = lacksMemory && !this.rules.isFull(fullest, request);
     if (checksRefusal || victims.length > 0) cost = await this.#costOf(request);
-    if (victims.length > 0)
-      this.rules.checkEviction(
-        request.label,
-        { before: used, after: this.used },
-        cost,
-        await this.#evictedForMemory(victims, sizes, used, cost, request),
-        !refused.includes(false) && form === "plain",
-      );
-    // docs/memory.md: evicting tiny keys frees nothing until the replica has read their deletions.
-    const tiny = this.replica instanceof Replica ? sizes.filter((size) => size <= TINY_KEY) : [];
-    if (checksRefusal && tiny.length < MANY_TINY_KEYS)
-      this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost, excerpt(shortage.text));
+    const isRefused = form === "plain" && !refused.includes(false);
+    if (victims.length > 0) await this.#checkVictims(request.label, victims, { used, cost, request, isRefused });
+    if (checksRefusal) {
+      const memory = { used: fullest, baseline: await this.#baseline(used), data: await this.#data(fullest) };
+      this.rules.checkRefusal(request, memory, cost, shortage.text.slice(0, 300).trim());
+    }
     this.count("refusals", Number(lacksMemory));
 
     const accepted = form === "plain" && refused.includes(true) ? request.only((at) => !refused[at]) : request;
@@ -363,6 +352,7 @@ export class World {
     const sizes = await model.sizes(targets);
     const deleted = request.writes && request.form !== "plain" ? await this.#intermediateResult(request) : 0;
     const side = request.writes ? await this.#copyFor(request) : model;
+    const oldSizes = request.writes ? await side.sizes(targets) : sizes;
     const before = await side.usedMemory();
     const countMisses = async () => Number((await infoOf(side.control, "stats"))("keyspace_misses"));
     const hasMissEvents = this.subject.hasAllEvents && request.usesOtherKeys;
@@ -395,14 +385,14 @@ export class World {
       sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
       Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems);
     // docs/memory.md counts 60 to 100 bytes to sort an element, and a list that large needs slack to find a place.
-    const itemWeight = request.names.some((name) => name.startsWith("sort")) ? 2 : 1;
-    const repeatsFields = ({ group, name }) => name === "hsetex" || (group === "hash" && this.subject.hasAllEvents);
-    const isMeasuredLate = request.declarations.some(
-      (command) => /^(?:json|stream)$/.test(command.group) || command.name === "restore" || repeatsFields(command),
-    );
+    // A script's value takes about 90 bytes, and its nested arrays are values too.
+    const isScript = /^(?:eval|fcall)/.test(request.form);
+    const itemWeight = isScript || request.names.some((name) => name.startsWith("sort")) ? 2 : 1;
     // With `maxstorage`, the values of its keys must fit in memory together.
     const loaded = this.settings.maxstorage ? sum(sizes) : 0;
-    const firstStep = isMeasuredLate ? request.bytes + sum(copied) / 2 : this.#receivedBeforeLastPart(request);
+    const newSizes = request.writes ? await side.sizes(targets) : sizes;
+    const valid = request.validWrites(replies);
+    const validBytes = expansion * valid.bytes + BYTES_PER_ELEMENT * valid.argumentCount;
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
@@ -418,17 +408,32 @@ export class World {
         loaded +
         eventNames +
         (request.writes ? sum(copied) : 0) +
-        (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
-      preliminary: loaded + firstStep + (request.names.includes("dump") ? COMPRESSOR_BYTES : 0),
+        (isScript ? request.bytes : 0) +
+        (request.names.includes("dump") ? COMPRESSOR_BYTES : 0),
       named: sum(sizes),
+      own: Math.max(sum(newSizes) - sum(oldSizes), validBytes > 0 ? Math.max(validBytes, storedBytes, deleted) : 0),
+      // The copy can be more compact than the original.
+      grown: largestOf(newSizes.map((size, at) => (size > oldSizes[at] ? sizes[at] + size - oldSizes[at] : 0))),
+      received: request.bytes + BYTES_PER_ELEMENT * request.argumentCount,
+      isInvalid: request.form === "plain" && replies.every((reply) => reply.isError && !isOutOfMemory(reply)),
     };
   }
 
-  /** A socket's request looks complete until its last large argument is announced. Returns the bytes of the others. */
-  #receivedBeforeLastPart({ commands }) {
-    if (this.settings.transport !== "socket") return 0;
-    const lengths = commands.flat().map(({ length }) => length);
-    return sum(lengths) - (lengths.findLast((length) => length > LARGE_ARGUMENT) ?? 0);
+  /** The part of each key's size that counts as data. */
+  #dataSizes(targets, sizes) {
+    return this.settings.maxstorage ? this.residency.unmovableSizes(targets, sizes, this.rules.maxMovable) : sizes;
+  }
+
+  /** Measures the data in the model, which has neither run the latest request nor lost its victims. */
+  async #data(used) {
+    const { model, rules } = this;
+    const data = await model.data();
+    if (this.settings.maxstorage) {
+      const targets = await model.targets();
+      const unmovable = sum(this.#dataSizes(targets, await model.sizes(targets)));
+      data.bytes = Math.max(unmovable, rules.mayKeepValues(used) ? Math.min(data.bytes, used) : 0);
+    }
+    return { ...data, bytes: data.bytes + this.expiry.dueBytes };
   }
 
   /** The part of `used` that eviction cannot free. */
@@ -436,7 +441,7 @@ export class World {
     const info = await infoOf(this.model.control, "memory");
     // The model's own request and reply buffers are no data either.
     const data = Math.max(0, Number(info("used_memory_dataset")) - Number(info("mem_not_counted_for_evict")));
-    return Math.max(0, used - data) + Number(info("used_memory_startup"));
+    return Math.max(this.rules.backlog, used - data) + Number(info("used_memory_startup"));
   }
 
   async #checkUnchanged(request) {
@@ -462,6 +467,8 @@ export class World {
       const info = await infoOf(this.subject.control, "memory", "stats", "persistence");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
       this.rules.waitingLog = Math.max(Number(info("mem_aof_buffer")), Number(info("aof_buffer_length") ?? 0));
+      this.rules.startup = Number(info("used_memory_startup"));
+      this.rules.backlog = Number(info("mem_replication_backlog"));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
       if (this.settings.maxstorage) this.rules.noteStored(Number(info("stored_values_bytes")));
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
@@ -510,9 +517,17 @@ export class World {
     return victims;
   }
 
-  /** The sizes of the victims that `maxstorage` does not account for. */
-  #evictedForMemory(victims, sizes, used, cost, request) {
-    return this.rules.isStorageFull(used, cost, sizes) ? this.residency.residentSizes(victims, sizes, request) : sizes;
+  /** Checks the eviction of those `victims` that `maxstorage` does not account for. */
+  async #checkVictims(label, victims, { used, cost, request, isRefused }) {
+    const { model, rules } = this;
+    let sizes = await model.sizes(victims);
+    if (rules.isStorageFull(used, cost, sizes)) {
+      victims = await this.residency.residentVictims(victims, sizes, request);
+      sizes = await model.sizes(victims);
+    }
+    rules.checkEviction(label, { before: used, after: this.used }, cost, sizes, isRefused);
+    if (victims.length > 0)
+      rules.checkFloor(label, await this.#data(used), cost, this.#dataSizes(victims, sizes), isRefused);
   }
 
   async #absorb(label, used, victims) {
@@ -520,8 +535,7 @@ export class World {
     // A shared database is exported with DUMP, whose reply can be as large as the largest key.
     const keys = this.isShared ? [...(await this.model.contents()).keys()].map(targetOf) : [];
     const cost = { ...NO_COST, reply: Math.max(0, ...(await this.model.sizes(keys))) };
-    const sizes = await this.#evictedForMemory(victims, await this.model.sizes(victims), used, cost);
-    this.rules.checkEviction(label, { before: used, after: this.used }, cost, sizes);
+    await this.#checkVictims(label, victims, { used, cost });
     await this.#forget(victims);
     return victims.length;
   }

@@ -229,6 +229,7 @@ fn run(ctx: &mut Context, args: Args, readonly: bool) -> Handled {
     if readonly {
         return Err(Fault::Text("ERR BITFIELD_RO only supports the GET subcommand"));
     }
+    super::validate_string(ctx, key)?;
     let reply = &mut ctx.reply;
     reply.reserve(24 * operations.len())?;
     let (changes, has_grown) = with_padded_string(&mut ctx.keys, ctx.room, key, last, |bytes, has_grown| {

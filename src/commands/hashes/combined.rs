@@ -90,6 +90,22 @@ fn allows(options: &FieldOptions, hash: Option<&Hash>) -> bool {
     !is_refused
 }
 
+/// The index of the first field of a valid HSETEX.
+fn first_field(args: Args) -> usize {
+    (4..args.len()).find(|at| args.is(at - 2, "FIELDS")).unwrap_or(args.len())
+}
+
+pub(super) fn hsetex_need(need: &mut crate::memory::Need, args: Args) {
+    super::add_pairs(need, args, first_field(args));
+}
+
+/// The first effect refers to the pairs, and a second one copies the fields. Both copy the key.
+pub(super) fn hsetex_effects(args: Args) -> Option<[Size; 2]> {
+    let first = first_field(args);
+    let [head, pairs] = Size::split(args, first);
+    Some([head.plus(head).plus(args.iter_from(first).step_by(2).map(<[u8]>::len).collect()), pairs])
+}
+
 pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let options = FieldOptions::parse(ctx, args, Syntax::Set)?;
@@ -99,6 +115,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     }
+    ctx.pass.validated()?;
     if ctx.keys.records_effects() && keep {
         reserve_deadline_effects(ctx, args, &options)?;
     }

@@ -8,11 +8,13 @@ mod options;
 #[cfg(test)]
 mod tests;
 
+use super::estimate::{add_elements, ELEMENT, LISTED};
 use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::extended::Extended;
 use crate::bytes::number::format_i64;
 use crate::keyspace::Class;
+use crate::memory::Need;
 use crate::resp::{Args, Fault};
 use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
@@ -29,7 +31,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES CHANGES_FIELDS], stores hset_need,
         run hset,
     }
     /// Sets hash fields.
@@ -37,7 +39,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "ok",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES CHANGES_FIELDS], stores hset_need,
         run hmset,
     }
     /// Sets a hash field unless it exists.
@@ -45,7 +47,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [DENYOOM FAST WRITE],
         args "key@RW.insert field value",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES CHANGES_FIELDS], stores hset_need,
         run hsetnx,
     }
     /// Returns the value of a field.
@@ -120,6 +122,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.delete field...",
         reply "int",
+        marks [CHANGES_FIELDS],
         run hdel,
     }
     /// Adds an integer to the value of a field; a missing one counts as 0.
@@ -127,6 +130,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [DENYOOM FAST WRITE],
         args "key@RW.access.update field increment:int",
         reply "big",
+        marks [VALIDATES CHANGES_FIELDS],
         run hincrby,
     }
     /// Adds a floating point number to the value of a field; a missing one counts as 0.
@@ -134,6 +138,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [DENYOOM FAST WRITE],
         args "key@RW.access.update field increment:double",
         reply "bytes",
+        marks [VALIDATES CHANGES_FIELDS], logs super::estimate::copies::<2>,
         run hincrbyfloat,
     }
     /// Returns random hash fields. A negative count allows duplicates.
@@ -157,7 +162,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS],
+        marks [KEEPS CHANGES_FIELDS],
         run hexpire,
     }
     /// Sets the time to live (TTL) of hash fields in milliseconds.
@@ -165,7 +170,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS],
+        marks [KEEPS CHANGES_FIELDS],
         run hpexpire,
     }
     /// Expires hash fields at a Unix time in seconds.
@@ -173,7 +178,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS],
+        marks [KEEPS CHANGES_FIELDS],
         run hexpireat,
     }
     /// Expires hash fields at a Unix time in milliseconds.
@@ -181,7 +186,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS],
+        marks [KEEPS CHANGES_FIELDS],
         run hpexpireat,
     }
     /// Returns the TTL of hash fields in seconds: -1 if there is none, -2 if the field is missing.
@@ -219,6 +224,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.update FIELDS fields=(numfields:int field...)",
         reply "[int]",
+        marks [CHANGES_FIELDS],
         run hpersist,
     }
     /// Returns and deletes hash fields, and deletes the key if no fields remain.
@@ -226,6 +232,7 @@ crate::commands! {
         since "8.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.access.delete FIELDS fields=(numfields:int field...)",
         reply "[bytes?]",
+        marks [CHANGES_FIELDS],
         run hgetdel,
     }
     /// Returns the values of hash fields and sets or removes their TTL.
@@ -233,6 +240,7 @@ crate::commands! {
         since "8.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.access.update [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)] FIELDS fields=(numfields:int field...)",
         reply "[bytes?]",
+        marks [CHANGES_FIELDS],
         run hgetex,
     }
     /// Sets hash fields with a TTL, optionally only if the key, or all or none of the fields, exist.
@@ -240,7 +248,7 @@ crate::commands! {
         since "8.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update [key-condition=(NX | XX)] [condition=(FNX | FXX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)] FIELDS fields=(numfields:int data=(field value)...)",
         reply "int",
-        marks [TIMED_PAIRS],
+        marks [VALIDATES CHANGES_FIELDS], stores combined::hsetex_need, logs combined::hsetex_effects,
         run hsetex,
     }
 }
@@ -252,6 +260,25 @@ fn limits(ctx: &mut Context) -> Limits {
     ctx.keys.space().limits.hash
 }
 
+/// Adds the memory for the key and the pairs from argument `first` on. A field and its value share an allocation.
+fn add_pairs(need: &mut Need, args: Args, first: usize) {
+    let pairs = (first + 1..args.len()).step_by(2).map(|at| args.at(at - 1).len() + args.at(at).len() + ELEMENT);
+    add_elements(need, &mut pairs.chain([args.at(1).len()]));
+}
+
+fn hset_need(need: &mut Need, args: Args) {
+    add_pairs(need, args, 2);
+}
+
+/// Adds the memory for up to two events that list a command's fields, each of which is published as one message.
+pub fn add_field_events(need: &mut Need, spec: &super::spec::Spec, args: Args) {
+    // A command that stores values ends with pairs, whose values are not listed.
+    let width = if spec.stores.is_some() { 2 } else { 1 };
+    let fields: super::Size = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len()).collect();
+    let listed = fields.with(ELEMENT) + args.at(1).len();
+    need.blocks(2 * listed, 0).piece(LISTED * fields.count).piece(LISTED * fields.count).piece(2 * listed);
+}
+
 /// Sets the field-value pairs that follow the key, and returns the number of new fields.
 fn set_pairs(ctx: &mut Context, args: Args) -> Result<usize, Fault> {
     if args.len() % 2 == 1 {
@@ -260,6 +287,10 @@ fn set_pairs(ctx: &mut Context, args: Args) -> Result<usize, Fault> {
     let key = args.at(1);
     let limits = limits(ctx);
     let fields = (2..args.len()).step_by(2).map(|index| args.at(index));
+    if ctx.pass.is_measuring() {
+        ctx.keys.hash_mut(key)?;
+        ctx.pass.validated()?;
+    }
     let hash = ctx.keys.hash_fields_or_new(key, fields.clone())?;
     let pairs = args.len() / 2 - 1;
     hash.make_room(pairs, limits);
@@ -288,6 +319,13 @@ fn hmset(ctx: &mut Context, args: Args) -> Handled {
 fn hsetnx(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let limits = limits(ctx);
+    if ctx.pass.is_measuring() {
+        if !ctx.keys.hash_fields(key, std::iter::once(args.at(2)))?.is_some_and(|hash| hash.contains(args.at(2))) {
+            ctx.pass.validated()?;
+        }
+        ctx.reply.flag(false);
+        return Ok(Outcome::Done);
+    }
     let hash = ctx.keys.hash_fields_or_new(key, std::iter::once(args.at(2)))?;
     let created = hash.set_if_absent(args.at(2), args.at(3), limits);
     if created {
@@ -402,6 +440,7 @@ fn hincrby(ctx: &mut Context, args: Args) -> Handled {
         None => 0,
     };
     let sum = present.checked_add(increment).ok_or(Fault::Overflow)?;
+    ctx.pass.validated()?;
     ctx.keys.hash_or_new(key)?.set_keeping_expiry(field, format_i64(sum, &mut [0; 20]), limits);
     ctx.keys.modified(key, Class::HASH, "hincrby");
     ctx.keys.event_fields([field]);
@@ -423,6 +462,7 @@ fn hincrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     if !sum.is_finite() {
         return Err(Fault::NotFinite);
     }
+    ctx.pass.validated()?;
     let mut text = Vec::with_capacity(24);
     sum.push(&mut text);
     let hash = ctx.keys.hash_or_new(key)?;

@@ -23,7 +23,9 @@ pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
 /// Fails if a write that has added `bytes` to a document of now `total` bytes has taken the memory that saving and
 /// loading need.
 pub(super) fn check_growth(room: &mut dyn Room, bytes: usize, total: usize) -> Result<(), Fault> {
-    room.reserve(&Need::storing(if bytes > UNCHECKED { total } else { 0 }))
+    let mut need = Need::storing(if bytes > UNCHECKED { total } else { 0 });
+    need.existing = total.saturating_sub(bytes);
+    room.reserve(&need)
 }
 
 /// Reports the progress of a change to many matches to the engine, if it fails for lack of memory.
@@ -34,22 +36,26 @@ pub(super) fn at_match<T>(turn: usize, count: usize, result: Result<T, Fault>) -
     result
 }
 
-/// Runs `edit` on the document of an existing key, and undoes its changes if it fails.
+/// Runs `edit` on the document of an existing key, and undoes its changes if it fails. Both return whether the
+/// document has changed.
 pub(super) fn edit(
     ctx: &mut Context,
     key: &[u8],
-    edit: &mut dyn FnMut(&mut Editor, &mut Reply) -> Result<(), Fault>,
-) -> Result<(), Fault> {
+    edit: &mut dyn FnMut(&mut Editor, &mut Reply) -> Result<bool, Fault>,
+) -> Result<bool, Fault> {
     let seed = seed(ctx);
     let document = write_document(&mut ctx.keys, key)?.ok_or(NO_KEY)?;
     let before = document.size().heap;
     let mut editor = Editor::new(document, Journal::default(), seed);
-    let result = edit(&mut editor, &mut ctx.reply).and_then(|()| {
+    let result = edit(&mut editor, &mut ctx.reply).and_then(|has_changed| {
         let total = editor.document().size().heap;
-        check_growth(ctx.room, total.saturating_sub(before), total)
+        if has_changed {
+            check_growth(ctx.room, total.saturating_sub(before), total)?;
+        }
+        Ok(has_changed)
     });
     match result {
-        Ok(()) => editor.commit(),
+        Ok(_) => editor.commit(),
         Err(_) => editor.roll_back(),
     }
     result
@@ -58,7 +64,7 @@ pub(super) fn edit(
 /// Changes every match, and returns the results in the order of the matches. The event has the name of the command.
 pub(super) fn update(ctx: &mut Context, key: &[u8], path: PathArg, change: Change) -> Result<Vec<Option<Node>>, Fault> {
     let mut results = Vec::new();
-    edit(ctx, key, &mut |editor, reply| {
+    let has_changed = edit(ctx, key, &mut |editor, reply| {
         let targets = Targets::of(path.0, editor.document())?;
         reply.reserve(targets.count().saturating_mul(RESULT_TEXT))?;
         grow(&mut results, targets.count())?;
@@ -67,9 +73,9 @@ pub(super) fn update(ctx: &mut Context, key: &[u8], path: PathArg, change: Chang
             let (index, location) = targets.get(turn);
             results[index] = at_match(turn, targets.count(), change(editor, location, turn + 1 == targets.count()))?;
         }
-        Ok(())
+        Ok(results.iter().any(Option::is_some))
     })?;
-    if results.iter().any(Option::is_some) {
+    if has_changed {
         ctx.keys.modified(key, Class::MODULE, ctx.name);
     }
     Ok(results)

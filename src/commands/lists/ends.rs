@@ -41,6 +41,9 @@ fn end_name(end: End) -> &'static [u8] {
 fn push(ctx: &mut Context, args: Args, end: End, only_existing: bool) -> Handled {
     let key = args.at(1);
     let fill = fill(ctx);
+    if ctx.pass.is_measuring() && (ctx.keys.list_mut(key)?.is_some() || !only_existing) {
+        ctx.pass.validated()?;
+    }
     let list = match only_existing {
         false => ctx.keys.list_or_new(key)?,
         true => match ctx.keys.list_mut(key)? {

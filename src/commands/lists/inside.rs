@@ -43,6 +43,10 @@ pub(super) fn lset(ctx: &mut Context, args: Args) -> Handled {
     let list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     let index = int(args.at(2))?;
     let index = if is_repeated { index as i32 as i64 } else { index };
+    if ctx.pass.is_measuring() {
+        index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
+        ctx.pass.validated()?;
+    }
     // Redis converts the encoding before it checks the index, which is visible in OBJECT ENCODING.
     list.make_room(element.len(), 1, fill);
     let index = index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
@@ -110,9 +114,12 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     };
     // Redis converts the encoding before it searches for the pivot, which is visible in OBJECT ENCODING.
-    list.make_room(element.len(), 1, fill);
+    if !ctx.pass.is_measuring() {
+        list.make_room(element.len(), 1, fill);
+    }
     match list.position(args.at(3)) {
         Some(pivot) => {
+            ctx.pass.validated()?;
             list.insert(pivot + offset, element, fill);
             ctx.reply.count(list.len());
             ctx.keys.modified(key, Class::LIST, "linsert");

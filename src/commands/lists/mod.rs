@@ -21,7 +21,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run lpush,
     }
     /// Adds elements at the tail of a list, creating it if needed.
@@ -29,7 +29,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run rpush,
     }
     /// Adds elements at the head of a list that exists.
@@ -37,7 +37,7 @@ crate::commands! {
         since "2.2.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run lpushx,
     }
     /// Adds elements at the tail of a list that exists.
@@ -45,7 +45,7 @@ crate::commands! {
         since "2.2.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run rpushx,
     }
     /// Removes and returns the first element of a list, or the first `count` elements.
@@ -83,7 +83,7 @@ crate::commands! {
         since "1.0.0", cost "O(N) in the list's nodes up to the index, O(1) at both ends", flags [DENYOOM WRITE],
         args "key@RW.update index:int element",
         reply "ok",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run lset,
     }
     /// Returns the elements between two indexes, inclusive.
@@ -113,7 +113,7 @@ crate::commands! {
         since "2.2.0", cost "O(N) in the elements up to the pivot", flags [DENYOOM WRITE],
         args "key@RW.insert where=(BEFORE | AFTER) pivot element",
         reply "int",
-        marks [OWN_EFFECT],
+        marks [OWN_EFFECT VALIDATES],
         run linsert,
     }
     /// Finds the index of an element in a list.

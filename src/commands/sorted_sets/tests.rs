@@ -267,6 +267,7 @@ fn events_and_the_count_of_changes() {
             databases: 16,
             in_script: false,
             room: &mut commands::PlainRoom,
+            pass: commands::Pass::Execute,
         };
         let (mut bytes, mut spans) = (Vec::new(), Vec::new());
         assert!(crate::resp::split_inline(line.as_bytes(), &mut bytes, &mut spans));

@@ -4,7 +4,8 @@ use super::idempotency::{content_id, record, reply_if_duplicate, Producing};
 use super::references::Policy;
 use super::{strict_id, write_id, BAD_ID};
 use crate::bytes::c_text;
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::estimate::{add_elements, LARGE, LISTED};
+use crate::commands::{int, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{Seq, Stream, StreamId, Trim};
@@ -96,6 +97,11 @@ struct AddOptions<'a> {
 
 /// Reads the options of XADD, or of XTRIM, which has fewer.
 fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<AddOptions<'a>, Fault> {
+    let space = ctx.keys.space();
+    parse_options(args, adding, space.is_repeated(), space.limits.stream.entries)
+}
+
+fn parse_options(args: Args, adding: bool, is_repeated: bool, node_entries: usize) -> Result<AddOptions, Fault> {
     let mut options = AddOptions::default();
     let (trimming, mut limit) = (&mut options.trimming, None);
     let mut at = 2;
@@ -135,7 +141,7 @@ fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<A
             options.no_create = true;
         } else {
             let (ms, seq) = StreamId::parse_open(args.at(at)).ok_or(BAD_ID)?;
-            if options.producing.is_some() && !ctx.keys.space().is_repeated() {
+            if options.producing.is_some() && !is_repeated {
                 return Err(Fault::Text("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"));
             }
             options.id = Some(NewId::Given(ms, seq));
@@ -151,17 +157,31 @@ fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<A
         return Err(Fault::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
     }
     // Redis replicates an approximate trim as an exact one, but leaves LIMIT in the command.
-    if limit.is_some() && !trimming.is_approximate && !ctx.keys.space().is_repeated() {
+    if limit.is_some() && !trimming.is_approximate && !is_repeated {
         return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
     }
     if trimming.is_approximate {
         // The default limit is 100 nodes, and at most a million entries.
-        trimming.limit = limit.unwrap_or_else(|| match ctx.keys.space().limits.stream.entries as u64 {
+        trimming.limit = limit.unwrap_or_else(|| match node_entries as u64 {
             0 => 10_000,
             entries => entries.saturating_mul(100).min(1_000_000),
         });
     }
     Ok(options)
+}
+
+/// The key and the idempotency ID are stored separately. The entry's node grows in steps of an eighth of its size.
+pub(super) fn xadd_need(need: &mut crate::memory::Need, args: Args) {
+    let Ok(AddOptions { id_at, .. }) = parse_options(args, true, true, 0) else { return };
+    let node = Size::split(args, id_at)[1].with(LISTED);
+    add_elements(need, &mut args.iter_from(0).take(id_at).map(<[u8]>::len).chain([node + node / 8]));
+}
+
+/// The effect copies the key and the options, but not the entry. An idempotency ID may add two more effects.
+pub(super) fn xadd_effects(args: Args) -> Option<[Size; 2]> {
+    let options = (args.size() > LARGE).then(|| parse_options(args, true, true, 0))?.ok()?;
+    let [head, entry] = Size::split(args, options.id_at);
+    Some([if options.producing.is_some() { head.plus(head).plus(head) } else { head }, entry])
 }
 
 pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
@@ -185,7 +205,8 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
     let pairs = (0..(args.len() - first) / 2).map(|pair| (args.at(first + pair * 2), args.at(first + pair * 2 + 1)));
     let mut content = [0; 16];
     if options.producing.is_some_and(|producing| producing.name.is_none()) {
-        content = content_id(pairs.clone())?;
+        // Without the memory to compute the ID, a dry run assumes that the entry is not a duplicate.
+        content = content_id(pairs.clone()).or_else(|fault| ctx.pass.validated().and(Err(fault)))?;
     }
     let once = options.producing.map(|producing| (producing.producer, producing.name.unwrap_or(&content)));
     if let (Some((producer, name)), Some(NewId::Auto)) = (once, &options.id) {
@@ -212,6 +233,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
     let id = id
         .filter(|id| *id > last)
         .ok_or(Fault::Text("ERR The ID specified in XADD is equal or smaller than the target stream top item"))?;
+    ctx.pass.validated()?;
     let stream = ctx.keys.stream_or_new(key)?;
     let log = &mut stream.log;
     if !log.append(limits, id, pairs.clone()) {

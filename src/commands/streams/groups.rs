@@ -141,10 +141,11 @@ pub(super) fn xgroup_create(ctx: &mut Context, args: Args) -> Handled {
         _ => strict_id(args.at(4), 0)?,
     };
     let created = stream.is_none();
-    let stream = ctx.keys.stream_or_new(key)?;
-    if stream.groups.add(name, last, options.entries_read).is_none() {
+    if stream.is_some_and(|stream| stream.groups.get_mut(name).is_some()) {
         return Err(Fault::Text("BUSYGROUP Consumer Group name already exists"));
     }
+    ctx.pass.validated()?;
+    ctx.keys.stream_or_new(key)?.groups.add(name, last, options.entries_read);
     if created {
         ctx.keys.modified(key, Class::STREAM, "xgroup-create");
     } else {
@@ -191,9 +192,12 @@ pub(super) fn xgroup_destroy(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn xgroup_createconsumer(ctx: &mut Context, args: Args) -> Handled {
     let (key, name, now) = (args.at(2), args.at(3), ctx.keys.now());
+    let pass = ctx.pass;
     let group = open(ctx, args)?.groups.get_mut(name).ok_or_else(|| no_group_in(key, name))?;
-    let created = group.add_consumer(args.at(4), now).is_some();
+    let created = group.find_consumer(args.at(4)).is_none();
     if created {
+        pass.validated()?;
+        group.add_consumer(args.at(4), now);
         ctx.keys.modified_without_touch(key, Class::STREAM, "xgroup-createconsumer");
     }
     ctx.reply.flag(created);

@@ -68,7 +68,7 @@ pub(super) fn reply_if_duplicate(ctx: &mut Context, key: &[u8], producer: &[u8],
         None if is_from_master => ctx.reply.null(),
         None => return Ok(false),
     }
-    state.duplicates = state.duplicates.wrapping_add(1);
+    state.duplicates = state.duplicates.wrapping_add((!ctx.pass.is_measuring()).into());
     Ok(true)
 }
 
@@ -153,6 +153,7 @@ pub(super) fn xidmprecord(ctx: &mut Context, args: Args) -> Handled {
             return Err(Fault::Text("ERR IID already exists for this producer with a different stream ID"));
         }
         _ => {
+            ctx.pass.validated()?;
             note_change(ctx, key);
             ctx.keys.effect(&[b"XIDMPRECORD", key, producer, name, args.at(4)]);
             record(ctx, key, producer, name, id)?;

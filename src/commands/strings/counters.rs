@@ -16,10 +16,12 @@ fn add(ctx: &mut Context, key: &[u8], increment: i64) -> Handled {
                 text => parse_i64(text.bytes(&mut [0; I64_TEXT])).ok_or(Fault::NotInteger)?,
             };
             let sum = number.checked_add(increment).ok_or(Fault::Overflow)?;
+            ctx.pass.validated()?;
             held.set_int(sum);
             sum
         }
         None => {
+            ctx.pass.validated()?;
             ctx.keys.put(key, Value::Str(Str::Int(increment)));
             increment
         }
@@ -58,11 +60,13 @@ pub(super) fn incrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.string_mut(key)? {
         Some(held) => {
             text = sum(held.get().bytes(&mut [0; I64_TEXT]))?;
+            ctx.pass.validated()?;
             // Store a string even if the sum is an integer, so that OBJECT ENCODING matches Redis.
             held.set_text(&text);
         }
         None => {
             text = sum(b"0")?;
+            ctx.pass.validated()?;
             ctx.keys.put(key, Value::Str(Str::Fixed(text.as_slice().into())));
         }
     }

@@ -182,9 +182,10 @@ pub(super) fn increx(ctx: &mut Context, args: Args) -> Handled {
     ctx.reply.array(2);
     value.reply(&mut ctx.reply);
     applied.reply(&mut ctx.reply);
-    if next.is_none() {
+    if next.is_none() || is_past && held.is_none() {
         return Ok(Outcome::Done);
     }
+    ctx.pass.validated()?;
     if is_past {
         if ctx.keys.delete(key) {
             ctx.keys.effect(&[b"DEL", key]);

@@ -46,8 +46,8 @@ pub(in crate::commands) fn grow(
     let mut need = Need::default();
     if length > ALWAYS_GROWS {
         need.stored = length;
-        need.is_move = !bytes.is_empty();
-        need.spare = match is_logged && need.is_move {
+        need.existing = bytes.len();
+        need.spare = match is_logged && need.existing > 0 {
             true => room_for_replay(length, capacity, room.limit()),
             false => length.saturating_sub(bytes.capacity()),
         };
@@ -65,11 +65,12 @@ pub(in crate::commands) fn grow(
         note_shortage(need.piece(moved).clone(), 0);
         return Err(Fault::NO_MEMORY);
     }
-    if bytes.capacity() > capacity && length > ALWAYS_GROWS && room.reserve(&Need::storing(length)).is_err() {
+    need.spare = 0;
+    if bytes.capacity() > capacity && length > ALWAYS_GROWS && room.reserve(&need).is_err() {
         // The spare capacity must not take the memory that writes leave free.
         missed();
         bytes.shrink_to(length);
-        return room.reserve(&Need::storing(length));
+        return room.reserve(&need);
     }
     Ok(())
 }

@@ -188,10 +188,16 @@ pub fn reads_old_value(spec: &Spec, args: Args) -> bool {
 }
 
 /// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.
-fn reply_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+fn reply_before_storing(ctx: &mut Context, key: &[u8], value: &[u8], condition: Condition) -> Result<(), Fault> {
+    if ctx.pass.is_measuring() {
+        ctx.keys.string_mut(key)?;
+        if condition.allows(ctx, key)? {
+            ctx.pass.validated()?;
+        }
+    }
     reply_value(ctx, key)?;
     ctx.reply.check()?;
-    if key.len() + value.len() <= UNCHECKED / 4 {
+    if ctx.pass.is_measuring() || key.len() + value.len() <= UNCHECKED / 4 {
         return Ok(());
     }
     let mut need = Need::default();
@@ -227,6 +233,7 @@ pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
 #[inline]
 pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
     if args.len() == 3 {
+        ctx.pass.validated()?;
         put(ctx, args.at_once(1), args.at_once(2));
         ctx.reply.ok();
         return Ok(Outcome::Done);
@@ -248,7 +255,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     let parsed = parse_options(args, 3, Syntax::Set)?;
     let deadline = parsed.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
     if parsed.get {
-        reply_before_storing(ctx, key, value)?;
+        reply_before_storing(ctx, key, value, parsed.condition)?;
     }
     if !parsed.condition.allows(ctx, key)? {
         if !parsed.get {
@@ -256,6 +263,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
         }
         return Ok(Outcome::Done);
     }
+    ctx.pass.validated()?;
     match deadline {
         Some(at) => put_until(ctx, args, 2, at),
         None => {
@@ -274,6 +282,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn setnx(ctx: &mut Context, args: Args) -> Handled {
     let absent = !ctx.keys.exists(args.at(1));
     if absent {
+        ctx.pass.validated()?;
         put(ctx, args.at(1), args.at(2));
     }
     ctx.reply.flag(absent);
@@ -282,6 +291,7 @@ pub(super) fn setnx(ctx: &mut Context, args: Args) -> Handled {
 
 fn set_for(ctx: &mut Context, args: Args, value_index: usize, lifetime: Lifetime) -> Handled {
     let deadline = lifetime.deadline(ctx)?.ok_or(Fault::Syntax)?;
+    ctx.pass.validated()?;
     put_until(ctx, args, value_index, deadline);
     ctx.reply.ok();
     Ok(Outcome::Done)
@@ -297,7 +307,7 @@ pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
-    reply_before_storing(ctx, key, value)?;
+    reply_before_storing(ctx, key, value, Condition::default())?;
     put(ctx, key, value);
     ctx.keys.set_effect(2, Expiry::Never);
     Ok(Outcome::Done)
@@ -367,7 +377,9 @@ fn pairs<'a>(ctx: &Context, args: Args<'a>) -> Result<impl Iterator<Item = (&'a 
 }
 
 pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
-    pairs(ctx, args)?.for_each(|(key, value)| put(ctx, key, value));
+    let pairs = pairs(ctx, args)?;
+    ctx.pass.validated()?;
+    pairs.for_each(|(key, value)| put(ctx, key, value));
     ctx.reply.ok();
     Ok(Outcome::Done)
 }
@@ -375,10 +387,18 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn msetnx(ctx: &mut Context, args: Args) -> Handled {
     let absent = !pairs(ctx, args)?.any(|(key, _)| ctx.keys.exists(key));
     if absent {
+        ctx.pass.validated()?;
         pairs(ctx, args)?.for_each(|(key, value)| put(ctx, key, value));
     }
     ctx.reply.flag(absent);
     Ok(Outcome::Done)
+}
+
+/// Each key has a SET of its own. The two empty words stand for its place in the list of effects.
+pub(super) fn msetex_effects(args: Args) -> Option<[Size; 2]> {
+    let mut words = Size::of_args(args);
+    ["SET".len(), "PXAT".len(), I64_TEXT, 0, 0].into_iter().for_each(|length| words.add_many(args.len() / 2, length));
+    Some([words, Size::default()])
 }
 
 pub(super) fn msetex(ctx: &mut Context, args: Args) -> Handled {
@@ -396,6 +416,7 @@ pub(super) fn msetex(ctx: &mut Context, args: Args) -> Handled {
             return Ok(Outcome::Done);
         }
     }
+    ctx.pass.validated()?;
     let keep = matches!(parsed.lifetime, Some(Lifetime::Keep));
     let expiry = deadline.map_or(if keep { Expiry::Keep } else { Expiry::Never }, Expiry::At);
     for (key, value) in pairs() {

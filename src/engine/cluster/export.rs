@@ -37,8 +37,7 @@ use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::memory::{offloader, Eviction};
-use crate::engine::value_loading::load_value;
+use crate::engine::memory::Eviction;
 use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{Entry, ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
@@ -306,10 +305,10 @@ impl Engine {
             };
             let is_unloaded = |key: &[u8]| self.keyspace.find(0, key).is_some_and(Entry::is_unloaded);
             if let Some(key) = key.as_ref().ok().filter(|key| self.keyspace.stored.is_active() && is_unloaded(key)) {
-                offloader(self).make_room(0);
+                self.unload_for(0);
                 // A value that takes several batches must outlast the commands between them.
                 let is_bulk = self.cluster.handover.exports[index].cursor.is_none();
-                match load_value(self, self.keyspace.handle(0, key), is_bulk, Eviction::None) {
+                match self.load_value(self.keyspace.handle(0, key), is_bulk, Eviction::NONE) {
                     Ok(()) => {}
                     Err(_) if out.len() > start => break,
                     Err(unloadable) => return Err(unloadable.into()),

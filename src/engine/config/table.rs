@@ -395,6 +395,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             ];
             let chosen = value.size();
             engine.keyspace.set_policy(Policy { volatile_only: chosen < 6, order: orders.get(chosen).copied() });
+            engine.memory.has_policy = chosen < orders.len();
         },
     ),
     parameter("maxmemory-samples", Kind::Int(1, 64), "5", |engine, value| {

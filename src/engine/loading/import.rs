@@ -5,7 +5,6 @@
 //! key expired, and the commands before it must still find the key.
 
 use super::Import;
-use crate::engine::memory::offloader;
 use crate::engine::{Engine, Loading, SessionId, Shared};
 use crate::keyspace::Keyspace;
 use crate::rdb::file::FileReader;
@@ -69,7 +68,7 @@ impl Engine {
         }
         self.settle_changes();
         if self.memory.is_over_budget() {
-            offloader(self).move_out_all();
+            self.move_out_all();
         }
         // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.
         let current = self.loading.reader().and_then(FileReader::key);

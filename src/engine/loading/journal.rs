@@ -14,7 +14,6 @@ use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::table::Run;
-use crate::engine::value_loading::load_values;
 use crate::engine::{Engine, Loading, Table};
 use crate::keyspace::{position_of, Effect, Keyspace, Words};
 use crate::memory::room_for;
@@ -228,13 +227,13 @@ impl Engine {
             "OOM" => Failure::NoMemory(self.memory.unloaded),
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
-        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| load_values(self, db, command, args)) {
+        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {
             return unloadable.in_replay(command.spec, args);
         }
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
         crate::memory::waive_margin(true);
         match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
-            Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed()))),
+            Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed))),
             Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),
             // MOVE, COPY and SWAPDB name a second database.
             Replayed::Failed(error) if error.starts_with(&Fault::DbIndex.bytes()) => Err(Failure::Databases),

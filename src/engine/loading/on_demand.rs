@@ -7,13 +7,13 @@
 
 use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
-use crate::commands::{omitted_family, Context};
-use crate::engine::memory::{offloader, Eviction, Search};
+use crate::commands::{omitted_family, Context, Pass};
+use crate::engine::memory::{Eviction, Search};
 use crate::engine::table::{Command, Run, Table};
 use crate::engine::value_loading::{end_use, load_for_replay};
 use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
 use crate::keyspace::{position_of, Entry, Keyspace, Summary, MIN_STORED};
-use crate::memory::Usage;
+use crate::memory::{Need, Usage};
 use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
 use crate::resp::{Args, Fault, Reply};
 
@@ -64,7 +64,9 @@ impl Target for ChunkTarget<'_> {
         self.out.clear();
         let (keys, reply) = (self.space.keys(db), Reply::new(&mut self.out, true).unread_if(true));
         let room = &mut crate::commands::PlainRoom;
-        let result = handler(&mut Context { keys, reply, name: spec.name, databases, in_script: false, room }, args);
+        let mut context =
+            Context { keys, reply, name: spec.name, databases, in_script: false, room, pass: Pass::Execute };
+        let result = handler(&mut context, args);
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
         if is_storing {
@@ -292,15 +294,15 @@ impl Engine {
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         if matches!(result, Err(LoadError::Object(_, Failure::NoMemory(_)))) && self.keyspace.stored.is_active() {
             // Its patch may read a stored value, which takes memory that no summary counts.
-            offloader(self).shed_all_loaded();
+            self.shed_all_loaded();
             result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         }
         for share in RETRY_SHARES {
             let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
             // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.
-            if !(self.make_piece(needed)
-                && share.is_none_or(|share| self.provide(&self.memory.need_for_share(share), Eviction::Any)))
-            {
+            let mut more = Need::default();
+            more.spare = self.memory.usage().zip(share).map_or(0, |(usage, share)| usage.free() + usage.heap / share);
+            if !self.make_piece(needed) || !self.provide(&more, Eviction::TEMPORARY) {
                 break;
             }
             result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);

@@ -6,7 +6,6 @@
 //! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
 use crate::engine::effects::{LOG, REPLICAS};
-use crate::engine::memory::offloader;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
@@ -176,13 +175,13 @@ impl Target for Engine {
         // The journal for loading on demand is only an optimization, and may have grown since the data was written, so
         // it is freed first.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.provide_piece(bytes, false) || is_freed || offloader(self).stage()
+        self.provide_piece(bytes, false) || is_freed || self.stage_values()
     }
 
     fn stage_values(&mut self) {
         let is_short = || self.memory.usage().is_some_and(|usage| usage.free() < usage.limit / STAGING_MARGIN);
         if self.keyspace.stored.is_active() && (self.keyspace.stored.is_staging() || is_short()) {
-            offloader(self).stage();
+            self.stage_values();
         }
     }
 

@@ -1,19 +1,13 @@
-//! Frees memory for the state of clients, within a bound: sessions, subscriptions, watched keys, users and pub/sub
-//! messages.
-//!
-//! None of this is data, and eviction cannot free it. Keys are evicted for it only up to a share of `memoryLimit`, so
-//! that no number of clients can empty the database. Beyond that, new clients, subscriptions and messages may be
-//! refused.
+//! Frees memory for sessions and for the copies of pub/sub messages, and limits idle buffers.
 
-use super::buffers::SHORT_REPLY;
-use super::supply::Eviction;
-use super::Memory;
+use super::shortage::Eviction;
+use super::state::{Memory, SHORT_REPLY};
 use crate::engine::{Engine, Sessions};
 use crate::memory::{Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::Fault;
 
-/// Keys are evicted for the state of clients, or for their messages, up to this part of the memory limit.
-pub(in crate::engine) const SHARE: usize = 4;
+/// In a full cache, the state of clients may take this part of the memory limit. More would leave no working space for writes.
+const SHARE: usize = 4;
 
 /// Sessions keep empty buffers of up to this size, while all buffers take less than this part of the memory limit.
 const MAX_IDLE_BUFFER: usize = 64 << 10;
@@ -42,6 +36,12 @@ impl Memory {
 }
 
 impl Engine {
+    /// Whether clients and cached scripts have used up their share of a full cache.
+    pub(super) fn is_client_share_used(&self, usage: Usage) -> bool {
+        let held = self.client_bytes() + self.scripts.heap_bytes();
+        self.evicts() && usage.free() < usage.limit / 8 && held > (usage.limit / SHARE).max(2 * RESERVE)
+    }
+
     /// Makes room for another session, and returns whether it fits.
     pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
         if self.sessions.open_count() < MIN_CLIENTS {
@@ -52,10 +52,10 @@ impl Engine {
         (0..3).for_each(|_| _ = need.piece(self.sessions.growth()));
         // The host needs sessions of its own after network clients have taken all that they can.
         need.spare = if internal { RESERVE / 2 } else { RESERVE.min(usage.limit / 32).max(RESERVE / 2) };
-        let is_share_used = self.clients().is_share_used(usage, &self.eviction(), &self.scripts);
+        let is_share_used = self.is_client_share_used(usage);
         // Outside a command, an eviction would be missing from a shared log, or interrupt a script.
         let may_evict = !is_share_used && !self.shared.is_enabled() && !self.scripts.is_running();
-        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::Any } else { Eviction::None })
+        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::TEMPORARY } else { Eviction::NONE })
     }
 
     /// Makes room for a message of `bytes` in the outputs of `count` clients.
@@ -70,11 +70,10 @@ impl Engine {
             return Ok(());
         }
         let buffered = self.sessions.buffer_bytes();
-        let is_moderate = |usage: Usage| need.total().saturating_add(buffered) <= usage.limit / SHARE;
-        let eviction = if self.memory.usage().is_some_and(is_moderate) { Eviction::Any } else { Eviction::None };
         // Another engine has already accepted a replayed message.
-        let goes_ahead =
-            self.provide(&need, eviction) || buffered > bytes.saturating_mul(count) || self.keyspace.is_repeated();
+        let goes_ahead = self.provide(&need, Eviction::TEMPORARY)
+            || buffered > bytes.saturating_mul(count)
+            || self.keyspace.is_repeated();
         goes_ahead.then_some(()).ok_or(Fault::Text("OOM no memory to copy the message for all subscribers"))
     }
 }

@@ -4,8 +4,8 @@
 //!
 //! Nothing here evicts a key or changes data, so it is safe while a command's changes are being logged or published.
 
-use super::buffers::SHORT_REPLY;
 use super::piece::{Effort, Owners};
+use super::state::SHORT_REPLY;
 use super::supply::Supply;
 use crate::engine::{Engine, Memory, SessionId};
 use crate::memory::{buffer_growth, grow_buffer, Need, Relocate, RESERVE};
@@ -18,7 +18,7 @@ impl Engine {
             replication: &mut self.replication,
             effects: &self.effects,
             is_repeated: false,
-            has_policy: false,
+            request_bytes: 0,
             is_measuring: false,
         }
     }
@@ -45,6 +45,7 @@ impl Engine {
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
     pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
         if need.pieces().next().is_some_and(|largest| largest <= self.memory.free_bytes()) {
+            self.memory.failed_compaction = None;
             self.with_owners(|memory, owners| memory.compact_for(need, owners, Effort::MergeHoles));
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! `used_memory` is the allocator's exact count, plus an estimate for keys that have not been loaded. The overhead
 //! consists of the memory in use at startup, the sessions, the replication backlog, the log buffer and the hash tables
-//! of keys. The rest is the dataset. `Memory::not_counted` defines which memory is excluded from `maxmemory`.
+//! of keys. The rest is the dataset. `accounting.rs` defines which memory is excluded from `maxmemory`.
 
 use super::{Call, Engine};
 use crate::bytes::decimal::Fixed;
@@ -44,7 +44,7 @@ fn figures(engine: &Engine) -> Figures {
     let keys = held.clone().map(|(_, database)| database.len()).sum();
     let tables: Vec<_> = held.map(|(db, database)| (db, database.table_bytes())).collect();
     let clients: usize = engine.sessions.iter().map(|(_, session)| session.bytes()).sum();
-    let buffers = engine.replication.backlog_len() + engine.persist.log_buffer_bytes();
+    let buffers = engine.replication.backlog_bytes() + engine.persist.log_buffer_bytes();
     let overhead = engine.memory.startup + clients + buffers + tables.iter().map(|(_, bytes)| bytes).sum::<usize>();
     // Unloaded keys are reported as if they were in memory.
     let add = |bytes: usize| bytes.saturating_add(engine.memory.unloaded);
@@ -60,7 +60,8 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
     use Form::*;
     let number = |value: usize| value as f64;
     let mut rows: Vec<Row> = Vec::new();
-    let (backlog, followers) = (engine.replication.backlog_len(), engine.replication.follower_bytes(&engine.sessions));
+    let (backlog, followers) =
+        (engine.replication.backlog_bytes(), engine.replication.follower_bytes(&engine.sessions));
     let ((machine, _, texts), (_, _, codes)) =
         (engine.scripts.script_figures(), engine.scripts.function_figures(&engine.keyspace));
     let bus = engine.sessions.iter().filter(|(_, session)| matches!(session.purpose(), Some(Purpose::Bus)));
@@ -94,12 +95,9 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
             ("mem_fragmentation_bytes", "fragmentation.bytes", Plain, total - used),
         ]);
     }
-    let Engine { memory, keyspace, persist, replication, effects, sessions, .. } = engine;
-    let held = (engine.scripts.heap_bytes(), engine.clients().bytes());
-    let not_counted = memory.not_counted(keyspace, persist, replication, effects, sessions, held);
     rows.extend([
         ("maxmemory", "", Bytes, number(engine.memory.limit)),
-        ("mem_not_counted_for_evict", "", Plain, number(not_counted)),
+        ("mem_not_counted_for_evict", "", Plain, number(engine.uncounted_bytes())),
         ("mem_replication_backlog", "replication.backlog", Plain, number(backlog)),
         ("mem_total_replication_buffers", "", Plain, number(backlog + followers)),
         ("mem_clients_slaves", "clients.slaves", Plain, number(followers)),

@@ -1,13 +1,15 @@
 //! The MEMORY commands, and the enforcement of the two memory limits.
 //!
+//! [`rule`] states how much may be evicted, [`accounting`] measures its inputs, and [`eviction`] enforces it.
+//!
 //! `maxmemory` is Redis' soft limit on the data, which a command may briefly exceed: see [`limit`]. `memoryLimit` is
-//! the hard limit on the engine's whole heap, so memory must be found before it is allocated. [`room`] checks for it
-//! before a command, [`supply`] provides it by compaction and eviction, and [`retry`] runs a command again that has run
-//! short.
+//! the hard limit on the whole heap, so memory must be found before it is allocated. [`admission`] checks for it before
+//! a command, [`shortage`] provides it, and [`retry`] runs a command again that has run short.
 //!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
-mod budget;
+mod admission;
+mod accounting;
 mod buffers;
 mod clients;
 mod compaction;
@@ -16,7 +18,11 @@ mod limit;
 mod offload;
 mod paused_input;
 mod piece;
-mod policy;
+mod eviction;
+mod oversized;
+mod rule;
+mod shortage;
+mod state;
 mod removals;
 mod retry;
 mod room;
@@ -24,15 +30,16 @@ mod supply;
 mod working_set;
 
 pub(super) use buffers::has_room_for_reply;
-pub(super) use clients::{MIN_CLIENTS, SHARE};
+pub(super) use clients::MIN_CLIENTS;
+pub(super) use eviction::{Choice, MAX_BULK};
 pub(super) use figures::info;
-pub use limit::Memory;
-pub(super) use limit::MAX_BULK;
-pub(super) use offload::{offloader, Search};
+pub(super) use offload::Search;
 pub(super) use paused_input::Spilled;
-pub use policy::EvictionRules;
 pub(super) use room::reply_bounds;
-pub(super) use supply::{Eviction, Supply};
+pub(super) use rule::Cause;
+pub(super) use shortage::Eviction;
+pub use state::Memory;
+pub(super) use supply::Supply;
 
 use super::{Call, Engine, EngineHandler};
 use crate::bytes::number::parse_i64;

@@ -7,10 +7,10 @@
 use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::LOG;
-use crate::engine::{Config, EffectStream, Engine, Table};
-use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words};
-use crate::memory::{copy_sparing, largest_stored, lower_largest_stored, push_sparing, UNCHECKED};
-use crate::persist::{Note, Persistence};
+use crate::engine::Engine;
+use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words, STORES_VALUES};
+use crate::memory::{copy_sparing, largest_stored, lower_largest_stored, push_sparing, Need, UNCHECKED};
+use crate::persist::Note;
 use crate::rdb::{reference_payload, store_value, StoredError};
 use crate::resp::Args;
 
@@ -22,9 +22,6 @@ const LARGEST_SHARE: usize = 3;
 
 /// The room for loading values may be too large by this fraction of the memory limit. Measuring it visits every key.
 const TOLERATED_SHARE: usize = 32;
-
-/// The working set may take this fraction of the budget, beside its largest value.
-const WORKING_SHARE: usize = 8;
 
 /// A resident value is cold after this many seconds without use. Moving it out earlier could write it again and again.
 const COLD_SECONDS: u32 = 10;
@@ -52,20 +49,9 @@ pub(in crate::engine) enum Search {
     All,
 }
 
-/// The parts of the engine that moving values out needs.
-pub(in crate::engine) struct Offloader<'e> {
-    keyspace: &'e mut Keyspace,
-    persist: &'e mut Persistence,
-    effects: &'e mut EffectStream,
-    memory: &'e mut Memory,
-    table: &'e Table,
-    config: &'e Config,
-}
-
-/// Borrows the parts of the engine that move values out of memory.
-pub(in crate::engine) fn offloader(engine: &mut Engine) -> Offloader<'_> {
-    let Engine { keyspace, persist, effects, memory, table, config, .. } = engine;
-    Offloader { keyspace, persist, effects, memory, table, config }
+/// Whether `now` is within `duration` milliseconds after an event. The clock may have been set back.
+fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
+    event.is_some_and(|at| (at..at + duration).contains(&now))
 }
 
 impl Memory {
@@ -73,7 +59,55 @@ impl Memory {
     fn budget(&self) -> usize {
         let half = self.usage().map_or(usize::MAX, |usage| usage.limit / 2);
         // Staying below `maxmemory` keeps commands on the fast path.
-        half.min(if self.limit > 0 { self.limit / 16 * 15 } else { usize::MAX })
+        half.min(if self.limit > 0 { self.limit - self.room_for_keys() } else { usize::MAX })
+    }
+
+    /// The part of `maxmemory` that large values leave free.
+    pub(super) fn room_for_keys(&self) -> usize {
+        self.limit / 16
+    }
+
+    /// The memory of the working set, and of the stored values that the running command has loaded.
+    pub(super) fn loaded_bytes(&self, space: &Keyspace) -> usize {
+        let mut bytes = self.working_set.bytes() + self.partly_loaded;
+        for &key in space.keys_in_use().iter().filter(|&&key| STORES_VALUES && !self.working_set.contains(key)) {
+            let entry = space.entry_of(key, |entry| entry.reference().is_some() && !entry.is_unloaded());
+            bytes += entry.map_or(0, |entry| entry.value_bytes(64));
+        }
+        bytes
+    }
+
+    /// An upper bound on the memory of a key's value. It is exact for one that is nearly too large to move out.
+    pub(super) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8]) -> usize {
+        let known = self.working_set.bytes_of(space.handle(db, key)).map(|bytes| bytes + bytes / 8);
+        let measure = || space.find(db, key).map_or(0, |entry| entry.value_bytes(64));
+        known.filter(|&bytes| bytes < self.max_storable()).unwrap_or_else(measure)
+    }
+
+    /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
+    pub(super) fn may_be_oversized(&self, need: &Need) -> bool {
+        let added = need.added();
+        let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.is_growth_checked;
+        is_unchecked
+            && added > self.room_for_keys() / 2
+            && (1..self.data_bytes().saturating_add(added)).contains(&self.limit)
+    }
+
+    /// The memory of the values that could move out but have not, and of those that are too large to. A snapshot, a reader
+    /// or a failing store can hold a value back. The search ends once the first sum has reached `enough`.
+    pub(super) fn unmoved_bytes(&self, space: &mut Keyspace, enough: usize) -> (usize, usize) {
+        let mut movable = 0;
+        let mut oversized = 0;
+        space.visit_residents(&mut |key, entry| {
+            let bytes = if self.working_set.contains(key) { 0 } else { entry.value_bytes(64) };
+            if bytes > self.max_storable() {
+                oversized += bytes;
+            } else if !self.is_store_full && entry.key().len() <= MAX_KEY {
+                movable += bytes;
+            }
+            movable < enough && !self.is_store_full
+        });
+        (movable, oversized)
     }
 
     /// The size of the largest value that may be moved out.
@@ -81,15 +115,11 @@ impl Memory {
         self.usage().map_or(usize::MAX, |usage| usage.limit / LARGEST_SHARE)
     }
 
-    /// The most memory that writes leave free for stored values. Their sizes are rounded up by as much as an eighth.
-    pub(in crate::engine) fn max_room_for_values(&self) -> usize {
-        self.max_stored().saturating_add(self.max_stored() / 8)
-    }
-
     /// The memory that writes leave free, so that every stored value can still be loaded.
     pub(super) fn room_for_values(&self) -> usize {
-        let largest = if crate::keyspace::STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
-        largest.min(self.max_room_for_values())
+        let largest = if STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
+        // Their sizes are rounded up by as much as an eighth.
+        largest.min(self.max_stored().saturating_add(self.max_stored() / 8))
     }
 
     /// Lowers [`Memory::room_for_values`] if the largest value is gone, has shrunk or can no longer be stored. Returns
@@ -150,7 +180,7 @@ impl Memory {
     }
 
     /// [`Memory::max_stored`] within the configured limits. A value above `maxstorage` would evict every key.
-    fn max_storable(&self) -> usize {
+    pub(super) fn max_storable(&self) -> usize {
         let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
         self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
     }
@@ -159,18 +189,18 @@ impl Memory {
     pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
         self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
         if self.working_set.is_admitting || self.working_set.bytes() > 0 {
-            self.working_set.update(space, written, self.max_storable(), self.budget() / WORKING_SHARE);
+            self.working_set.update(space, written, self.max_storable());
         }
     }
 
     /// Ends the pause that follows a failure of the store, because a command would otherwise be refused.
     pub(in crate::engine) fn retry_store(&mut self) {
-        self.store_failed_at = i64::MIN;
+        self.store_failed_at = None;
     }
 
     /// Whether the store has refused a value since [`Memory::retry_store`].
     pub fn has_store_failed(&self) -> bool {
-        self.store_failed_at != i64::MIN
+        self.store_failed_at.is_some()
     }
 
     /// Whether values should be moved out of memory.
@@ -217,28 +247,25 @@ fn write_value(
     result
 }
 
-impl Offloader<'_> {
+impl Engine {
     /// Frees some memory that is needed now. Returns false if all large values are unloaded, in use or in the working set.
     #[inline]
-    pub(in crate::engine) fn shed(&mut self) -> bool {
-        // Without eviction, a command would be refused unless every chunk has been looked at.
-        self.shed_with(if self.keyspace.policy().order.is_some() { Search::Sample } else { Search::All })
-    }
-
-    /// Like [`Offloader::shed`], with a choice of the chunks to search.
-    #[inline]
-    pub(super) fn shed_with(&mut self, search: Search) -> bool {
-        self.keyspace.stored.is_active() && (self.shed_loaded() || self.load_residents(search))
+    pub(super) fn shed(&mut self, search: Search) -> bool {
+        // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
+        self.keyspace.stored.is_active()
+            && (self.shed_loaded()
+                || self.may_move_out()
+                    && self.persist.load_large_keys(&mut self.keyspace, &mut self.memory, &self.table, search))
     }
 
     /// Returns to the budget during a recovery, by staging values. Returns whether it has freed any memory.
-    pub(in crate::engine) fn stage(&mut self) -> bool {
+    pub(in crate::engine) fn stage_values(&mut self) -> bool {
         // The snapshot that commits them needs all keys.
         if self.memory.unloaded > 0 || !self.keyspace.stored.is_active() {
             return false;
         }
         self.keyspace.stored.begin_staging();
-        self.memory.working_set.release_all();
+        self.memory.working_set.shrink_to(0);
         let before = self.memory.data_bytes();
         while self.memory.is_over_budget() && self.shed_loaded() {}
         self.memory.data_bytes() < before
@@ -246,11 +273,11 @@ impl Offloader<'_> {
 
     /// Frees all loaded values that are not in use.
     pub(in crate::engine) fn shed_all_loaded(&mut self) {
-        self.memory.working_set.release_all();
+        self.memory.working_set.shrink_to(0);
         while self.shed_loaded() {}
     }
 
-    /// Like [`Offloader::shed`], without loading chunks.
+    /// Like [`Engine::shed`], without loading chunks.
     #[inline(never)]
     fn shed_loaded(&mut self) -> bool {
         // Snapshots start over if they are all that keeps values in memory.
@@ -258,36 +285,31 @@ impl Offloader<'_> {
             || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.keyspace.give_up_cuts()
     }
 
-    /// Loads a chunk, because its resident values count towards memory, but can be moved out only once they are loaded.
-    fn load_residents(&mut self, search: Search) -> bool {
-        self.may_move_out() && self.persist.load_large_keys(self.keyspace, self.memory, self.table, search)
-    }
-
     /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out
     /// or loading chunks.
-    pub(in crate::engine) fn make_room(&mut self, incoming: usize) {
+    pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
         let budget = self.memory.budget();
         if incoming > 0 {
-            self.memory.working_set.make_room(incoming, budget / WORKING_SHARE);
+            self.memory.working_set.shrink_to(self.memory.max_storable().saturating_sub(incoming));
         }
         while self.memory.data_bytes().saturating_add(incoming) > budget {
             // In a burst of writes, no value has had the time to go cold.
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
-            let (failed_at, now) = (self.memory.search_failed_at, self.keyspace.now());
+            let now = self.keyspace.now();
             self.memory.bytes_at_search = self.memory.bytes_at_search.min(self.memory.data_bytes());
             let has_grown = is_burst && self.memory.data_bytes() > self.memory.bytes_at_search + SEARCH_PAUSE_BYTES;
-            let is_paused = !has_grown && (failed_at..failed_at.saturating_add(SEARCH_PAUSE_MS)).contains(&now);
+            let is_paused = !has_grown && is_within(self.memory.search_failed_at, SEARCH_PAUSE_MS, now);
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
             if !self.shed_one(max_visits, &accepts) {
                 if !is_paused {
-                    (self.memory.search_failed_at, self.memory.bytes_at_search) = (now, self.memory.data_bytes());
+                    (self.memory.search_failed_at, self.memory.bytes_at_search) = (Some(now), self.memory.data_bytes());
                 }
                 self.memory.working_set.is_admitting |= incoming > 0;
                 return;
             }
         }
-        self.memory.working_set.release_all();
+        self.memory.working_set.shrink_to(0);
     }
 
     fn drop_cached(&mut self) -> bool {
@@ -307,7 +329,7 @@ impl Offloader<'_> {
 
     /// Moves out all values that can be, however small, and drops the cached ones. It lets tests reach the store with any data.
     pub(in crate::engine) fn unload_all(&mut self) {
-        self.memory.working_set.release_all();
+        self.memory.working_set.shrink_to(0);
         for db in 0..self.keyspace.databases() {
             let can_store =
                 |entry: &&Entry| entry.reference().is_none() && !entry.value().is_timed() && entry.encoding() != "int";
@@ -320,13 +342,13 @@ impl Offloader<'_> {
     }
 
     fn move_out_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
-        let found = self.may_move_out().then(|| self.memory.coldest(self.keyspace, max_visits, accepts)).flatten();
+        let found = self.may_move_out().then(|| self.memory.coldest(&mut self.keyspace, max_visits, accepts)).flatten();
         found.is_some_and(|(db, key)| self.move_out(db, &key))
     }
 
     /// Moves a resident value to the store, and drops it from memory.
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
-        let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store(db, key, false);
+        let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store_key(db, key, false);
         if is_moved {
             self.log_reference(db, key);
         }
@@ -343,13 +365,14 @@ impl Offloader<'_> {
         let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
         self.keyspace.stored.limit() > 0
             && (is_open || self.keyspace.stored.is_staging())
-            && !(self.memory.store_failed_at..self.memory.store_failed_at + RETRY_MS).contains(&self.keyspace.now())
+            && !is_within(self.memory.store_failed_at, RETRY_MS, self.keyspace.now())
     }
 
     /// Stores the value of a key. If it `is_kept`, it stays cached. Returns whether that has worked.
-    fn store(&mut self, db: usize, key: &[u8], is_kept: bool) -> bool {
-        match write_value(self.keyspace, None, db, key) {
+    fn store_key(&mut self, db: usize, key: &[u8], is_kept: bool) -> bool {
+        match write_value(&mut self.keyspace, None, db, key) {
             Ok(reference) => {
+                self.memory.is_store_full = false;
                 self.keyspace.stored.count_new(reference);
                 self.keyspace.refer_to_stored(db, key, reference, is_kept);
                 return true;
@@ -357,8 +380,9 @@ impl Offloader<'_> {
             Err(StoredError::NoMemory(_)) => {}
             Err(error) => {
                 self.config.log(3, format!("Cannot move a value to the store: {}", error.reason()).as_bytes());
-                self.memory.store_failed_at = self.keyspace.now();
+                self.memory.store_failed_at = Some(self.keyspace.now());
                 self.persist.awaits_space = self.keyspace.stored.disk().is_some_and(|disk| disk.store.lacks_space());
+                self.memory.is_store_full = self.persist.awaits_space;
             }
         }
         false
@@ -374,13 +398,13 @@ impl Offloader<'_> {
         let words = [b"RESTORE", key, expire_at.as_bytes(), &payload, b"REPLACE", b"ABSTTL", option, number.as_bytes()];
         if self.persist.on_demand.is_some() {
             let access = entry.access();
-            self.persist.file_changes(self.keyspace, self.table, db, Some(Words::Borrowed(&words)), false);
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, Some(Words::Borrowed(&words)), false);
             // FREQ restores only the level, so the key would count as used whenever its chunk is loaded.
             if self.keyspace.is_auto() {
-                self.persist.add_note(&Note::Used { key, access }, db, self.keyspace);
+                self.persist.add_note(&Note::Used { key, access }, db, &mut self.keyspace);
             }
         }
-        self.effects.record_for_log(self.persist, self.keyspace.now(), db, Words::Borrowed(&words));
+        self.effects.record_for_log(&mut self.persist, self.keyspace.now(), db, Words::Borrowed(&words));
     }
 
     /// Whether a command has just overwritten all its keys with large values, and has changed nothing else.
@@ -404,7 +428,7 @@ impl Offloader<'_> {
         spec.visit_keys(args, &mut |index, _| {
             // A key may be named twice.
             if is_complete && self.keyspace.find(db, args.at(index)).is_some_and(|entry| entry.reference().is_none()) {
-                is_complete = self.store(db, args.at(index), !spec.is_marked(marks::BULK));
+                is_complete = self.store_key(db, args.at(index), !spec.is_marked(marks::BULK));
                 stored += usize::from(is_complete);
             }
         });

@@ -5,7 +5,7 @@
 //! connections would then have to be closed. Once a session has spilled, its later input must spill too, to stay in
 //! order.
 
-use super::supply::MAX_SPILL;
+use super::state::MAX_SPILL;
 use crate::engine::{Memory, Pauses, SessionId, Sessions};
 use crate::memory::UNCHECKED;
 

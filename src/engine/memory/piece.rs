@@ -6,7 +6,7 @@
 //! and a walk clears more than was asked for. After a failure, a last-resort attempt is not repeated until more memory
 //! is free.
 
-use super::limit::Memory;
+use super::state::Memory;
 use crate::keyspace::Keyspace;
 use crate::memory::{can_allocate_block, CompactableHeap, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
 use std::ops::Range;
@@ -78,20 +78,11 @@ impl Relocate for Owners<'_> {
 pub(super) enum Effort {
     /// More eviction can follow, so for a small piece it tries only the windows that are likely to work.
     ClearWindows,
-    /// It also merges holes, which copies much of the heap.
+    /// It also merges holes, which copies much of the heap. A request may be repeated often, so an earlier failure is final.
     MergeHoles,
-    /// The same, and no eviction can follow. Such a request may be repeated often, so an earlier failure is final.
-    LastResort,
-    /// It merges holes many times, whatever failed earlier, because a failure would keep the data from loading.
+    /// It merges holes many times, whatever failed earlier, because a failure would waste an eviction, or keep
+    /// the data from loading.
     Exhaustive,
-}
-
-/// Counters for INFO.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::engine) struct Moves {
-    /// Blocks that were moved, and attempts that found no place to clear.
-    pub blocks: u64,
-    pub misses: u64,
 }
 
 fn addresses(buffer: &[u8]) -> Range<usize> {
@@ -99,13 +90,8 @@ fn addresses(buffer: &[u8]) -> Range<usize> {
 }
 
 /// Whether a need is that of a small write, for which the allocator's reserve is enough.
-fn relies_on_reserve(need: &Need) -> bool {
+pub(super) fn relies_on_reserve(need: &Need) -> bool {
     need.total() <= UNCHECKED && need.stored > 0
-}
-
-/// Whether [`Memory::compact_for`] would move blocks for a need.
-pub(super) fn needs_compaction(need: &Need) -> bool {
-    !relies_on_reserve(need) && !need.probe(0, &mut |_| false)
 }
 
 impl Memory {
@@ -122,11 +108,6 @@ impl Memory {
     /// Exchanges the buffer that is kept for the host's next large request. The engine frees it if it is in the way.
     pub fn swap_idle_request(&mut self, buffer: Vec<u8>) -> Vec<u8> {
         std::mem::replace(&mut self.idle_request, buffer)
-    }
-
-    /// The total free bytes, however fragmented, without the allocator's reserve.
-    pub(super) fn free_bytes(&self) -> usize {
-        self.usage().map_or(0, |usage| usage.free())
     }
 
     /// Clears random stretches of the heap. This moves only blocks whose owner can be found directly, such as small
@@ -149,7 +130,7 @@ impl Memory {
             let with_tables = turn > MAX_STRETCHES / 2 || stretch.window.len() > LONG_STRETCH;
             let mut mover = Mover::new(ground, stretch.window.clone());
             keyspace.clear_stretch(&stretch, &mut mover, with_tables);
-            self.moves.blocks += mover.moved;
+            self.moved_blocks += mover.moved;
             drop(mover);
             if can_allocate_block(bytes) {
                 return true;
@@ -211,13 +192,15 @@ impl Memory {
                 map.exclude_immovable(ground, owners);
             }
             let most = bytes.max(usage.heap / SHARE);
-            let any_window = || if is_hasty { None } else { map.window(most).or_else(|| map.window(bytes)) };
+            let any_window = || if is_hasty { None } else { map.window(most, 4).or_else(|| map.window(bytes, 4)) };
             let window = map.safe_window(bytes, most).or_else(any_window);
+            let window =
+                window.or_else(|| (effort != Effort::ClearWindows && attempt < 2).then(|| map.window(bytes, 32))?);
             let Some(window) = window else { break };
             let mut mover = Mover::new(ground, window.clone());
             owners.relocate(&mut mover);
             map.relocate(&mut mover);
-            self.moves.blocks += mover.moved;
+            self.moved_blocks += mover.moved;
             let stuck = mover.stuck;
             drop(mover);
             if can_allocate_block(bytes) {
@@ -241,7 +224,7 @@ impl Memory {
                 break;
             }
         }
-        self.moves.blocks += mover.moved;
+        self.moved_blocks += mover.moved;
         mover.moved > 0
     }
 
@@ -303,15 +286,12 @@ impl Memory {
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
     pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
         let (total, free) = (need.total(), self.free_bytes());
-        if relies_on_reserve(need) {
-            return true;
-        }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
         let ground =
-            self.ground.filter(|_| effort != Effort::LastResort || !self.failed_compaction.is_some_and(has_failed));
+            self.ground.filter(|_| effort != Effort::MergeHoles || !self.failed_compaction.is_some_and(has_failed));
         let merges = match effort {
             Effort::ClearWindows => 0,
-            Effort::MergeHoles | Effort::LastResort => MERGES,
+            Effort::MergeHoles => MERGES,
             Effort::Exhaustive => EXHAUSTIVE_MERGES,
         };
         let mut compact = |ground| {
@@ -325,8 +305,7 @@ impl Memory {
         };
         let fits = need.probe(0, &mut |_| false) || ground.map_or_else(|| need.fits(), &mut compact);
         if ground.is_some() {
-            self.moves.misses += u64::from(!fits);
-            self.proven_piece = if fits { self.proven_piece.max(need.pieces().next().unwrap_or(0)) } else { 0 };
+            self.failed_moves += u64::from(!fits);
             self.failed_compaction = (!fits && merges > 0).then_some((free, total));
         }
         fits

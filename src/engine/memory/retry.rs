@@ -4,20 +4,17 @@
 //! needs. A reply that does not fit in the output buffer is *lost*, and is handled in the same way. A command that has
 //! changed data is never run again: if its reply is lost, the client gets an error.
 
-use super::supply::Eviction;
+use super::shortage::Eviction;
 use crate::commands::spec::flags;
 use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Class, Keyspace};
-use crate::memory::{is_shortage_stated, missed, take_shortage, Need, RESERVE};
+use crate::memory::{missed, take_shortage, take_validated, Need, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 
 /// A command may learn its need in steps, such as first its working memory and then its reply.
 const MAX_RETRIES: usize = 8;
-
-/// The maximum number of eighths that are added to a need after retries that failed although it was provided.
-const MAX_PADDINGS: usize = 2;
 
 /// Flags of the engine's own commands that may have an effect beyond their reply.
 const SIDE_EFFECT_FLAGS: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
@@ -63,14 +60,7 @@ impl Engine {
         lost();
         out.truncate(start);
         out.shrink_to(start);
-        // This is the script's last need, so a moderate one is worth evicting for, however large its values are.
-        let is_moderate = self.memory.usage().is_some_and(|usage| size <= usage.limit / 8);
-        let eviction = if is_moderate {
-            Eviction::Any
-        } else {
-            self.memory.eviction_for_temporary(self.scripts.running_bytes(), size + start, Eviction::Any)
-        };
-        if self.provide(Need::default().piece(size + RESERVE / 2), eviction) {
+        if self.provide(Need::default().piece(size + RESERVE / 2), Eviction::TEMPORARY) {
             _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
         }
         true
@@ -103,9 +93,9 @@ impl Engine {
             let released = trim_attempt(&mut self.keyspace, out);
             self.settle_changes();
             let used = self.memory.usage().map_or(0, |usage| usage.used + released);
-            let omits_reply = reply.is_none() && reserved_reply != usize::MAX && !is_shortage_stated();
-            // Only the total of a command's own allocations is known. If that much was provided in vain, one must be large.
-            let mut need = take_shortage(used, reply, retry >= MAX_RETRIES - 3);
+            let is_valid = take_validated();
+            let omits_reply = reply.is_none() && reserved_reply != usize::MAX && !is_valid;
+            let mut need = take_shortage(used, reply);
             if omits_reply {
                 // Otherwise the reply and the working memory would take turns in the same space.
                 reply = Some(reserved_reply);
@@ -129,18 +119,21 @@ impl Engine {
             let total = need.total();
             futile_retries += usize::from(total - total / 32 <= provided);
             provided = provided.max(total);
-            let has_padded_room = futile_retries > 0 && self.eviction().is_allowed_now() && {
-                let mut padded = need.clone();
-                padded.piece(futile_retries.min(MAX_PADDINGS) * (total / 8).max(RESERVE));
-                self.provide_for_retry(id, command, args, padded, start)
-            };
-            if !has_padded_room && !self.provide_for_retry(id, command, args, need, start) {
+            let padding = (futile_retries * futile_retries).saturating_mul((total / 8).max(RESERVE));
+            // A transaction's earlier replies are in this buffer.
+            let outer = self.memory.output_in_use;
+            self.memory.output_in_use = outer.max(out.capacity());
+            let admitted = self.admit_again((id, command, args), need, padding, is_valid);
+            self.memory.output_in_use = outer;
+            if let Err(fault) = admitted {
+                handled = if fault.is_out_of_memory() { handled } else { Err(fault) };
                 break;
             }
             _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));
             missed();
             handled = run(self, out);
         }
+        self.memory.is_growth_checked = false;
         if lost() {
             handled = Err(Fault::REPLY_LOST);
         }

@@ -75,9 +75,8 @@ impl WorkingSet {
         self.members.iter().position(|member| member.is_some_and(|member| member.key == key))
     }
 
-    /// Follows a command that has `written` so many bytes to the keys in use. One value may take up to `max_bytes`, and
-    /// all others together `max_others`.
-    pub(super) fn update(&mut self, space: &Keyspace, written: usize, max_bytes: usize, max_others: usize) {
+    /// Follows a command that has `written` so many bytes to the keys in use. All values may take `max_bytes`.
+    pub(super) fn update(&mut self, space: &Keyspace, written: usize, max_bytes: usize) {
         let is_admitting = std::mem::take(&mut self.is_admitting);
         for &key in space.keys_in_use() {
             let (at, member) = match self.position(key) {
@@ -96,7 +95,8 @@ impl WorkingSet {
         for slot in &mut self.members {
             *slot = slot.and_then(|member| member.measured(space, max_bytes));
         }
-        self.make_room(0, max_others);
+        self.bytes = self.members.iter().flatten().map(|member| member.bytes).sum();
+        self.shrink_to(max_bytes);
     }
 
     /// Lets the least recently used value leave memory. Returns whether there was one.
@@ -105,20 +105,8 @@ impl WorkingSet {
         member.inspect(|member| self.bytes -= member.bytes).is_some()
     }
 
-    /// Keeps the most recently used values that fit beside one of `incoming` bytes. All but the largest may take
-    /// `max_others` together.
-    pub(super) fn make_room(&mut self, incoming: usize, max_others: usize) {
-        let (mut others, mut largest) = (0, incoming);
-        self.bytes = 0;
-        for slot in &mut self.members {
-            *slot = slot.filter(|member| others + member.bytes.min(largest) <= max_others);
-            let bytes = slot.map_or(0, |member| member.bytes);
-            (others, largest) = (others + bytes.min(largest), largest.max(bytes));
-            self.bytes += bytes;
-        }
-    }
-
-    pub(super) fn release_all(&mut self) {
-        while self.bytes > 0 && self.release_one() {}
+    /// Keeps the most recently used values that fit in `max_bytes`.
+    pub(super) fn shrink_to(&mut self, max_bytes: usize) {
+        while self.bytes > max_bytes && self.release_one() {}
     }
 }

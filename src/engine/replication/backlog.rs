@@ -23,6 +23,10 @@ impl Backlog {
         self.size
     }
 
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.ring.capacity()
+    }
+
     pub(super) fn held(&self) -> usize {
         self.held
     }

@@ -261,9 +261,9 @@ impl Replication {
         IS_SUPPORTED && self.writer.is_some()
     }
 
-    /// The number of bytes in the backlog.
-    pub(super) fn backlog_len(&self) -> usize {
-        self.backlog.as_ref().map_or(0, Backlog::held)
+    /// The memory of the backlog.
+    pub(super) fn backlog_bytes(&self) -> usize {
+        self.backlog.as_ref().map_or(0, Backlog::heap_bytes)
     }
 
     /// The numbers of full synchronizations, accepted partial ones and rejected partial ones.

@@ -22,7 +22,7 @@ const MIN_GROWTH: usize = 16 << 10;
 /// The free memory as a multiple of the allocated memory. Decoded JSON is about this much larger than its text.
 const FACTOR: usize = 8;
 
-/// Keys are evicted for at most this part of the memory limit, so that a runaway script cannot empty the database.
+/// At most this part of the memory limit is freed in advance, because the script may never use it.
 const SHARE: usize = 8;
 
 /// Follows the growth of the Lua heap during one script.
@@ -91,7 +91,7 @@ impl Engine {
         let is_ample = usage.is_some_and(|usage| usage.free() > usage.limit / SHARE + bytes + RESERVE);
         self.lending(machine, cache, |engine| match is_ample {
             true => engine.compact_for(Need::default().piece(bytes)),
-            false => engine.make_room_for_script(bytes, 1, bytes, 0),
+            false => engine.make_room_for_script(bytes, 1, bytes),
         });
     }
 
@@ -112,14 +112,13 @@ impl Engine {
     fn make_room_to_compile(&mut self, scripts: &mut Interpreter, bytes: usize, fault: &Fault) -> bool {
         let Interpreter { machine, cache, .. } = scripts;
         let lacks_memory = fault.is_out_of_memory() || fault.bytes().ends_with(b"not enough memory");
-        let Some(usage) = self.memory.usage().filter(|usage| lacks_memory && usage.is_close()) else { return false };
+        if !lacks_memory || !self.memory.usage().is_some_and(|usage| usage.is_close()) {
+            return false;
+        }
         // The machine's own lists double.
         let wanted = bytes.saturating_mul(FACTOR).saturating_add(machine.used() + RESERVE);
-        let is_moderate = wanted < 2 * (usage.limit / SHARE);
-        if is_moderate {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, wanted, 0));
-        }
-        is_moderate
+        self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, wanted));
+        true
     }
 
     /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.

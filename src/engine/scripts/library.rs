@@ -234,7 +234,7 @@ impl Engine {
         let Interpreter { machine, cache, words, .. } = scripts;
         let (size, count) = (argument_size(machine), machine.arguments().len());
         if size > RETAINED {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, size, 0));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, size));
         }
         let answer = match gather(machine, words) {
             Ok(()) => self
@@ -249,7 +249,8 @@ impl Engine {
             if let Ok(command) = find_command(&self.table, words.args()) {
                 self.scripts.spare_keys(&self.keyspace, command.spec, words.args());
             }
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, longest, size));
+            self.memory.call_in_use = words.heap_bytes();
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, longest));
         }
         let (value, failed) = match answer {
             Ok(()) => (
@@ -268,6 +269,7 @@ impl Engine {
     /// Runs a command for a script, with its admission checks and side effects. The reply goes to `words`.
     fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
+        self.memory.call_in_use = words.heap_bytes();
         let args = Args::new(&words.bytes, &words.spans);
         let command = find_command(&self.table, args)?;
         let (spec, id) = (command.spec, run.session);
@@ -325,6 +327,10 @@ impl Engine {
 }
 
 impl Words {
+    fn heap_bytes(&self) -> usize {
+        self.bytes.capacity() + self.reply.capacity() + self.spans.capacity() * size_of::<Span>()
+    }
+
     /// Frees the buffers after a large call.
     pub(super) fn trim(&mut self) {
         if self.bytes.capacity().max(self.reply.capacity()).max(self.spans.capacity() * size_of::<Span>()) > RETAINED {

@@ -238,11 +238,6 @@ impl Scripts {
         self.interpreter.as_ref().map_or(self.taken_bytes, |scripts| scripts.machine.used())
     }
 
-    /// The memory of the Lua heap while a script runs, otherwise 0.
-    pub(super) fn running_bytes(&self) -> usize {
-        self.taken_bytes
-    }
-
     /// The hashes of the keys that the running script needs.
     pub(super) fn keys_in_use(&self) -> &[u64] {
         self.keys_in_use.hashes()
@@ -547,6 +542,7 @@ impl Engine {
                         _ => serve_utility(&self.sessions, &self.config, &self.acl, &self.table, scripts, run, number),
                     }
                     scripts.words.trim();
+                    self.memory.call_in_use = 0;
                     scripts.machine.charge(COMMAND);
                 }
                 lua::Outcome::OutOfSteps if steps < left => {}

@@ -193,11 +193,6 @@ impl Sessions {
         self.buffer_bytes
     }
 
-    /// The largest share of [`Sessions::buffer_bytes`] that one session has. O(sessions).
-    pub(in crate::engine) fn largest_buffer_bytes(&self) -> usize {
-        self.slots.iter().flatten().map(|session| session.noted_buffer_bytes).max().unwrap_or(0)
-    }
-
     /// Takes the next session that the host must attend to.
     pub(in crate::engine) fn next_listed(&mut self) -> Option<SessionId> {
         let id = self.listed.pop_front()?;

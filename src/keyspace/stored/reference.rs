@@ -111,6 +111,11 @@ impl Reference {
         usize::try_from((8 + u64::from(class % 8)) << (class / 8) >> 3).unwrap_or(usize::MAX)
     }
 
+    /// A lower bound on the real size of values whose [`Reference::memory`], which is rounded up, totals `bytes`.
+    pub fn min_memory(bytes: usize) -> usize {
+        bytes / 9 * 8
+    }
+
     /// The name that TYPE reports.
     pub fn type_name(self) -> &'static str {
         TYPE_NAMES[usize::from(self.0[11] & TYPE)]

@@ -117,6 +117,25 @@ impl Keyspace {
         best.map(|(_, key)| key)
     }
 
+    /// Visits the large resident values until `visit` returns false. Those of one segment may come twice.
+    pub fn visit_residents(&mut self, visit: &mut dyn FnMut(Handle, &Entry) -> bool) {
+        let Search { scan, listed, .. } = &mut self.stored.residents;
+        let mut goes_on = true;
+        for &key in listed.iter().flatten().filter(|key| !scan.is_flagged(key.place.segment)) {
+            let entry = self.databases[key.db].all_at(key.place).find(|entry| entry.is_large_resident());
+            goes_on &= entry.is_none_or(|entry| visit(key, entry));
+        }
+        scan.begin();
+        while goes_on && !scan.is_done() {
+            scan.step(&self.databases, &mut |db, segment, entry| {
+                let is_large = entry.is_large_resident();
+                let key = || Handle { db, place: Place { segment, hash: hash_bytes(self.seed, entry.key()) } };
+                goes_on &= !is_large || visit(key(), entry);
+                is_large
+            });
+        }
+    }
+
     /// Whether the last search would have found a value if no cut were open.
     pub fn is_move_blocked_by_cut(&self) -> bool {
         self.stored.residents.is_blocked

@@ -92,6 +92,16 @@ impl Builder {
         (value, lines.map(<[u8]>::len).sum::<usize>() + column)
     }
 
+    /// Checks the syntax of a text without building its value.
+    pub fn check_syntax(text: &[u8]) -> Result<()> {
+        // The parser's stack has a byte for each open container. It doubles, and its growth cannot fail.
+        let containers = text.iter().filter(|byte| matches!(byte, b'[' | b'{')).count();
+        if !crate::memory::is_room_for(containers.saturating_mul(4)) {
+            return Err(Error::NoMemory);
+        }
+        serde_json::from_slice(text).map(|de::IgnoredAny| ()).map_err(|_| Error::Syntax("invalid JSON".into()))
+    }
+
     /// Adds the value or the member name that `text` contains.
     pub(super) fn parse(&mut self, text: &[u8], is_name: bool) -> Result<()> {
         let mut parser = serde_json::Deserializer::from_slice(text);

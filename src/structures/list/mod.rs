@@ -181,6 +181,12 @@ impl List {
         }
     }
 
+    /// The memory that an insertion may take to grow the index and split a node. O(nodes) with `has_long_nodes`.
+    pub fn largest_growth(&self, has_long_nodes: bool) -> usize {
+        let packs = self.nodes().map(|node| if let NodeRef::Pack(pack) = node { pack.byte_len() } else { 0 });
+        64 * self.nodes().len() + 3 * packs.take(if has_long_nodes { usize::MAX } else { 2 }).max().unwrap_or(0)
+    }
+
     /// Heap bytes, including spare capacity. O(nodes).
     pub fn heap_bytes(&self) -> usize {
         match &self.form {

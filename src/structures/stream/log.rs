@@ -104,9 +104,12 @@ impl Log {
         self.nodes.len()
     }
 
-    /// The size of the last node, which is copied when it gains or loses its backlens. O(1).
-    pub fn last_node_bytes(&self) -> usize {
-        self.nodes.last().map_or(0, |(_, pack)| pack.byte_len())
+    /// The largest allocation that appending an entry of `bytes` may cause, apart from a new node. O(1).
+    pub fn largest_growth(&self, limits: NodeLimits, bytes: usize) -> usize {
+        let last = self.nodes.last().map_or(0, |(_, pack)| pack.byte_len());
+        // The last node is copied as it grows, and when it loses its backlens.
+        let is_open = limits.bytes == 0 || last < limits.bytes;
+        self.node_count() + 2 * if is_open { last + bytes.min(limits.bytes) } else { last.min(HUGE_NODE) }
     }
 
     /// Appends an entry, whose ID must be above [`Log::last`]. If it is too large, returns false and changes nothing.

@@ -5,6 +5,10 @@ import { sleep, until } from "../../support/wait.mjs";
 import { FULL_STORE_SCENARIOS } from "./full-store.mjs";
 import { below, createClasses, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
 
+const ENTRY_BYTES = 100_000;
+
+const addEntry = (db, stream, bytes) => void db.call("XADD", `stream:${stream}`, "*", "field", text(stream, bytes));
+
 const SCENARIOS = {
   async readsInRollbacks(env, method) {
     const object = new Subject(env.Cache, docs({ maxmemory: "2mb" }));
@@ -179,6 +183,42 @@ const SCENARIOS = {
     const object = new Subject(env.Cache, docs({ "maxmemory-policy": policy }));
     await isAcknowledged(object.fill("key:", 26_000, 700), /OOM/);
     return object.bytesPerWake("key:");
+  },
+
+  async appendToLargeStreams(env) {
+    const object = new Subject(env.Docs, {});
+    await object.signIn();
+    await object.fill("page:", 300, 20_000);
+    let length = 800;
+    for (const stream of range(4)) await object.each(length, (db) => addEntry(db, stream, 10_000), 50);
+    for (const rounds of [3, 1]) {
+      for (const turn of range(4 * rounds)) {
+        await object.inside((db) => addEntry(db, turn % 4, 12));
+        await sleep(1000);
+      }
+      length += rounds;
+      same(await object.count("page:", 300, 20_000), 300, "the pages");
+      await object.restart();
+      await object.each(4, (db, stream) => same(db.xlen(`stream:${stream}`), length, "a stream's length"), 1);
+    }
+  },
+
+  async outgrowMemory(env) {
+    const object = new Subject(env.Docs, {});
+    await object.signIn();
+    await object.fill("page:", 1000, 20_000);
+    const refusal = /OOM value too large to move to storage.*(?:maxmemory|memoryLimit)/;
+    const append = () => object.inside((db) => addEntry(db, 0, ENTRY_BYTES));
+    let length = 0;
+    for (const when of ["before the restart", "after the restart"]) {
+      while (length * ENTRY_BYTES < 20 * MB && (await isAcknowledged(append(), refusal))) length++;
+      same(await object.count("page:", 1000, 20_000), 1000, `the pages ${when}`);
+      same(await object.client.xlen("stream:0"), length, `the stream's length ${when}`);
+      check(length * ENTRY_BYTES > 12 * MB && length * ENTRY_BYTES < 16 * MB, `${length} entries ${when}`);
+      await object.restart();
+    }
+    await object.client.call("XTRIM", "stream:0", "MAXLEN", 10);
+    await append();
   },
 
   ...FULL_STORE_SCENARIOS,

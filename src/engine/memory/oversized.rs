@@ -1,0 +1,94 @@
+//! With `maxstorage`, refuses the growth of a value that is too large to move out, once it no longer fits in memory.
+//!
+//! Evicting a key whose value is in the store frees almost no memory, so such a value would displace every other key.
+
+use super::offload::Search;
+use crate::commands::spec::{flags, marks, Spec};
+use crate::engine::{Engine, SessionId};
+use crate::keyspace::STORES_VALUES;
+use crate::memory::is_margin_waived;
+use crate::resp::{Args, Fault};
+
+/// The refusal of such a write. A `Fault::Text` would be retried.
+pub(super) fn refusal(limit: &str) -> Fault {
+    Fault::made(format!("OOM value too large to move to storage, and it no longer fits in '{limit}'."))
+}
+
+/// Whether a write may add to the value of a key with this usage. A consumer group grows although its key is only read.
+fn may_grow(spec: &Spec, usage: &str) -> bool {
+    let is_modified = usage.starts_with("RW") || usage.starts_with("RO") && !spec.has(flags::DENYOOM);
+    is_modified && !usage.contains("delete") && !spec.is_marked(marks::SETS_STRING)
+}
+
+impl Engine {
+    /// Whether a command would leave a value too large to move out. Its handler has `stated` the size of its result, or 0.
+    pub(super) fn grows_oversized(&self, db: usize, spec: &Spec, args: Args, stated: usize) -> bool {
+        let applies = STORES_VALUES && self.memory.storage_limit > 0 && self.evicts();
+        let is_accepted = self.keyspace.is_repeated() || is_margin_waived();
+        if !applies || is_accepted || !spec.has(flags::WRITE) || spec.is_marked(marks::IGNORES_VALUES) {
+            return false;
+        }
+        if spec.is_marked(marks::SETS_STRING) {
+            return args.size() > self.memory.max_storable();
+        }
+        let mut keys = 0;
+        let mut largest = 0;
+        spec.visit_keys(args, &mut |index, usage| {
+            keys += 1;
+            if let Some(key) = args.get(index).filter(|_| may_grow(spec, usage)) {
+                largest = largest.max(self.memory.value_bound(&self.keyspace, db, key));
+            }
+        });
+        let added = if keys == 1 { args.size() } else { args.iter_from(0).map(<[u8]>::len).max().unwrap_or(0) };
+        largest.saturating_add(added.max(stated)) > self.memory.max_storable()
+    }
+
+    /// Refuses a whole transaction if it would take such a value past `maxmemory`, so that it does not stop halfway.
+    pub(super) fn check_queued_growth(&mut self, id: SessionId) -> Result<(), Fault> {
+        let db = self.database_of(id);
+        let has_storage = STORES_VALUES && self.memory.storage_limit > 0;
+        let Some(transaction) = self.sessions.caller(id).transaction.take_if(|_| has_storage) else { return Ok(()) };
+        let mut added = 0;
+        let checked = transaction.queue.iter().try_for_each(|(command, args)| {
+            if !command.needs.keeps || !self.grows_oversized(db, command.spec, args.args(), 0) {
+                return Ok(());
+            }
+            added += args.size();
+            self.check_growth(db, command.spec, args.args(), added)
+        });
+        self.sessions.caller(id).transaction = Some(transaction);
+        checked
+    }
+
+    /// Refuses a command that would take such a value past `maxmemory`.
+    pub(in crate::engine) fn check_growth(
+        &mut self,
+        db: usize,
+        spec: &Spec,
+        args: Args,
+        stated: usize,
+    ) -> Result<(), Fault> {
+        // Some memory stays free for new keys. The consumers of a full stream may use half of that.
+        let reserved = self.memory.room_for_keys() / if spec.has(flags::DENYOOM) { 1 } else { 2 };
+        // A transaction was checked as a whole, by the size of its arguments alone.
+        let reserved = if self.memory.queue_in_use > 0 { reserved / 2 } else { reserved };
+        let mut incoming = args.size().max(stated).saturating_add(reserved);
+        let is_near = (1..self.memory.data_bytes().saturating_add(incoming)).contains(&self.memory.limit);
+        if !is_near || !self.grows_oversized(db, spec, args, stated) {
+            return Ok(());
+        }
+        spec.visit_keys(args, &mut |index, usage| {
+            let Some(entry) = args.get(index).and_then(|key| self.keyspace.find(db, key)) else { return };
+            let bytes = entry.value_bytes(64);
+            let is_data =
+                entry.reference().is_none() && !self.memory.working_set.contains(self.keyspace.handle(db, entry.key()));
+            if usage.starts_with("OW") || spec.is_marked(marks::SETS_STRING) {
+                incoming = incoming.saturating_sub(if bytes > self.memory.max_storable() { bytes } else { 0 });
+            } else if may_grow(spec, usage) && !is_data {
+                // It is about to leave the working space.
+                incoming = incoming.saturating_add(bytes);
+            }
+        });
+        (self.release_for(incoming, Some(Search::All)) == 0).then_some(()).ok_or_else(|| refusal("maxmemory"))
+    }
+}

@@ -1,0 +1,169 @@
+//! The state that the parts of memory management share.
+
+use super::rule::Levels;
+use super::working_set::WorkingSet;
+use crate::keyspace::{Handle, Keyspace};
+use crate::memory::{CompactableHeap, Usage};
+use crate::persist::{Persistence, Spill};
+use std::ops::Range;
+
+/// The maximum bytes of the log, or of paused clients' input, that wait outside the engine's memory.
+pub(super) const MAX_SPILL: usize = 8 << 20;
+
+/// The number of lazily freed items that are released between two readings of the free memory.
+pub(super) const GARBAGE_BATCH: usize = 64;
+
+/// A bound on the size of a number or an error in a reply.
+pub(super) const SHORT_REPLY: usize = 256;
+
+/// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
+#[derive(Debug, Default)]
+pub struct Memory {
+    pub(super) source: Option<fn() -> Usage>,
+    /// Bytes in use at startup.
+    pub(super) startup: usize,
+    /// `maxmemory` in bytes; 0 for none.
+    pub(super) limit: usize,
+    /// An estimate of the memory that the unloaded keys will take, which counts towards the limit. 0 if all are loaded.
+    pub(in crate::engine) unloaded: usize,
+    /// Steps of one slice of eviction, from `maxmemory-eviction-tenacity`.
+    pub(super) slice: Option<usize>,
+    /// The last slice was not enough, so ticks continue to evict.
+    pub(super) evicting: bool,
+    /// The excess that is tolerated for now. Lowering the limit or a large write raises it, and each slice lowers it to
+    /// the remaining excess.
+    pub(super) tolerated_excess: usize,
+    /// The capacity of the buffers that are taken out of a session while its commands run.
+    pub(crate) input_in_use: usize,
+    pub(in crate::engine) output_in_use: usize,
+    /// The memory of the running transaction's commands.
+    pub(in crate::engine) queue_in_use: usize,
+    /// The buffers of a script's call, and the part of a stored value that has been loaded so far.
+    pub(in crate::engine) call_in_use: usize,
+    pub(in crate::engine) partly_loaded: usize,
+    /// The host's buffers for replies and for the positions of arguments.
+    pub(crate) host_buffers: usize,
+    /// The count of changes when memory was last found within its limit, or `None` while a write is admitted.
+    pub(super) settled_changes: Option<u64>,
+    /// When memory went over the limit (microseconds since 1970), and the total microseconds of earlier such periods.
+    pub(super) over_since: Option<i64>,
+    pub(super) over_before: i64,
+    /// Whether there is a store, from which the data must later be loaded within the same memory limit.
+    pub(in crate::engine) has_store: bool,
+    /// Whether there is an eviction policy.
+    pub(in crate::engine) has_policy: bool,
+    /// `maxstorage`, or 0.
+    pub(in crate::engine) storage_limit: u64,
+    /// The settings have allowed long compact encodings at some time, so such values may exist.
+    pub(super) has_long_forms: bool,
+    /// The heap that holds the data, and the counters of its compaction.
+    pub(in crate::engine) ground: Option<&'static dyn CompactableHeap>,
+    pub(in crate::engine) moved_blocks: u64,
+    pub(in crate::engine) failed_moves: u64,
+    /// Holds the log outside the engine's memory during a long eviction.
+    pub(crate) spill: Option<&'static dyn Spill>,
+    /// The addresses of the host's request buffer.
+    pub(super) pinned: Range<usize>,
+    /// The host's buffer for large requests, while none is running.
+    pub(super) idle_request: Vec<u8>,
+    /// The free bytes and the requested bytes when compaction last failed.
+    pub(super) failed_compaction: Option<(usize, usize)>,
+    /// The peak usage since the largest element was measured, and whether that element may be gone.
+    pub(super) most_used: usize,
+    pub(super) may_have_shrunk: bool,
+    /// The size of the largest element at that measurement.
+    pub(super) measured_element: usize,
+    /// The key whose value needed the most room for loading, at the last measurement.
+    pub(super) largest_value: Option<Handle>,
+    /// While a command is admitted again, the memory of the stored values that were loaded for it.
+    pub(in crate::engine) just_loaded: usize,
+    /// When a search last found no cold value to move out.
+    pub(super) search_failed_at: Option<i64>,
+    /// The lowest size of the data since then.
+    pub(super) bytes_at_search: usize,
+    /// The size of the last need that the engine tried to provide, for error messages.
+    pub(in crate::engine) last_missed: usize,
+    /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
+    /// compaction is slow.
+    pub(super) short_parts: u8,
+    /// The free memory when [`Memory::compact_with_reserve`] last failed.
+    pub(super) free_at_last_failure: Option<usize>,
+    /// The sizes at the last shortage of the running write, if the engine may evict for it.
+    pub(in crate::engine) measured: Option<Levels>,
+    /// The next command lacks memory, and only runs to find out how much.
+    pub(in crate::engine) is_measuring: bool,
+    /// When a value could last not be moved to the store.
+    pub(super) store_failed_at: Option<i64>,
+    /// That failure was for lack of space.
+    pub(super) is_store_full: bool,
+    /// The growth that the running command has stated has passed [`Engine::check_growth`](crate::engine::Engine::check_growth).
+    pub(super) is_growth_checked: bool,
+    pub(super) working_set: WorkingSet,
+    /// The keys of the chunks that were loaded in search of values to move out, and had none.
+    pub(in crate::engine) searched_in_vain: u64,
+}
+
+impl Memory {
+    /// The memory of the buffers that the running command's request and earlier replies are in.
+    pub(super) fn buffers_in_use(&self) -> usize {
+        let request = self.pinned.len() + self.input_in_use;
+        request
+            + self.idle_request.len()
+            + self.output_in_use
+            + self.queue_in_use
+            + self.call_in_use
+            + self.host_buffers
+    }
+
+    /// Whether the allocator has used up its reserve.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.source.is_some_and(|source| source().exhausted)
+    }
+
+    /// The allocator's usage, if the host reports it.
+    #[inline]
+    pub fn usage(&self) -> Option<Usage> {
+        self.source.map(|source| source())
+    }
+
+    /// The function that reports the allocator's usage, if the host has provided one.
+    pub(crate) fn source(&self) -> Option<fn() -> Usage> {
+        self.source
+    }
+
+    /// Whether usage is known, and so limits can be enforced.
+    #[inline(always)]
+    pub(crate) fn is_metered(&self) -> bool {
+        self.source.is_some()
+    }
+
+    /// `maxmemory` in bytes, or 0 for no limit.
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
+    }
+
+    /// The size of the data, including the keys that have not been loaded.
+    pub fn data_bytes(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.used).saturating_add(self.unloaded)
+    }
+
+    /// Sets or removes the function that reports the allocator's usage. Without it, INFO and MEMORY omit some fields
+    /// and `maxmemory` is not enforced. Call it on a new engine, because the current usage is recorded as startup
+    /// memory.
+    pub fn set_source(&mut self, keyspace: &mut Keyspace, persist: &mut Persistence, source: Option<fn() -> Usage>) {
+        self.source = source;
+        keyspace.garbage_limit.source = source;
+        persist.usage = source;
+        self.startup = self.usage().map_or(0, |usage| usage.used);
+    }
+
+    /// The total free bytes, however fragmented, without the allocator's reserve.
+    pub(super) fn free_bytes(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.free())
+    }
+
+    /// `memoryLimit` in bytes.
+    pub(in crate::engine) fn hard_limit(&self) -> usize {
+        self.usage().map_or(usize::MAX, |usage| usage.limit)
+    }
+}
