@@ -207,6 +207,16 @@ export class Instance {
     }
   }
 
+  /** Calls `work` after `ms` of real time. Closing the instance cancels the timer. */
+  later(work: () => void, ms: number): void {
+    if (this.#closed) return;
+    const cancel = later(() => {
+      this.closing.delete(cancel);
+      work();
+    }, ms);
+    this.closing.add(cancel);
+  }
+
   /** Forgets a session. */
   forget(id: number): void {
     if (this.connections.delete(id)) this.door.end(id);
@@ -378,7 +388,7 @@ class Session implements Connection {
     this.#full = false;
     if (this.#ended || this.instance.closed) return;
     // What must be durable first is told to nobody before.
-    if (this.instance.holdsReplies()) later(() => this.drained(), 1);
+    if (this.instance.holdsReplies()) this.instance.later(() => this.drained(), 1);
     else this.instance.work(() => this.flush());
   }
 
@@ -395,7 +405,7 @@ class Session implements Connection {
     for (let written = 0; !this.#full; ) {
       if (written >= TURN && this.instance.isShared) {
         this.#full = true;
-        later(() => this.drained(), 0);
+        this.instance.later(() => this.drained(), 0);
         break;
       }
       const bytes = door.output(this.id, BLOCK);
@@ -408,7 +418,7 @@ class Session implements Connection {
       // The commands that have just run must reach the log before their replies leave.
       if (hasResumed && this.instance.holdsReplies() && !this.#full) {
         this.#full = true;
-        later(() => this.drained(), 1);
+        this.instance.later(() => this.drained(), 1);
       }
       if (this.#ended) return;
     }

@@ -123,7 +123,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     if (discarded) {
       recovered.lost.push(discarded);
       // After open() has returned, so that the callback can use the database.
-      later(() => instance.closed || onCleared?.({ reason: "unreadable" }), 0);
+      instance.later(() => onCleared?.({ reason: "unreadable" }), 0);
     }
     instance.persistence = new AttachedStore(instance, store, recovered, onCleared);
     // A new log needs its manifest. Writing that now spares the first command the wait.

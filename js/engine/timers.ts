@@ -7,11 +7,12 @@ export function soon(work: () => void): void {
 }
 
 /** Captured at load time, for work that must run even under fake timers. */
-const { setTimeout: platformTimeout } = globalThis;
+const { setTimeout: platformTimeout, clearTimeout: clearPlatformTimeout } = globalThis;
 
-/** Calls `work` after `ms` of real time. */
-export function later(work: () => void, ms: number): void {
-  platformTimeout(work, ms);
+/** Calls `work` after `ms` of real time. Returns a function that cancels it. */
+export function later(work: () => void, ms: number): () => void {
+  const started = platformTimeout(work, ms);
+  return () => clearPlatformTimeout(started);
 }
 
 /**

@@ -7,15 +7,14 @@ import { EngineLostError } from "../errors/index.js";
  * another node or a timer. Returns a function that stops watching.
  */
 export function watchEngine(instance: Instance, report: (error: EngineLostError) => void): () => void {
-  const check = () => {
+  const onClosing = () => {
     try {
       instance.door.nextTick();
     } catch (error) {
-      // A database that was merely closed throws ClosedError.
-      if (error instanceof EngineLostError) report(error);
+      // Only a trap sets a timer, so an ordinary close() leaves none behind. The call that trapped must unwind first.
+      if (error instanceof EngineLostError) setTimeout(() => report(error));
     }
   };
-  const onClosing = () => void setTimeout(check);
   instance.closing.add(onClosing);
   return () => void instance.closing.delete(onClosing);
 }

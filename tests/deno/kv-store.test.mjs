@@ -22,12 +22,13 @@ describe("Deno KV stores", { concurrency: true }, () => {
     "released",
     "costs",
     "closing",
+    "closing-slow-timers",
   ]) {
     test(name, async (t) => {
       const directory = mkdtempSync(join(tmpdir(), "cachelet-deno-store-"));
       t.after(() => rmSync(directory, { recursive: true, force: true }));
       const permissions = [`--allow-read=${root},${directory}`, `--allow-write=${directory}`];
-      if (name === "closing") permissions.push("--allow-net=127.0.0.1");
+      if (name.startsWith("closing")) permissions.push("--allow-net=127.0.0.1");
       const flags = ["--no-check", "--no-lock", "--unstable-kv", "--node-modules-dir=manual", ...permissions];
       const file = join(root, `tests/deno/kv-store/${name}.mjs`);
       const options = { timeout: HANG_TIMEOUT_MS, env: { ...process.env, NO_COLOR: "1" } };

@@ -158,7 +158,7 @@ export class AttachedStore {
     const setEager = (isEager: boolean) =>
       this.#driver.isClosed || this.#door.rarely((engine) => engine.set_eager(isEager));
     setEager(true);
-    later(() => setEager(false), 0);
+    this.#owner.later(() => setEager(false), 0);
     this.flush();
   }
 

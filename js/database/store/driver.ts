@@ -29,6 +29,8 @@ export interface StoreOwner {
   /** Runs a function, and then sends the sessions' output and schedules the next tick. */
   work(work: () => void): void;
   tick(): void;
+  /** Sets a timer that is cancelled when the owner closes. */
+  later(work: () => void, ms: number): void;
   /** Schedules the next tick. */
   arrange(): void;
   /** Closes the connections that the engine has ended. */

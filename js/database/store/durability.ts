@@ -28,6 +28,7 @@ export class DurabilityWaiters {
   #waiters: Waiter[] = [];
   /** When the pending timer was set, or 0. */
   #timerSetAt = 0;
+  #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
   constructor(door: Door, hooks: WaitHooks) {
@@ -48,9 +49,10 @@ export class DurabilityWaiters {
     return this.#waiters.splice(0);
   }
 
-  /** Rejects all waiters, and sets no more timers. */
+  /** Rejects all waiters, cancels the pending timer and sets no more. */
   stop(): void {
     this.#isStopped = true;
+    this.#cancelTimer?.();
     for (const waiter of this.takeAll())
       waiter.reject(new StorageError("the database was closed before all writes were persisted"));
   }
@@ -75,7 +77,10 @@ export class DurabilityWaiters {
     const now = Date.now();
     if (Math.abs(now - this.#timerSetAt) < LOST_TIMER_MS) return;
     this.#timerSetAt = now;
-    later(() => {
+    // A timer that seems lost may still be pending, if the clock has jumped.
+    this.#cancelTimer?.();
+    this.#cancelTimer = later(() => {
+      this.#cancelTimer = undefined;
       this.#timerSetAt = 0;
       this.#hooks.tick();
       this.settle();
