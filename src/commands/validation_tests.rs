@@ -3,7 +3,7 @@
 use super::spec::marks;
 use super::testing::Bench;
 use super::{Pass, FAMILIES};
-use crate::memory::{is_shortage_stated, missed};
+use crate::memory::{missed, take_validated};
 
 /// Creates a key of each type. Every call is tried on each of them, and on a missing key.
 const KEYS: &str = r#"get k; set k 1; set k text; rpush k a; hset k a 1 t text; sadd k a; zadd k 1 a inf i; pfadd k a;
@@ -53,7 +53,7 @@ fn a_dry_run_changes_nothing_and_stops_only_for_a_write() {
         missed();
         bench.pass = Pass::Measure;
         let predicted = bench.run_args(&words);
-        let is_valid = is_shortage_stated();
+        let is_valid = take_validated();
         assert!(bench.changes.dirty == 0 && bench.effects().is_empty() && bench.events().is_empty(), "{setup}; {call}");
         bench.pass = Pass::Execute;
         assert_eq!(contents(&mut bench), before, "{setup}; {call}");

@@ -10,7 +10,7 @@ use super::{Call, Engine, EngineHandler, SessionId};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::memory::{is_room_for, Mover, Relocate};
-use crate::resp::Fault;
+use crate::resp::{Fault, Span};
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::paged_map::PagedMap;
 
@@ -137,18 +137,19 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     engine.memory.queue_in_use = transaction.heap_bytes();
     engine.sessions.note_buffers(call.session);
     let output = engine.memory.output_in_use;
-    for (command, args) in &transaction.queue {
+    // Each command is freed once it has run, which makes up for values that exceed their estimates.
+    for (command, args) in transaction.queue {
         engine.memory.output_in_use = call.out.capacity();
         if !has_room_for_reply(call.out) {
             engine.grow_output(call.out);
         }
         let checked =
-            engine.acl.check_queued(&mut engine.sessions, call.session, *command, args.args(), engine.keyspace.now());
-        if let Err(fault) = checked.and_then(|()| engine.check_room(call.session, *command, args.args())) {
-            engine.refuse(call.session, &fault, call.out);
-            continue;
+            engine.acl.check_queued(&mut engine.sessions, call.session, command, args.args(), engine.keyspace.now());
+        match checked.and_then(|()| engine.check_room(call.session, command, args.args())) {
+            Ok(()) => _ = engine.run_inside(call.session, command, args.args(), call.out, OnWait::Refuse),
+            Err(fault) => engine.refuse(call.session, &fault, call.out),
         }
-        engine.run_inside(call.session, *command, args.args(), call.out, OnWait::Refuse);
+        engine.memory.queue_in_use -= args.size() + args.args().len() * size_of::<Span>();
     }
     engine.memory.queue_in_use = 0;
     engine.memory.output_in_use = output;

@@ -102,6 +102,10 @@ thread_local! {
     static IS_RESERVE_DEFERRED: Cell<bool> = const { Cell::new(false) };
     /// See [`CompactableHeap::lend_reserve`].
     static IS_RESERVE_LENT: Cell<bool> = const { Cell::new(false) };
+    /// Whether a failed allocation must leave the reserve alone.
+    static SPARING: Cell<bool> = const { Cell::new(false) };
+    static PROMISED: Cell<usize> = const { Cell::new(0) };
+    static IS_PROBED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Whether memory must stay within [`SMALL_INSTANCE`], because the reserve has not been allocated yet.
@@ -125,37 +129,15 @@ pub fn is_room_for(bytes: usize) -> bool {
 /// Whether `bytes` can be allocated as one block, without using the reserve.
 #[cold]
 pub fn can_allocate_block(bytes: usize) -> bool {
-    certainly_fits(bytes) || room_for::<u8>(bytes).map(drop_probe).is_some()
-}
-
-/// Frees a buffer that was allocated only to test for free memory. The compiler may remove an allocation that is never
-/// used and assume that it succeeded, so this writes to the buffer first.
-fn drop_probe(mut probe: Vec<u8>) {
-    if let Some(byte) = probe.spare_capacity_mut().first_mut() {
-        // SAFETY: the pointer comes from a mutable reference.
-        unsafe { byte.as_mut_ptr().write_volatile(0) };
-    }
+    certainly_fits(bytes) || Probe::default().take(bytes)
 }
 
 /// Whether `bytes` can be allocated in two equal pieces, without using the reserve.
 #[cold]
 #[inline(never)]
 pub fn can_reserve(bytes: usize) -> bool {
-    if certainly_fits(bytes) {
-        return true;
-    }
-    sparing(|| {
-        let (mut one, mut other) = (Vec::<u8>::new(), Vec::<u8>::new());
-        let can = one.try_reserve_exact(bytes - bytes / 2).is_ok() && other.try_reserve_exact(bytes / 2).is_ok();
-        drop_probe(one);
-        drop_probe(other);
-        can
-    })
-}
-
-thread_local! {
-    /// Whether a failed allocation must leave the reserve alone.
-    static SPARING: Cell<bool> = const { Cell::new(false) };
+    let mut held = Probe::default();
+    certainly_fits(bytes) || held.take(bytes - bytes / 2) && held.take(bytes / 2)
 }
 
 /// Runs `work`, which handles failed allocations itself. Such failures do not release the reserve.
@@ -164,10 +146,6 @@ pub fn sparing<R>(work: impl FnOnce() -> R) -> R {
     let result = work();
     SPARING.set(before);
     result
-}
-
-thread_local! {
-    static PROMISED: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Records how many bytes were found to be available for the running command.
@@ -257,19 +235,9 @@ const SMALL: usize = 4 << 10;
 /// Like [`sparing`], but also requires half the reserve's size to stay free, unless `whole`, the resulting size of the
 /// block, is negligible. Once the reserve is gone, this leaves the remaining memory to allocations that cannot fail.
 pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
-    sparing(|| {
-        let mut rest = Vec::<u8>::new();
-        if whole > SMALL && !IS_PROBED.get() && !certainly_fits(whole) && rest.try_reserve_exact(RESERVE / 2).is_err() {
-            return None;
-        }
-        let result = work();
-        drop_probe(rest);
-        result
-    })
-}
-
-thread_local! {
-    static IS_PROBED: Cell<bool> = const { Cell::new(false) };
+    let mut rest = Probe::default();
+    let fits = whole <= SMALL || IS_PROBED.get() || certainly_fits(whole) || rest.take(RESERVE / 2);
+    fits.then(|| sparing(work))?
 }
 
 /// Runs `work`, for which a probe has just found memory that includes half a reserve. [`leaving`] does not check for that

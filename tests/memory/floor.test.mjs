@@ -7,7 +7,7 @@ import { runsAllCases } from "./support/selection.mjs";
 import { STORES } from "./support/stores.mjs";
 import { MB, range } from "./support/values.mjs";
 
-const TOO_LARGE = /^-OOM value too large to move to storage.*(?:maxmemory|memoryLimit|maxstorage)/;
+const TOO_LARGE = /^-(?:EXECABORT .*)?OOM value too large to move to storage.*(?:maxmemory|memoryLimit|maxstorage)/;
 
 /** Upper bounds of the fixed memory that counts toward `maxmemory` and toward `memoryLimit`. */
 const STARTUP_BYTES = MB / 4;
@@ -217,6 +217,24 @@ test("without maxmemory, an unmovable value cannot grow past memoryLimit", async
   assert.ok((await outgrow(cache, "RPUSH")) > elementsIn(SMALL_LIMIT / 2));
   assertPages(cache, 100);
 });
+
+for (const maxmemory of [SMALL_LIMIT / 2, 0])
+  test(`an unmovable stream stops growing, and can be drained: ${maxmemory ? "with" : "no"} maxmemory`, async (t) => {
+    const cache = await openWithPages(t, SMALL_LIMIT, 10, { maxmemory, "maxmemory-policy": "volatile-lru" });
+    const session = (at) => ["SET", `session:${at}`, text(at, 300), "EX", 100_000];
+    await cache.load(4000, session);
+    await cache.run(["XGROUP", "CREATE", "jobs", "workers", 0, "MKSTREAM"]);
+    const produce = (at) => ["XADD", "jobs", "*", "job", text(at, 500)];
+    await assert.rejects(cache.load(Infinity, produce), /OOM value too large/);
+    assert.equal(cache.evicted, 0);
+    await cache.fill(session);
+    for (let round = 0; round < 50; round++) {
+      const reply = await cache.run(["XREADGROUP", "GROUP", "workers", "one", "COUNT", 100, "STREAMS", "jobs", ">"]);
+      const ids = reply.text.match(/^\d+-\d+/gm);
+      assert.equal(cache.db.call("XACK", "jobs", "workers", ...ids), 100);
+    }
+    assert.ok(cache.db.dbsize() > 4000);
+  });
 
 for (const command of [
   ["COPY", "large", "new"],

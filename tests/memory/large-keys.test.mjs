@@ -418,14 +418,14 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
   fillStrings(db, 22_000, 2000);
   await db.portable().save();
   const count = db.dbsize();
-  for (const size of [24, 25, 26, 27]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
+  for (const size of [28, 29, 30, 31]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
   assert.equal(db.dbsize(), count);
   assert.equal(db.call("SET", "big", new Uint8Array(14 * MB)), "OK");
   assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
 });
 
-test("a SET of about a fifth of the heap either evicts nothing, or succeeds and keeps a third of the keys", async () => {
-  for (const size of [19, 20, 21, 22]) {
+test("a SET of about a quarter of the heap either evicts nothing, or succeeds and keeps a third of the keys", async () => {
+  for (const size of [19, 20, 21, 22, 24, 25, 26, 27]) {
     const config = { maxmemory: WORKER.maxmemory, "maxmemory-policy": "allkeys-lru" };
     const options = { memoryLimit: WORKER.memoryLimit, storage: memory(), config, seed: 1, now: () => 1e12 };
     const db = await openStored(options);

@@ -158,7 +158,7 @@ export class InProcessConnection {
     for (const argv of commands) {
       const isQueued = commands[0][0] === "MULTI" && replies.length > 0;
       // The engine has not seen an oversized command, so it is up to the client to abandon the transaction.
-      if (isQueued && replies.some(({ text }) => text.startsWith(OVERSIZED))) {
+      if (isQueued && replies.at(-1).text.startsWith(OVERSIZED)) {
         if (argv[0] === "EXEC") this.#call(["DISCARD"]);
         replies.push(new Reply(argv[0] === "EXEC" ? "-EXECABORT\r\n" : `${OVERSIZED}\r\n`));
       } else replies.push(this.#call(argv));

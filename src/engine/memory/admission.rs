@@ -101,13 +101,13 @@ impl Engine {
                     return Ok(());
                 }
             }
-            if is_valid && command.needs.keeps {
+            let adds_data = is_valid && command.needs.keeps;
+            if adds_data && !self.grows_oversized(db, spec, args, 0) {
                 eviction = eviction.adding(own_size(spec, args));
                 eviction.includes_written = matches!(old_value, None | Some(OldValue::Ignored));
                 eviction.replaced = replaced_key(spec, args).filter(|_| eviction.includes_written).map(|key| (db, key));
-                if self.grows_oversized(db, spec, args, 0) {
-                    return self.secure(&need, Eviction::NONE).map_err(|_| refusal("memoryLimit"));
-                }
+            } else if adds_data && spec.has(flags::DENYOOM) {
+                return self.secure(&need, Eviction::NONE).map_err(|_| refusal("memoryLimit"));
             }
             self.secure(&need, eviction)?;
         }
@@ -210,10 +210,6 @@ impl Engine {
             return Ok(());
         };
         self.supply().add_logged(&mut need, written);
-        if self.memory.storage_limit > 0 && need.effect_bytes > LARGE {
-            // The values that it displaces move out, and their references are logged in the same buffer.
-            need.effect_bytes += need.stored / 8;
-        }
         self.check_queued_growth(id)?;
         if self.reserve(&need, usage) {
             return Ok(());

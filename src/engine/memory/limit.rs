@@ -22,7 +22,7 @@ use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
-use crate::memory::UNCHECKED;
+use crate::memory::{Usage, UNCHECKED};
 use crate::resp::{Args, Fault};
 
 /// Usage may exceed `maxmemory` by a sixteenth, which keeps the latency of small commands low.
@@ -62,11 +62,17 @@ impl Memory {
             Some(source) if self.limit > 0 || command.needs.any => {
                 let usage = source();
                 let within = usage.used + self.unloaded <= self.limit || self.limit == 0;
-                let may_end = || if self.has_long_forms { usage.is_tight() } else { usage.is_close() };
-                within && !(usage.exhausted || self.over_since.is_some() || command.needs.any && may_end())
+                within
+                    && !(usage.exhausted || self.over_since.is_some() || command.needs.any && self.may_run_out(usage))
             }
             _ => true,
         }
+    }
+
+    /// Whether a small request could exhaust the heap.
+    #[inline(always)]
+    fn may_run_out(&self, usage: Usage) -> bool {
+        usage.exhausted || usage.is_close() || self.has_long_forms && usage.is_tight()
     }
 
     /// The current and the total time over the limit, in milliseconds.
@@ -178,7 +184,8 @@ impl Engine {
             Some(()) if !grows => {}
             Some(()) => self.admit_transaction(id)?,
             None if is_queued => self.admit_to_queue(id, command, args)?,
-            None if command.needs.any || command.spec.has(flags::PUBSUB) || is_large(args) => {
+            None if is_large(args) || command.spec.has(flags::PUBSUB) => self.admit(id, command, args)?,
+            None if command.needs.any && self.memory.usage().is_some_and(|usage| self.memory.may_run_out(usage)) => {
                 self.admit(id, command, args)?
             }
             None => {}

@@ -9,9 +9,11 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::LOG;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words, STORES_VALUES};
-use crate::memory::{copy_sparing, largest_stored, lower_largest_stored, push_sparing, Need, UNCHECKED};
+use crate::memory::{
+    can_allocate_block, copy_sparing, largest_stored, lower_largest_stored, push_sparing, Need, UNCHECKED,
+};
 use crate::persist::Note;
-use crate::rdb::{reference_payload, store_value, StoredError};
+use crate::rdb::{reference_payload, store_value, StoredError, UNIT};
 use crate::resp::Args;
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
@@ -300,6 +302,8 @@ impl Engine {
             self.memory.bytes_at_search = self.memory.bytes_at_search.min(self.memory.data_bytes());
             let has_grown = is_burst && self.memory.data_bytes() > self.memory.bytes_at_search + SEARCH_PAUSE_BYTES;
             let is_paused = !has_grown && is_within(self.memory.search_failed_at, SEARCH_PAUSE_MS, now);
+            // References would take the room that a transaction has reserved in the log.
+            let is_paused = is_paused || self.memory.queue_in_use > 0;
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
             if !self.shed_one(max_visits, &accepts) {
                 if !is_paused {
@@ -348,6 +352,10 @@ impl Engine {
 
     /// Moves a resident value to the store, and drops it from memory.
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
+        if !can_allocate_block(2 * UNIT) {
+            // Without a buffer for the encoder, full memory could not be freed.
+            self.with_owners(|memory, owners| memory.compact_with_reserve(2 * UNIT, owners));
+        }
         let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store_key(db, key, false);
         if is_moved {
             self.log_reference(db, key);

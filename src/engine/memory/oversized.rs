@@ -2,12 +2,16 @@
 //!
 //! Evicting a key whose value is in the store frees almost no memory, so such a value would displace every other key.
 
+use super::eviction::MAX_BULK;
 use super::offload::Search;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
 use crate::memory::is_margin_waived;
 use crate::resp::{Args, Fault};
+
+/// Such a value leaves this fraction of `memoryLimit` as working space. Otherwise it would take whatever temporary needs evict.
+const FREE_SHARE: usize = 8;
 
 /// The refusal of such a write. A `Fault::Text` would be retried.
 pub(super) fn refusal(limit: &str) -> Fault {
@@ -23,13 +27,18 @@ fn may_grow(spec: &Spec, usage: &str) -> bool {
 impl Engine {
     /// Whether a command would leave a value too large to move out. Its handler has `stated` the size of its result, or 0.
     pub(super) fn grows_oversized(&self, db: usize, spec: &Spec, args: Args, stated: usize) -> bool {
+        self.grown_size(db, spec, args, stated) > self.memory.max_storable()
+    }
+
+    /// The size of the largest value that a command grows, or 0 if its growth is never refused.
+    fn grown_size(&self, db: usize, spec: &Spec, args: Args, stated: usize) -> usize {
         let applies = STORES_VALUES && self.memory.storage_limit > 0 && self.evicts();
         let is_accepted = self.keyspace.is_repeated() || is_margin_waived();
         if !applies || is_accepted || !spec.has(flags::WRITE) || spec.is_marked(marks::IGNORES_VALUES) {
-            return false;
+            return 0;
         }
         if spec.is_marked(marks::SETS_STRING) {
-            return args.size() > self.memory.max_storable();
+            return args.size();
         }
         let mut keys = 0;
         let mut largest = 0;
@@ -40,7 +49,7 @@ impl Engine {
             }
         });
         let added = if keys == 1 { args.size() } else { args.iter_from(0).map(<[u8]>::len).max().unwrap_or(0) };
-        largest.saturating_add(added.max(stated)) > self.memory.max_storable()
+        largest.saturating_add(added.max(stated))
     }
 
     /// Refuses a whole transaction if it would take such a value past `maxmemory`, so that it does not stop halfway.
@@ -60,7 +69,7 @@ impl Engine {
         checked
     }
 
-    /// Refuses a command that would take such a value past `maxmemory`.
+    /// Refuses a command that would take such a value past a memory limit.
     pub(in crate::engine) fn check_growth(
         &mut self,
         db: usize,
@@ -68,14 +77,20 @@ impl Engine {
         args: Args,
         stated: usize,
     ) -> Result<(), Fault> {
-        // Some memory stays free for new keys. The consumers of a full stream may use half of that.
-        let reserved = self.memory.room_for_keys() / if spec.has(flags::DENYOOM) { 1 } else { 2 };
-        // A transaction was checked as a whole, by the size of its arguments alone.
-        let reserved = if self.memory.queue_in_use > 0 { reserved / 2 } else { reserved };
+        // Some memory stays free for new keys. A transaction was checked as a whole, so its commands may use half of that.
+        let parts = if self.memory.queue_in_use > 0 { 2 } else { 1 };
+        let reserved = self.memory.room_for_keys() / parts;
         let mut incoming = args.size().max(stated).saturating_add(reserved);
-        let is_near = (1..self.memory.data_bytes().saturating_add(incoming)).contains(&self.memory.limit);
+        let min_free = self.memory.hard_limit() / FREE_SHARE / parts;
+        let is_near = (1..self.memory.data_bytes().saturating_add(incoming)).contains(&self.memory.limit)
+            || self.memory.free_bytes() < min_free;
         if !is_near || !self.grows_oversized(db, spec, args, stated) {
             return Ok(());
+        }
+        if !spec.has(flags::DENYOOM) {
+            // The consumers of a stream must be able to drain it, even if other keys have filled the memory.
+            let is_over = (1..self.grown_size(db, spec, args, stated)).contains(&self.memory.limit);
+            return (!is_over).then_some(()).ok_or_else(|| refusal("maxmemory"));
         }
         spec.visit_keys(args, &mut |index, usage| {
             let Some(entry) = args.get(index).and_then(|key| self.keyspace.find(db, key)) else { return };
@@ -89,6 +104,11 @@ impl Engine {
                 incoming = incoming.saturating_add(bytes);
             }
         });
-        (self.release_for(incoming, Some(Search::All)) == 0).then_some(()).ok_or_else(|| refusal("maxmemory"))
+        if self.release_for(incoming, Some(Search::All)) > 0 {
+            return Err(refusal("maxmemory"));
+        }
+        let is_full = |engine: &Engine| engine.memory.free_bytes() + engine.uncounted_bytes() < min_free;
+        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Search::All)) {}
+        (!is_full(self)).then_some(()).ok_or_else(|| refusal("memoryLimit"))
     }
 }

@@ -10,7 +10,7 @@ use crate::commands::Size;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, Memory, Session, SessionId};
 use crate::keyspace::{EncodingLimits, Keyspace};
-use crate::memory::{promised, Need, Usage, NAME_COPIES};
+use crate::memory::{promised, Need, Usage, NAME_COPIES, UNCHECKED};
 use crate::resp::{Args, ReplyBounds};
 
 /// From this many arguments on, the memory for the events and other change records of a command's keys is checked.
@@ -112,7 +112,13 @@ impl Memory {
                 stored = stored.plus(Size::of_args(args));
             }
             uncopied = uncopied.plus(logged[0]).plus(logged[1]);
+            // An effect can have a timestamp or an ID that its command lacks, and a note.
+            uncopied = uncopied.plus(spec.has(flags::WRITE).then_some(ELEMENT).into_iter().collect());
         }
+        // A long buffer may be unable to grow later, so it starts with room for a batch of removals.
+        uncopied.bytes += if queue.size() > LARGE { 2 * UNCHECKED } else { 0 };
+        // The short replies are in one buffer, which is copied as it grows.
+        need.piece(2 * ELEMENT * queue.queue.len());
         need.value(stored.bytes + ELEMENT * stored.count, stored.longest);
         Some((need, self.usage()?, [copied, uncopied]))
     }
@@ -145,7 +151,9 @@ impl Engine {
             spec.add_stored(need, args, self.memory.has_long_forms);
             need.stored = args.size().max(1);
             let is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
-            need.halves_margin = is_for_client || self.keyspace.is_repeated();
+            // EXEC has checked the whole margin.
+            let is_queued = self.memory.queue_in_use > 0 && !self.scripts.is_executing();
+            need.halves_margin = is_for_client || is_queued || self.keyspace.is_repeated();
             if is_tight {
                 self.add_growth_of_keys(need, id, command.spec, args);
             }

@@ -71,20 +71,21 @@ impl Levels {
         self.capacity.saturating_sub(self.fixed + self.floor()) / 4 * 3
     }
 
+    fn over_maxmemory(&self) -> usize {
+        self.data.saturating_add(self.fixed).saturating_sub(self.maxmemory)
+    }
+
     pub(super) fn allowance(&self, cause: Cause) -> Allowance {
+        // However far an oversized value has grown, the other keys keep the slack.
+        let evictable = (self.data - self.oversized).saturating_sub(self.slack());
         let bytes = match cause {
-            Cause::Maxmemory => {
-                // However far an oversized value has grown, the other keys keep the slack.
-                let excess = self.data.saturating_add(self.fixed).saturating_sub(self.maxmemory);
-                let evictable =
-                    if self.oversized > 0 { (self.data - self.oversized).saturating_sub(self.slack()) } else { excess };
-                excess.min(evictable)
-            }
+            Cause::Maxmemory if self.oversized == 0 => self.over_maxmemory(),
+            Cause::Maxmemory => self.over_maxmemory().min(evictable),
             // The slack covers the rounding of its allocations, and the gaps between them.
             Cause::Write(added) => {
                 self.data.saturating_add(added).saturating_sub(self.floor() - added.min(self.slack()))
             }
-            Cause::Temporary => self.data.saturating_sub(self.floor()),
+            Cause::Temporary => self.data.saturating_sub(self.floor()).min(evictable),
             Cause::Storage(_) => usize::MAX,
         };
         // Only data may overshoot by a whole key. The other half of the slack covers the error in a sampled size.

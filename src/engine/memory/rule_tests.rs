@@ -36,8 +36,10 @@ fn maxmemory_evicts_only_its_excess() {
 
 #[test]
 fn an_oversized_value_leaves_the_slack_to_other_keys() {
-    let allowed = |data| Levels { oversized: 1200, ..levels(1100, data) }.allowance(Cause::Maxmemory).bytes;
-    assert_eq!([1250, 1300, 1330].map(allowed), [0, 0, 30]);
+    for cause in [Cause::Maxmemory, Cause::Temporary] {
+        let allowed = |data| Levels { oversized: 1200, ..levels(1100, data) }.allowance(cause).bytes;
+        assert_eq!([1250, 1300, 1330].map(allowed), [0, 0, 30]);
+    }
 }
 
 #[test]

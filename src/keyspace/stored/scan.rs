@@ -33,7 +33,7 @@ impl SparseScan {
 
     /// Begins a search. It may begin in the middle of a segment, which it then visits twice.
     pub(in crate::keyspace) fn begin(&mut self) {
-        self.segments_left = if self.flags == [0; SEGMENTS / 64] { 0 } else { SEGMENTS + 1 };
+        self.segments_left = if self.flags.iter().all(|&word| word == 0) { 0 } else { SEGMENTS + 1 };
     }
 
     /// Whether the search has visited every flagged segment.
