@@ -51,7 +51,7 @@ impl Engine {
         let lasting = usage.used.saturating_add(self.memory.unloaded).saturating_sub(working);
         let fixed = lasting.min(self.memory.startup + self.replication.backlog_bytes());
         Levels {
-            capacity: (usage.used + usage.free()).saturating_add(self.memory.unloaded),
+            capacity: usage.used.saturating_add(usage.free()).saturating_add(self.memory.unloaded),
             maxmemory: self.memory.limit,
             fixed: fixed + if is_for_maxmemory { ordinary } else { 0 },
             data: lasting - fixed,

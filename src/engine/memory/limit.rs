@@ -88,7 +88,7 @@ impl Memory {
         for _ in 10..tenacity {
             steps += steps * 15 / 100;
         }
-        self.slice = Some(if tenacity >= 100 { usize::MAX } else { steps });
+        self.slice = (steps != DEFAULT_SLICE).then_some(if tenacity >= 100 { usize::MAX } else { steps });
     }
 
     /// Whether eviction must continue at the next tick.

@@ -26,7 +26,7 @@ pub struct Memory {
     pub(super) limit: usize,
     /// An estimate of the memory that the unloaded keys will take, which counts towards the limit. 0 if all are loaded.
     pub(in crate::engine) unloaded: usize,
-    /// Steps of one slice of eviction, from `maxmemory-eviction-tenacity`.
+    /// Steps of one slice of eviction, unless `maxmemory-eviction-tenacity` has its default.
     pub(super) slice: Option<usize>,
     /// The last slice was not enough, so ticks continue to evict.
     pub(super) evicting: bool,
