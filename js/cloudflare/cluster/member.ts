@@ -113,9 +113,8 @@ export function membershipOf({ sql }: ObjectStorage): Membership | undefined {
   }
 }
 
-/** How long the map works per alarm, and the further delay of the alarm that resumes the work after a crash. */
-const WORK_PER_ALARM_MS = 5_000;
-const RESUME_AFTER_MS = 2_000;
+/** The delay of the alarm that resumes the map's work if it crashes during a round. */
+const RESUME_AFTER_MS = 7_000;
 
 /** The delay between two rounds of the map. */
 const ROUND_DELAY_MS = 20;
@@ -576,18 +575,18 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return { isBusy, problems: [...problems], ...(failure ? { failure } : {}), ...(problem ? { problem } : {}) };
   }
 
-  /** Handles the alarm. If this object is the map, it advances the moves. */
+  /**
+   * Handles the alarm. If this object is the map, it advances the moves by one round.
+   *
+   * Calls nest at most 16 deep, and a new call continues from the latest request that its object has received. Shards call
+   * the map back during a round, so a second round would start three levels deeper. Only a new alarm resets that depth,
+   * and the count of subrequests with it.
+   */
   async ring(): Promise<void> {
     const map = this.#map;
     if (!map?.isBusy) return;
     if (Date.now() < map.nextRoundAt) return this.#host.ringBy(map.nextRoundAt);
-    const end = Date.now() + WORK_PER_ALARM_MS;
-    // This alarm resumes the work if the object crashes.
-    this.#host.ringBy(Date.now() + WORK_PER_ALARM_MS + RESUME_AFTER_MS);
-    while (await map.round()) {
-      const next = Math.max(Date.now() + ROUND_DELAY_MS, map.nextRoundAt);
-      if (next > end) return this.#host.ringBy(next);
-      await new Promise((wake) => setTimeout(wake, next - Date.now()));
-    }
+    this.#host.ringBy(Date.now() + RESUME_AFTER_MS);
+    if (await map.round()) this.#host.ringBy(Math.max(Date.now() + ROUND_DELAY_MS, map.nextRoundAt));
   }
 }
