@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { Miniflare } from "miniflare";
 import { installed } from "../js/package.mjs";
+import { startInProduction } from "./production/index.mjs";
 
 /** Follows the workerd release in the `overrides` of package.json. */
 const COMPATIBILITY_DATE = "2026-12-01";
@@ -49,13 +50,13 @@ function packedEngine() {
  * Starts workerd on the loopback interface. Await `ready` for its URL, and call `dispose()` to stop it.
  * @param {object} bundle The result of {@link bundleWorker}.
  * @param {Record<string, any>} [options] Miniflare's options. A class name in `durableObjects` gets SQLite storage.
- *   Each entry of `workers` runs the bundle in an isolate of its own.
+ *   Each entry of `workers` runs the bundle in an isolate of its own. `production` has the options of production mode.
  * @example
  * const worker = startWorker(await bundleWorker(source), { durableObjects: { CACHE: "Cache" } });
  * t.after(() => worker.dispose());
  * const response = await worker.dispatchFetch("http://worker/");
  */
-export function startWorker(bundle, { workers, ...options } = {}) {
+export function startWorker(bundle, { workers, production, ...options } = {}) {
   const configure = ({ durableObjects = {}, ...rest }) => ({
     compatibilityDate: COMPATIBILITY_DATE,
     ...bundle,
@@ -67,10 +68,11 @@ export function startWorker(bundle, { workers, ...options } = {}) {
       ]),
     ),
   });
-  return new Miniflare({
+  const configuration = {
     // Otherwise Miniflare downloads the contents of `request.cf` from Cloudflare.
     cf: false,
     host: "127.0.0.1",
     ...(workers ? { ...options, workers: workers.map(configure) } : configure(options)),
-  });
+  };
+  return production ? startInProduction(configuration, production) : new Miniflare(configuration);
 }

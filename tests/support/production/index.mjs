@@ -1,0 +1,128 @@
+// @ts-check
+// Production mode: models the limits of Cloudflare that local workerd does not enforce. See CONTRIBUTING.md.
+// This file adds the code in isolate/ to each Worker, and turns the violations that it prints into test failures.
+import assert from "node:assert/strict";
+import { join, posix } from "node:path";
+import { createInterface } from "node:readline";
+import { setImmediate } from "node:timers/promises";
+import { buildSync } from "esbuild";
+import { Miniflare } from "miniflare";
+import { exposeMemoryStatistics } from "./v8-flags.mjs";
+
+/**
+ * @typedef {object} ProductionOptions
+ * @property {"free" | "paid"} [plan] Selects the subrequest limit. Default: paid.
+ * @property {number} [regionLatencyMs] The round-trip time between two regions. Default: 0.
+ * @property {{ memory?: string, subrequests?: string, depth?: string, clock?: string, all?: string }} [except]
+ *   The parts to turn off, each with its reason.
+ */
+
+const RUNTIME_MODULE = "production-runtime.mjs";
+const VIOLATION_PREFIX = "Production limit exceeded: ";
+/** workerd prints this at each start, because its code cache was built without our V8 flags. */
+const CODE_CACHE_WARNING = "bootstrap compile cache failed its compatibility check";
+const SUBREQUEST_LIMITS = { free: 1000, paid: 10_000 };
+const PARTS = ["memory", "subrequests", "depth", "clock", "all"];
+
+exposeMemoryStatistics(RUNTIME_MODULE);
+
+/** @param {object} settings */
+function bundleRuntime(settings) {
+  return buildSync({
+    entryPoints: [join(import.meta.dirname, "isolate/index.mjs")],
+    bundle: true,
+    write: false,
+    format: "esm",
+    external: ["cloudflare:*", "node:*"],
+    define: { "globalThis.PRODUCTION_SETTINGS": JSON.stringify(settings) },
+  }).outputFiles[0].text;
+}
+
+/**
+ * The Durable Object classes that a Worker exports, including those that only another Worker binds.
+ * @param {Record<string, any>} worker
+ * @param {Record<string, any>[]} workers
+ */
+function classesOf(worker, workers) {
+  const names = workers.flatMap((owner) =>
+    [...Object.values(owner.durableObjects), ...(owner.additionalUnboundDurableObjects ?? [])]
+      .filter(({ scriptName = owner.name }) => scriptName === worker.name)
+      .map(({ className }) => className),
+  );
+  return [...new Set(names)];
+}
+
+/**
+ * Gives a Worker a new main module, which wraps the exports of its own.
+ * @param {Record<string, any>} worker
+ * @param {string[]} classes
+ * @param {string} runtime
+ */
+function instrument(worker, classes, runtime) {
+  assert(Array.isArray(worker.modules), "Production mode needs a list of modules, as bundleWorker() returns");
+  const { dir, base } = posix.parse(worker.modules[0].path);
+  const main = `
+    import { wrapHandler, wrapObject } from "./${RUNTIME_MODULE}";
+    import * as worker from "./${base}";
+    export * from "./${base}";
+    export default wrapHandler(worker.default);
+    ${classes.map((name, at) => `const $${at} = wrapObject(worker.${name}); export { $${at} as ${name} };`).join("\n")}`;
+  return {
+    ...worker,
+    compatibilityFlags: [...new Set([...(worker.compatibilityFlags ?? []), "nodejs_als"])],
+    modules: [
+      { type: "ESModule", path: posix.join(dir, "production-main.mjs"), contents: main },
+      { type: "ESModule", path: posix.join(dir, RUNTIME_MODULE), contents: runtime },
+      ...worker.modules,
+    ],
+  };
+}
+
+/**
+ * Starts Miniflare in production mode. After a violation, the next `dispatchFetch()` or `dispose()` to finish rejects.
+ * @param {any} options Miniflare's options.
+ * @param {ProductionOptions} production
+ */
+export function startInProduction(options, { plan = "paid", regionLatencyMs = 0, except = {}, ...unknown }) {
+  assert.deepEqual(Object.keys(unknown), [], "Unknown option of production mode");
+  assert(plan in SUBREQUEST_LIMITS, `Unknown plan "${plan}"`);
+  for (const [part, reason] of Object.entries(except)) {
+    assert(PARTS.includes(part), `Production mode has no part "${part}"`);
+    assert(typeof reason === "string" && reason !== "", `State the reason for turning off "${part}"`);
+  }
+  if (except.all) return new Miniflare(options);
+
+  const maxSubrequests = SUBREQUEST_LIMITS[plan];
+  const runtime = bundleRuntime({ maxSubrequests, regionLatencyMs, except, violationPrefix: VIOLATION_PREFIX });
+  /** @type {Record<string, any>[]} */
+  const originals = options.workers ?? [options];
+  const workers = originals.map((worker) => instrument(worker, classesOf(worker, originals), runtime));
+  /** @type {Set<string>} */
+  const violations = new Set();
+  const miniflare = new Miniflare({
+    ...(options.workers ? { ...options, workers } : workers[0]),
+    handleRuntimeStdio(stdout, stderr) {
+      options.handleRuntimeStdio?.(stdout, stderr);
+      for (const stream of [stdout, stderr]) {
+        createInterface(stream).on("line", (line) => {
+          if (line.includes(CODE_CACHE_WARNING)) return;
+          if (line.includes(VIOLATION_PREFIX)) violations.add(line);
+          if (!options.handleRuntimeStdio) console[stream === stdout ? "log" : "error"](line);
+        });
+      }
+    },
+  });
+
+  async function failOnViolations() {
+    // workerd prints before it responds, but the pipe may be read after the socket, in this turn of the loop or the next.
+    await setImmediate();
+    await setImmediate();
+    const message = [...violations].join("\n");
+    violations.clear();
+    if (message) throw new Error(message);
+  }
+  const { dispatchFetch, dispose } = miniflare;
+  miniflare.dispatchFetch = (...args) => dispatchFetch(...args).finally(failOnViolations);
+  miniflare.dispose = () => failOnViolations().finally(() => dispose.call(miniflare));
+  return miniflare;
+}

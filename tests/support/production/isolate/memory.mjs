@@ -1,0 +1,75 @@
+// The memory limit of an isolate. Only live memory counts, so the result does not depend on when V8 collects garbage.
+import { reportViolation, settings } from "./settings.mjs";
+
+const MB = 1 << 20;
+const MEMORY_LIMIT = 128 * MB;
+
+const { gc, getV8Statistics } = globalThis;
+const realNow = Date.now;
+
+/** @type {Set<{ reference: WeakRef<WebAssembly.Memory>, initialBytes: number }>} */
+const memories = new Set();
+
+export function trackWasmMemories() {
+  WebAssembly.Instance = class Instance extends WebAssembly.Instance {
+    constructor(module, imports) {
+      super(module, imports);
+      const { memory } = this.exports;
+      if (memory) memories.add({ reference: new WeakRef(memory), initialBytes: memory.buffer.byteLength });
+    }
+  };
+}
+
+/** V8 counts a wasm memory that has grown at its reserved size, which is the next power of two. */
+function unusedWasmReservations() {
+  let total = 0;
+  for (const entry of memories) {
+    const bytes = entry.reference.deref()?.buffer.byteLength;
+    if (bytes === undefined) memories.delete(entry);
+    else if (bytes > entry.initialBytes) total += 2 ** Math.ceil(Math.log2(bytes)) - bytes;
+  }
+  return total;
+}
+
+/** Collects garbage, and returns the size of the JavaScript heap, ArrayBuffers and wasm memories. */
+export function liveBytes() {
+  gc();
+  // V8 frees ArrayBuffers in the background, and finishes before the next collection.
+  gc();
+  const statistics = getV8Statistics();
+  const spaces = Object.keys(statistics).filter((name) => name.endsWith("_space_live_bytes"));
+  const heap = spaces.reduce((total, name) => total + statistics[name], 0);
+  return heap + statistics.amount_of_external_allocated_memory - unusedWasmReservations();
+}
+
+let threshold = MEMORY_LIMIT;
+
+export function checkMemory() {
+  if (settings.except.memory) return;
+  const statistics = getV8Statistics();
+  const upperBound = statistics.total_committed_bytes + statistics.amount_of_external_allocated_memory;
+  const bytes = upperBound > MEMORY_LIMIT ? liveBytes() : upperBound;
+  if (bytes <= MEMORY_LIMIT) threshold = MEMORY_LIMIT;
+  if (bytes <= threshold) return;
+  reportViolation(`the isolate holds ${Math.ceil(bytes / MB)} MB, and the limit is ${MEMORY_LIMIT / MB} MB`);
+  // The test has failed, so further reports need only show the magnitude.
+  threshold = bytes * 1.25;
+}
+
+/** A check walks the heap, so each kind of automatic check gets only this share of the time. */
+const TIME_SHARE = 0.04;
+
+/** @param {number} burstMs How long checks may take in a row before some are skipped. */
+function throttledCheck(burstMs) {
+  let repaidAt = 0;
+  return () => {
+    const start = realNow();
+    // The clock is zero at module scope.
+    if (start === 0 || start < repaidAt - burstMs / TIME_SHARE) return;
+    checkMemory();
+    repaidAt = Math.max(repaidAt, start) + Math.max(1, realNow() - start) / TIME_SHARE;
+  };
+}
+
+export const checkMemoryAfterEvent = throttledCheck(500);
+export const sampleMemory = throttledCheck(0);
