@@ -43,8 +43,9 @@ export default {
  * @param {object} [options]
  * @param {string[]} [options.unbound] classes without a binding, which scenarios find in `env.exports`
  * @param {object[]} [options.modules] more modules for Miniflare
+ * @param {object} [options.production] the options of production mode
  */
-export function scenarioRunner(name, source, classes, { unbound = [], modules = [] } = {}) {
+export function scenarioRunner(name, source, classes, { unbound = [], modules = [], production } = {}) {
   const root = mkdtempSync(join(tmpdir(), `cachelet-${name}-`));
   /** @type {import("miniflare").Miniflare} */
   let miniflare;
@@ -55,6 +56,7 @@ export function scenarioRunner(name, source, classes, { unbound = [], modules = 
       durableObjects: classes,
       additionalUnboundDurableObjects: unbound.map((className) => ({ className, useSQLite: true })),
       durableObjectsPersist: root,
+      production,
     });
     await miniflare.ready;
   });
