@@ -5,6 +5,7 @@ declare global {
   namespace Cloudflare {
     interface Env {
       CACHE: DurableObjectNamespace<Cache>;
+      CACHELET_TOKEN?: string;
     }
     interface GlobalProps {
       mainModule: typeof import("./worker.js");
@@ -12,22 +13,37 @@ declare global {
   }
 }
 
-export class Cache extends CacheletObject {}
+export class Cache extends CacheletObject {
+  // The links and both shards may share an isolate of 128 MB.
+  override memoryLimit = "32mb";
+}
+
+/** Anyone can create a link, and nothing is evicted, so links are limited in lifetime and size. */
+const LIFETIME_SECONDS = 90 * 86_400;
+const MAX_LINK_LENGTH = 2_000;
 
 /** Links rarely change, so each isolate caches them for a minute. */
 export const links = (env: Cloudflare.Env) => cacheletClient(env.CACHE, "links", { readCache: { maxStale: 60_000 } });
 
-export const clicks = (env: Cloudflare.Env) => cluster(env.CACHE, { name: "clicks", shards: 2 });
+export const clicks = (env: Cloudflare.Env) =>
+  cluster(env.CACHE, { name: "clicks", shards: 2, token: env.CACHELET_TOKEN });
 
 export default {
   async fetch(request: Request, env: Cloudflare.Env): Promise<Response> {
     const name = new URL(request.url).pathname.slice(1);
     if (name === "") return new Response("PUT a URL to /name, then open /name.\n");
 
+    // For backups and monitoring. Both require CACHELET_TOKEN.
+    if (name === "cache/links") return env.CACHE.getByName("links").fetch(request);
+    if (name === "cache/clicks") return clicks(env).fetch(request);
+
     if (request.method === "PUT") {
       const url = await request.text();
       if (!URL.canParse(url)) return new Response("The body must be a URL.\n", { status: 400 });
-      const isNew = await links(env).set(name, new URL(url).href, { nx: true });
+      const { href } = new URL(url);
+      if (name.length + href.length > MAX_LINK_LENGTH) return new Response("The link is too long.\n", { status: 400 });
+      const isNew = await links(env).set(name, href, { nx: true, ex: LIFETIME_SECONDS });
+      if (isNew) await clicks(env).set(name, 0, { ex: LIFETIME_SECONDS });
       return isNew ? new Response("Created.\n", { status: 201 }) : new Response("Name taken.\n", { status: 409 });
     }
 

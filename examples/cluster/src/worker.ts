@@ -24,12 +24,15 @@ const PARTITIONS = 64;
 
 /**
  * Counts a click unless the player is over the rate limit. The script runs atomically, in one request to one object.
+ * Anyone can play, so the scores start again after 30 days instead of filling the shard.
  */
 const CLICK = `
   local made = redis.call('INCR', KEYS[1])
   redis.call('EXPIRE', KEYS[1], 10)
   if made > tonumber(ARGV[1]) then return false end
-  return redis.call('ZINCRBY', KEYS[2], 1, ARGV[2])`;
+  local score = redis.call('ZINCRBY', KEYS[2], 1, ARGV[2])
+  redis.call('EXPIRE', KEYS[2], 30 * 86400, 'NX')
+  return score`;
 
 const partitionOf = (player: string) =>
   `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTITIONS, 7)}}`;
@@ -50,7 +53,7 @@ async function leaders(cache: Cluster) {
 
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const cache = cluster(env.CACHE, { name: "game", shards: 2 });
+    const cache = cluster(env.CACHE, { name: "game", shards: 2, token: env.ADMIN_TOKEN });
     const { pathname, searchParams } = new URL(request.url);
     const player = /(?:^|; )player=([\w-]{1,36})/.exec(request.headers.get("cookie") ?? "")?.[1];
 
@@ -77,6 +80,9 @@ export default {
         ? new Response("Too many requests. Try again in a few seconds.\n", { status: 429 })
         : Response.json({ score: Number(score) });
     }
+
+    // For backups and monitoring. The cluster checks the token.
+    if (pathname === "/cache") return cache.fetch(request);
 
     // Reading the status queries every shard, so it is restricted to administrators.
     if (pathname === "/shards") {

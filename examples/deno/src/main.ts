@@ -7,7 +7,8 @@ const REQUESTS_PER_MINUTE = 30;
 
 // Without a path, Deno opens the app's default database. That is the one to use on Deno Deploy.
 const kv = await Deno.openKv(Deno.env.get("KV_PATH"));
-const db = await openShared("app", { kv });
+// There is no eviction policy, because eviction would reset rate limits. Every key has a TTL instead.
+const db = await openShared("app", { kv, memoryLimit: "256mb" });
 
 const app = new Hono<SessionEnv>();
 

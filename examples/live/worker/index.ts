@@ -9,7 +9,10 @@ interface Env {
   CACHELET_TOKEN: string;
 }
 
-export class Cache extends CacheletObject {}
+export class Cache extends CacheletObject {
+  // There is no eviction policy, because eviction would lose carts. The pages' connections also need memory.
+  override memoryLimit = "32mb";
+}
 
 /** A script is atomic, so two tabs cannot order the same cart twice. */
 const ORDER = `

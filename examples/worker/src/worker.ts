@@ -2,7 +2,7 @@ import { openSync } from "cachelet";
 
 // Each isolate has its own cache, which is lost when the isolate ends. Use it for values that can be computed again,
 // not for counters. When it is full, the least recently used keys are evicted.
-const cache = openSync({ config: { "maxmemory-policy": "allkeys-auto" } });
+const cache = openSync({ memoryLimit: "32mb", config: { "maxmemory-policy": "allkeys-auto" } });
 
 export default {
   async fetch(request: Request): Promise<Response> {

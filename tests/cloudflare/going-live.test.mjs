@@ -1,0 +1,83 @@
+// Checks every Cloudflare project in examples/ against docs/going-live.md, with the limits of the free plan.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { connect } from "../../dist/remote/index.js";
+import { installed } from "../js/package.mjs";
+import { runsAllCases } from "../memory/support/selection.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+const TOKEN = "a-token-of-at-least-32-characters";
+const POST = { method: "POST", headers: { origin: "http://localhost", cookie: "player=ada" } };
+
+/** The requests of an anonymous visitor, and the route of each persistent database. */
+const EXAMPLES = {
+  "cloudflare-vite": {
+    requests: [["/docs", { method: "PUT", body: "https://example.com/" }], ["/docs"]],
+    routes: ["/cache/links", "/cache/clicks"],
+  },
+  cluster: { requests: [["/"], ["/click", POST]], routes: ["/cache"], secret: "ADMIN_TOKEN" },
+  "durable-object": { requests: [["/a"]], routes: ["/cache"] },
+  live: { requests: [["/api/sign-in?user=ada", POST]], routes: ["/cache"] },
+  worker: { requests: [["/a"]], routes: [] },
+};
+
+const cachelet = (...args) =>
+  promisify(execFile)(process.execPath, ["dist/cli.js", ...args], { env: { ...process.env, CACHELET_TOKEN: TOKEN } });
+
+async function checkDatabase(url, backup) {
+  const db = await connect(url, { token: TOKEN });
+  try {
+    assert.match(await db.info("memory"), /^maxmemory:16777216\r$[^]*^maxmemory_policy:noeviction/m);
+    const keys = await db.keys("*");
+    assert.notDeepEqual(keys, []);
+    for (const key of keys) assert.notEqual(await db.ttl(key), -1, `${key} has no TTL`);
+    if (!runsAllCases) return;
+    await cachelet("export", backup, "-u", url);
+    await db.flushall();
+    await cachelet("import", backup, "-u", url);
+    // A rate limit may expire meanwhile.
+    for (const key of keys.filter((name) => !name.includes("limit:"))) assert.equal(await db.exists(key), 1);
+  } finally {
+    await db.close();
+  }
+}
+
+for (const name of readdirSync("examples").filter((example) => existsSync(`examples/${example}/wrangler.jsonc`))) {
+  test(`examples/${name} passes the checklist`, async (t) => {
+    const { requests, routes, secret = "CACHELET_TOKEN" } = EXAMPLES[name];
+    const read = (path) => readFileSync(join("examples", name, path), "utf8");
+    const config = JSON.parse(read("wrangler.jsonc").replaceAll(/^\s*\/\/.*/gm, ""));
+    assert.equal(config.observability.enabled, true);
+    assert.equal(config.vars?.[secret], undefined);
+    assert.match(read(config.main), /memoryLimit/);
+
+    const directory = mkdtempSync(join(installed(), "going-live-"));
+    t.after(() => rmSync(directory, { recursive: true }));
+    cpSync(join("examples", name), directory, { recursive: true, filter: (path) => !path.includes("node_modules") });
+    const source = `export * from "./${config.main}"; export { default } from "./${config.main}";`;
+    const bundle = await bundleWorker(source, { directory });
+    const start = (bindings) => {
+      const durableObjects = config.durable_objects ? { CACHE: "Cache" } : {};
+      const started = startWorker(bundle, { durableObjects, bindings, production: { plan: "free" } });
+      t.after(() => started.dispose());
+      return started;
+    };
+    const [worker, withoutSecret] = [start({ [secret]: TOKEN }), start({})];
+    const statusOf = async (target, path, options) => {
+      const response = await target.dispatchFetch(`http://localhost${path}`, { redirect: "manual", ...options });
+      await response.text();
+      return response.status;
+    };
+
+    await withoutSecret.ready;
+    for (const [path, options] of requests) assert.ok((await statusOf(worker, path, options)) < 400, path);
+    for (const route of routes) {
+      assert.deepEqual([await statusOf(worker, route), await statusOf(withoutSecret, route)], [401, 503]);
+      await checkDatabase(`ws://${(await worker.ready).host}${route}`, join(directory, "backup.rdb"));
+    }
+  });
+}
