@@ -40,7 +40,7 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   if (renews) checkOptions<ObjectClientOptions>("cacheletClient", options, { commandTimeout: 1, locationHint: 1, readCache: 1 });
   const { commandTimeout, locationHint, readCache } = (renews && options) || {};
   const id = renews ? idOf(target as ObjectNamespace, name) : (target as { id?: unknown } | undefined)?.id;
-  const stub = () => (renews ? (target as ObjectNamespace).get(id, stubOptions(locationHint)) : target) as CacheletStub;
+  const stub = (isRetry?: boolean) => (renews ? (target as ObjectNamespace).get(id, stubOptions(locationHint, isRetry)) : target) as CacheletStub;
   const limits = readCacheLimits(readCache);
   let identity: string | undefined;
   const identify = () => (identity ??= `object ${id}`);

@@ -29,7 +29,8 @@ interface SessionStub extends Partial<Disposable> {
 
 /** How to reach one object. */
 export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
-  stub(): S;
+  /** With `isRetry`, the runtime does not retry the calls of a new stub. */
+  stub(isRetry?: boolean): S;
   /** Whether {@link stub} returns a new stub each time. A stub is unusable once its object has restarted. */
   readonly renews: boolean;
   readonly commandTimeout?: Duration | undefined;
@@ -100,6 +101,8 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   readonly #needsSession: boolean;
   /** Calls on one stub arrive in order, so it is kept while calls are outstanding. An idle one may be broken. */
   #stub: S | undefined;
+  /** Whether that stub was created for a retry. */
+  #isRetry = false;
   #calls = 0;
   #session: { connection: RespConnection; stub: S } | undefined;
   /** The database for `execute`, including the effect of a SELECT that has not been answered. */
@@ -114,6 +117,11 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
 
   get canDrain(): boolean {
     return this.#session === undefined;
+  }
+
+  /** A new command needs a stub with the runtime's retries, on which it could overtake the outstanding call. */
+  get isPaused(): boolean {
+    return this.#isRetry && this.#calls > 0;
   }
 
   send(batch: readonly Exchange[]): void {
@@ -139,7 +147,8 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
     let results: Reply[][] | undefined;
     this.#calls++;
     try {
-      const stub = (this.#stub ??= this.#access.stub());
+      if (!this.#stub) this.#isRetry = batch.every(({ isRetry }) => isRetry);
+      const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
       const isWhole = typeof body === "string" || body instanceof Uint8Array;
       const whole = isWhole ? body : new Uint8Array(await new Response(body).arrayBuffer());
@@ -182,6 +191,11 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
     // The next deploy may repair the object, so established subscriptions keep trying.
     if (isStartFailure(cause)) return { cause, error: cause, changedNothing: true, isPermanent: !this.#access.renews };
     if (!isTransient(cause)) return { cause, error: cause, isPermanent: true };
+    return this.#brokenStub(cause);
+  }
+
+  /** A stub stays broken, so only a client that can create another one reconnects. */
+  #brokenStub(cause: StubError): Loss {
     if (this.#access.renews) return { cause };
     const what = "the stub (use cacheletClient(namespace, name) to reconnect automatically)";
     return { cause, error: Object.assign(new ClosedError(what, cause), { retryable: true }), isPermanent: true };
@@ -202,7 +216,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
           received = session.receive(bytes).catch((error: StubError) => {
             // Once a session's object is gone, its calls fail without any of Cloudflare's properties.
             const isGone = !isTransient(error) && !isRefusal(error);
-            events.lost(isGone ? { cause: error } : this.#lossOf(error));
+            events.lost(isGone ? this.#brokenStub(error) : this.#lossOf(error));
           });
         },
         close() {

@@ -30,11 +30,15 @@ export interface StubOptions {
   readonly retry?: { readonly maxRetries: number };
 }
 
-/** Cachelet retries calls itself, and the runtime's retries would multiply those. Older runtimes ignore `retry`. */
-const NO_RETRIES: StubOptions = { retry: { maxRetries: 0 } };
-
-export const stubOptions = (locationHint: string | undefined): StubOptions =>
-  locationHint === undefined ? NO_RETRIES : { ...NO_RETRIES, locationHint };
+/**
+ * The runtime retries a call that has not reached its object, and never runs it twice. That is the only safe retry for a
+ * write, so every first attempt has it. Cachelet's own retries turn it off, or the two would multiply. Older runtimes
+ * ignore `retry`.
+ */
+export const stubOptions = (locationHint: string | undefined, isRetry = false): StubOptions => ({
+  ...(locationHint !== undefined && { locationHint }),
+  ...(isRetry && { retry: { maxRetries: 0 } }),
+});
 
 /** Refuses a caller from a release that this one cannot understand. */
 export function checkRpcVersion(version: number): void {

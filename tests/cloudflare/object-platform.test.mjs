@@ -150,7 +150,7 @@ const scenarios = {
     await cacheletClient(namespace, "retries", { locationHint: "apac-ne" }).get("a");
     await cluster(namespace, { name: "retries", shards: 1 }).get("a");
     for (const readFrom of ["apac-ne", "apac-se"]) await cluster(namespace, { name: "retries", shards: 1, readFrom }).get("a");
-    same(seen.map(({ retry }) => retry?.maxRetries), [0, 0, 0, 0, 0]);
+    same(seen.map(({ retry }) => retry ?? "default"), Array(5).fill("default"));
     same(seen.map(({ locationHint }) => locationHint), [undefined, "apac-ne", undefined, "apac-ne", "apac-se"]);
   },
 };
@@ -175,4 +175,4 @@ test("a misspelt config name is reported, and no command runs", () =>
   run("failedStart", "MISSPELT", "maxmemory-polcy"));
 test("an invalid memoryLimit is reported, and no command runs", () => run("failedStart", "SMALL", "memoryLimit"));
 
-test("stubs disable the runtime's retries, and accept every location hint", () => run("retries"));
+test("stubs keep the runtime's retries, and accept every location hint", () => run("retries"));

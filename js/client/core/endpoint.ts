@@ -22,6 +22,8 @@ export interface Exchange {
   readonly binary: boolean;
   /** False if no command concerns the state of the connection, which lets a transport skip looking. */
   readonly isStateful?: boolean;
+  /** Whether an earlier attempt was lost with its connection. */
+  readonly isRetry?: boolean;
   /** Takes one reply for each command, errors included. */
   resolve(replies: Reply[]): void;
   /** Fails this exchange alone. The connection stays usable. */
@@ -61,6 +63,8 @@ export interface Connection {
   readonly canDrain?: boolean;
   /** Whether the engine runs on this thread, so that nothing is gained by collecting requests. */
   readonly isLocal?: boolean | undefined;
+  /** Whether further requests must wait until the outstanding exchanges have ended. */
+  readonly isPaused?: boolean;
   /** Sends exchanges in one write or call. If there are several, none of them is stateful, blocking or large. */
   send(batch: readonly Exchange[]): void;
   /** `abort` means that unsent data need not be flushed. No events follow. */

@@ -42,6 +42,7 @@ interface Request {
   readonly clears: number;
   readonly visit: number | undefined;
   retries: number;
+  isRetry: boolean;
   /** The position of an EXEC that was replaced by DISCARD, because its watch was lost. */
   discardedAt: number;
   wasRedirected: boolean;
@@ -88,6 +89,8 @@ export class Session {
   #statefulRequests = 0;
   /** Whether a transaction will be open once the outstanding stateful requests have succeeded. */
   #willQueue = false;
+  /** Whether the unsent requests are waiting for a paused connection. */
+  #isPaused = false;
   #isProbing = false;
   #stopIdentifying: (() => void) | undefined;
   /** A blocking exchange that the server no longer has blocked, so that its reply is due. */
@@ -175,6 +178,7 @@ export class Session {
         clears: this.#clears,
         visit: visits?.count,
         retries: maxRetries,
+        isRetry: false,
         discardedAt: -1,
         wasRedirected: false,
       };
@@ -312,7 +316,9 @@ export class Session {
     if (clears !== this.#clears || visit !== this.#endpoint.visits?.count) this.#rejectObsolete();
     for (const batch of batchesOf(this.#unsent.splice(0))) {
       // A transport may report a loss while it is sending.
-      if (this.#connector.connection && !this.#redirected) this.#send(batch);
+      const { connection } = this.#connector;
+      this.#isPaused = this.#inFlight.size > 0 && connection?.isPaused === true;
+      if (connection && !this.#redirected && !this.#isPaused) this.#send(batch);
       else {
         for (const request of batch) this.#unsent.push(request);
         this.#connector.connect();
@@ -350,6 +356,7 @@ export class Session {
       multiAt: request.atomic ? 0 : undefined,
       binary: request.binary,
       isStateful: request.isStateful,
+      isRetry: request.isRetry,
       resolve: (replies) => void (this.#inFlight.delete(exchange) && this.#answered(exchange, request, replies)),
       reject: (error) => {
         if (!this.#inFlight.delete(exchange)) return;
@@ -405,6 +412,7 @@ export class Session {
   #afterRequest(): void {
     if (this.#inFlight.size > 0) return;
     if (this.#redirected) this.reconnect(undefined);
+    else if (this.#isPaused && this.#unsent.length > 0) this.#sendUnsent();
     else if (this.#isClosed && this.isIdle) this.#disconnect(false);
     else if (!this.#sendsHeartbeats) this.#watchdog.stop();
   }
@@ -443,6 +451,7 @@ export class Session {
       // A blocking command may outlast any number of handovers, and others any number of orderly ones.
       if (this.role === "blocking" ? loss.hadNoEffect : loss.failover === "orderly") request.retries++;
       if (verdicts[at] && request.retries-- > 0) {
+        request.isRetry = true;
         resent.push(request);
         continue;
       }

@@ -212,8 +212,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   /**
    * Creates a stub for another object of the cluster. Stubs are not cached, because one that has failed stays broken.
    */
-  #stubOf(which: number | "map" | "witness"): MemberStub {
-    return stubOf((this.#namespace ??= namespaceOf(this.#host)), this.#cluster, which);
+  #stubOf(which: number | "map" | "witness", isRetry?: boolean): MemberStub {
+    return stubOf((this.#namespace ??= namespaceOf(this.#host)), this.#cluster, which, { isRetry });
   }
 
   #makeMap(): ClusterMap {
@@ -232,7 +232,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   #makeShard(first?: { index: number; table: SlotTable }, isFromMap = false): Shard {
     const cluster = this.#cluster;
-    const map = () => this.#stubOf("map");
+    const map = (isRetry?: boolean) => this.#stubOf("map", isRetry);
     const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) =>
       this.#endMovedSessions(table, index),
     ));
@@ -243,7 +243,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
         load: () => this.#stored.shard,
         save: (shard) => this.#save({ shard }),
         map: {
-          table: (wake) => map().cacheletCluster(cluster, "table", wake),
+          table: (wake, isRetry) => map(isRetry).cacheletCluster(cluster, "table", wake),
           fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
         },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),

@@ -140,14 +140,14 @@ export function stubOf(
   namespace: ObjectNamespace,
   cluster: ClusterName,
   which: number | "map" | "witness",
-  region?: Region,
+  { region, isRetry }: { region?: Region | undefined; isRetry?: boolean | undefined } = {},
 ): MemberStub {
   const { name, jurisdiction } = cluster;
   const locationHint = region ?? cluster.locationHint;
   const place = jurisdiction === undefined ? namespace : namespace.jurisdiction(jurisdiction);
   const objectName = `${name}:${which}${region ? `@${region}` : ""}`;
   const id = place === namespace ? idOf(namespace, objectName) : place.idFromName(objectName);
-  return place.get(id, stubOptions(locationHint)) as MemberStub;
+  return place.get(id, stubOptions(locationHint, isRetry)) as MemberStub;
 }
 
 /** Refuses a call, or stored state, from a release that this one cannot understand. */

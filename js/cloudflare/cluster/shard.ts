@@ -112,7 +112,7 @@ export interface ShardHost {
   save(state: ShardState): void;
   map: {
     /** Withdraws the shard's attempts from before its wake, and returns the table. */
-    table(wake: Wake): Promise<SlotTable>;
+    table(wake: Wake, isRetry: boolean): Promise<SlotTable>;
     /** Withdraws an attempt, and returns the table. */
     fence(move: number, attempt: number): Promise<SlotTable>;
   };
@@ -231,9 +231,9 @@ export class Shard {
   }
 
   /** Fetches the map's table, follows it if possible, and returns it. */
-  async checkTable(): Promise<SlotTable> {
+  async checkTable(isRetry = false): Promise<SlotTable> {
     const before = this.table;
-    const table = await this.#host.map.table({ ...this.#wake, confirmedEpoch: this.#confirmedEpoch });
+    const table = await this.#host.map.table({ ...this.#wake, confirmedEpoch: this.#confirmedEpoch }, isRetry);
     this.#adoptProvisionally(table);
     const { provisional, index } = this.#state;
     // If the shard's table has changed meanwhile, the reply may simply be out of date.

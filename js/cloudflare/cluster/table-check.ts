@@ -79,7 +79,7 @@ export class TableCheck {
         // A reply that was on its way during an invalidation may be out of date.
         for (let seen; seen !== this.#invalidations;) {
           seen = this.#invalidations;
-          await this.#shard.checkTable();
+          await this.#shard.checkTable(attempt > 0);
         }
         this.#checkedAt = this.#clock.now();
         return;

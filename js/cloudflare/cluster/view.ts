@@ -209,7 +209,7 @@ export class View {
   endpoint(shard: number, options: ShardOptions): Endpoint {
     return objectEndpoint({
       // The endpoint calls it as a VersionedStub, which may also return a string.
-      stub: () => new ShardStub(this, shard, options) as ShardStub & CacheletStub,
+      stub: (isRetry) => new ShardStub(this, shard, options, isRetry) as ShardStub & CacheletStub,
       renews: true,
       commandTimeout: this.commandTimeout,
       resp2: options.resp2 ?? false,
@@ -274,11 +274,11 @@ class ShardStub implements VersionedStub {
   readonly #tables = new WeakMap<object, SlotTable>();
   #sessionTable: SlotTable | undefined;
 
-  constructor(view: View, index: number, options: ShardOptions) {
+  constructor(view: View, index: number, options: ShardOptions, isRetry?: boolean) {
     this.#view = view;
     this.#index = index;
     this.#options = options;
-    this.#stub = stubOf(view.namespace, view.cluster, index, options.replicas?.region);
+    this.#stub = stubOf(view.namespace, view.cluster, index, { region: options.replicas?.region, isRetry });
   }
 
   tableOf(commands: readonly Args[] | undefined): SlotTable | undefined {

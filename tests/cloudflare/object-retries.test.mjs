@@ -1,0 +1,135 @@
+// Clients while their Durable Object moves or restarts: the runtime's retries, Cachelet's own, and subscriptions.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { scenarioRunner } from "./cluster-worker.mjs";
+import { mockObject, platformError } from "./mock-object.mjs";
+
+const source = `
+import { cacheletClient } from "cachelet/durable-object";
+
+export class Cache extends CacheletObject {
+  restart() {
+    this.ctx.abort("restart");
+  }
+}
+
+/** The first attempt and the runtime's four retries. */
+const RUNTIME_ATTEMPTS = 5;
+
+const restart = (env, name) => rejects(env.CACHE.getByName(name).restart(), /restart/);
+const outcome = (promise) => promise.catch((error) => error.name);
+
+const clientOf = (env, kind, name) =>
+  kind === "cluster" ? cluster(env.CACHE, { name, shards: 1 }) : cacheletClient(env.CACHE, name);
+
+/** The outcome of a command while nothing is delivered, and the number of attempts. */
+async function duringOutage(command, matches) {
+  const fault = production.dropCalls(Infinity, matches);
+  const result = await outcome(command());
+  production.dropCalls(0);
+  return [result, fault.dropped];
+}
+
+/** The errors after ctx.abort() have \`durableObjectReset\`, but those after other restarts may have only a message. */
+const withPlainErrors = (stub) => ({
+  attach(...args) {
+    const session = stub.attach(...args);
+    return {
+      receive: (bytes) => session.receive(bytes).catch(({ message }) => Promise.reject(new Error(message))),
+      close: () => session.close(),
+      [Symbol.dispose]: () => session[Symbol.dispose](),
+    };
+  },
+});
+
+const scenarios = {
+  async undeliveredWrite(env, kind) {
+    const db = clientOf(env, kind, "write");
+    const writes = [() => db.incr("a"), () => db.multi().incr("a").exec(), () => db.eval("redis.call('INCR', KEYS[1])", ["a"])];
+    for (const write of writes) {
+      const fault = production.dropCalls(RUNTIME_ATTEMPTS - 1);
+      await write();
+      same(fault.remaining, 0);
+    }
+    same(await db.get("a"), "3");
+  },
+
+  async outage(env, kind) {
+    const db = clientOf(env, kind, "outage");
+    same(await duringOutage(() => db.get("a")), ["ClosedError", RUNTIME_ATTEMPTS + 3]);
+    same(await duringOutage(() => db.incr("a")), ["InterruptedError", RUNTIME_ATTEMPTS]);
+    same(await db.incr("a"), 1);
+  },
+
+  async mapOutage(env) {
+    const db = clientOf(env, "cluster", "waking");
+    await db.set("a", 1);
+    await restart(env, "waking:0");
+    const [result, attempts] = await duringOutage(() => db.get("a"), ({ name }) => name === "waking:map");
+    same([result, attempts >= RUNTIME_ATTEMPTS, attempts <= RUNTIME_ATTEMPTS + 2], ["Error", true, true]);
+  },
+
+  async stubSubscription(env, errors) {
+    const stub = env.CACHE.getByName("stub");
+    const db = cacheletClient(errors === "plain" ? withPlainErrors(stub) : stub);
+    const [channel, pattern] = [await db.subscribe("news"), await db.psubscribe("n*", () => {})];
+    const ended = [channel.next(), pattern.done].map((promise) => rejects(promise, /use cacheletClient\\(namespace, name\\)/));
+    await restart(env, "stub");
+    await Promise.all(ended);
+    same(await outcome(db.subscribe("news")), "ClosedError");
+  },
+
+  async renewal(env) {
+    const db = cacheletClient(env.CACHE, "renewal");
+    const subscription = await db.subscribe("news");
+    await restart(env, "renewal");
+    await until(() => db.publish("news", "again"));
+    same((await subscription.next()).value.message, "again");
+    subscription.unsubscribe();
+  },
+};
+`;
+
+const run = scenarioRunner("object-retries", source, { CACHE: "Cache" }, { production: {} });
+
+for (const kind of ["object", "cluster"]) {
+  test(`${kind}: a write that is undelivered at first runs once`, () => run("undeliveredWrite", kind));
+  test(`${kind}: the client's retries do not multiply the runtime's`, () => run("outage", kind));
+}
+test("a waking shard's retries do not multiply the runtime's", () => run("mapOutage"));
+
+test("a write waits for the retry of an earlier read, and is not interrupted by its failure", async (t) => {
+  const object = await mockObject(t);
+  const db = object.client();
+  const lost = platformError({ retryable: true });
+  let failRetry;
+  object.once(() => new Promise((_, reject) => (failRetry = () => reject(lost))));
+  object.once(() => Promise.reject(lost));
+  const read = db.get("a");
+  await setImmediate();
+  const write = db.incr("a");
+  await setImmediate();
+  assert.equal(object.calls.length, 2);
+  failRetry();
+  assert.deepEqual(await Promise.all([read, write]), [null, 1]);
+});
+
+test("a write that waits for a retry is sent after its reply, even if the client is closing", async (t) => {
+  const object = await mockObject(t);
+  const db = object.client();
+  const release = object.hold({ before: true });
+  object.once(() => Promise.reject(platformError({ retryable: true })));
+  const read = db.get("a");
+  await setImmediate();
+  const write = db.incr("a");
+  const closed = db.close();
+  await setImmediate();
+  release();
+  assert.deepEqual(await Promise.all([read, write, closed]), [null, 1, undefined]);
+});
+
+for (const errors of ["marked", "plain"])
+  test(`a restart with ${errors} errors ends the subscriptions of cacheletClient(stub)`, () =>
+    run("stubSubscription", errors));
+test("a subscription of cacheletClient(namespace, name) is renewed after a restart", () => run("renewal"));
