@@ -176,6 +176,8 @@ const MEMORY = [
   "mem_fragmentation_ratio",
 ];
 
+const FROZEN_CLOCK_NOTE = html`<p class="empty">On Cloudflare, slow commands are not detected: the clock stands still while code runs, so every command takes 0 ms. Use the CPU time in Cloudflare's dashboard instead.</p>`;
+
 const views = {
   keys: async () => keys.view(await inspector(), play.world.stateOf(screen.active).db),
   charts: () => html`${samplingError ? failure(samplingError) : ""}${charts(metrics)}`,
@@ -183,7 +185,8 @@ const views = {
     const { fields } = await (await inspector()).info();
     return html`<dl class="figures">${MEMORY.filter((name) => fields.has(name)).map((name) => html`<dt>${name}</dt><dd>${fields.get(name)}</dd>`)}</dl>`;
   },
-  slow: async () =>
+  slow: async () => [
+    isRemote ? FROZEN_CLOCK_NOTE : "",
     table(
       ["When", "ms", "Command"],
       (await slow(await inspector())).map(({ at, ms, line }) => [
@@ -192,6 +195,7 @@ const views = {
         line.slice(0, 200),
       ]),
     ),
+  ],
   clients: async () =>
     table(
       ["Address", "Name", "Last command", "Idle"],

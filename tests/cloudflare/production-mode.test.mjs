@@ -87,6 +87,33 @@ test("the clock advances only after I/O", async (t) => {
   assert.ok(afterWait.every((time, index) => time > before[index]));
 });
 
+test("with the frozen clock, command timings are as docs/cloudflare-operations.md says", async (t) => {
+  const slowCommand = ["EVAL", "for i = 1, 1000000 do end", 0];
+  const commands = [
+    ["CONFIG", "SET", "slowlog-log-slower-than", 1, "latency-monitor-threshold", 1, "latency-tracking", "yes"],
+    slowCommand,
+    ["SLOWLOG", "GET"],
+    ["LATENCY", "LATEST"],
+    ["LATENCY", "HISTORY", "command"],
+  ];
+  const runLocally = start(t, { except: { clock: "shows that a running clock detects the command" } });
+  for (const entries of (await runLocally("commands", ...commands)).slice(2)) assert.notDeepEqual(entries, []);
+
+  const run = start(t);
+  assert.deepEqual((await run("commands", ...commands)).slice(2), [[], [], []]);
+  const [info, histogram] = await run(
+    "commands",
+    ["INFO", "commandstats", "latencystats"],
+    ["LATENCY", "HISTOGRAM", "eval"],
+  );
+  assert.match(info, /cmdstat_eval:calls=1,usec=0,usec_per_call=0.00/);
+  assert.match(info, /latency_percentiles_usec_eval:p50=1\.\d+,/);
+  assert.deepEqual(histogram.eval.histogram_usec, { 1: 1 });
+  await run("commands", ["CONFIG", "SET", "slowlog-log-slower-than", 0]);
+  const [, [[, , duration, [name]]]] = await run("commands", slowCommand, ["SLOWLOG", "GET", 1]);
+  assert.deepEqual([name, duration], ["EVAL", 0]);
+});
+
 test("SQLite can be full", async (t) => assert.match(await start(t)("fill"), /is full/));
 
 test("an undelivered call never runs, and breaks its stub once the runtime's retries are used up", async (t) => {

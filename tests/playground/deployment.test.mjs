@@ -54,6 +54,9 @@ for (const kind of ["object", "cluster"]) {
     await screenshot(page, kind);
     await page.getByLabel("Open cart").click();
     await page.getByRole("cell", { name: "three" }).waitFor();
+    await page.click("#tab-slow");
+    await shows("On Cloudflare, slow commands are not detected");
+    await screenshot(page, `${kind}-slow`);
     await page.click("#tab-memory");
     await shows("used_memory_human");
     const saved = await page.evaluate("JSON.stringify([localStorage, sessionStorage, document.cookie, location.href])");
