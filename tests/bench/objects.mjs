@@ -71,6 +71,7 @@ export default {
 `;
 
 const miniflare = startWorker(await bundleWorker(source), {
+  production: { except: { all: "its checks would add to the measurements" } },
   durableObjects: { CACHE: "Cache" },
 });
 await miniflare.ready;

@@ -105,6 +105,7 @@ export async function run() {
   const names = Object.keys(SETUPS);
   const options = {
     defaultPersistRoot: storage,
+    production: { except: { all: "its checks would add to the measurements" } },
     workers: names.map((name) => ({
       name,
       routes: [`${name}.localhost/*`],

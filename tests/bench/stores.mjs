@@ -105,6 +105,7 @@ export default {
 `;
   const worker = await bundleWorker(source([["durableObject", "durable-object"], ["workersKV", "workers-kv"]], body));
   const miniflare = startWorker(worker, {
+    production: { except: { all: "its checks would add to the measurements" } },
     durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: join(folder, "objects"),
     kvNamespaces: ["KV"],

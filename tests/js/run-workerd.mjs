@@ -54,7 +54,8 @@ const answers = {
   "/push": () => db.rpush("q", "x"),
   "/listen": async () => (await db.subscribe("c").next()).value,
   "/publish": () => db.publish("c", "x"),
-  "/churn": () => ["noeviction", "allkeys-lru"].map(churn),
+  "/churn/noeviction": () => churn("noeviction"),
+  "/churn/allkeys-lru": () => churn("allkeys-lru"),
   "/bounds": () =>
     [{}, { memoryLimit: 20 << 20 }, { config: { maxmemory: "10mb" } }, { memoryLimit: 0 }].map((options) => {
       const db = openSync(options);
@@ -108,7 +109,8 @@ try {
   check(ttl === 100 && isYoung && id.length === 40, `a database opened at module scope begins with its first command: ${ttl} ${isYoung} ${id}`);
   const bounds = JSON.stringify(await get("/bounds"));
   check(bounds === "[[48,96],[10,20],[10,96],[0,4096]]", `what bounds memory by default, and where options say otherwise: ${bounds}`);
-  for (const found of await get("/churn")) {
+  for (const policy of ["noeviction", "allkeys-lru"]) {
+    const found = await get(`/churn/${policy}`);
     const { maxmemory, written, refused, other, most, reads, again } = found;
     const holds = maxmemory === String(48 << 20) && written > 50_000 && other.length === 0 && reads && again === "OK";
     check(holds && most <= 96 << 20, `an isolate's defaults hold under churn: ${JSON.stringify(found)}`);

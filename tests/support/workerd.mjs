@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { installed } from "../js/package.mjs";
 import { startInProduction } from "./production/index.mjs";
 
@@ -47,7 +46,8 @@ function packedEngine() {
 }
 
 /**
- * Starts workerd on the loopback interface. Await `ready` for its URL, and call `dispose()` to stop it.
+ * Starts workerd on the loopback interface, in production mode.
+ * Await `ready` for its URL, and call `dispose()` to stop it.
  * @param {object} bundle The result of {@link bundleWorker}.
  * @param {Record<string, any>} [options] Miniflare's options. A class name in `durableObjects` gets SQLite storage.
  *   Each entry of `workers` runs the bundle in an isolate of its own. `production` has the options of production mode.
@@ -56,7 +56,7 @@ function packedEngine() {
  * t.after(() => worker.dispose());
  * const response = await worker.dispatchFetch("http://worker/");
  */
-export function startWorker(bundle, { workers, production, ...options } = {}) {
+export function startWorker(bundle, { workers, production = {}, ...options } = {}) {
   const configure = ({ durableObjects = {}, ...rest }) => ({
     compatibilityDate: COMPATIBILITY_DATE,
     ...bundle,
@@ -74,5 +74,5 @@ export function startWorker(bundle, { workers, production, ...options } = {}) {
     host: "127.0.0.1",
     ...(workers ? { ...options, workers: workers.map(configure) } : configure(options)),
   };
-  return production ? startInProduction(configuration, production) : new Miniflare(configuration);
+  return startInProduction(configuration, production);
 }

@@ -38,6 +38,7 @@ export async function withWorkerd(work, { directory = import.meta.dirname, ...op
     wasm: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
   });
   const miniflare = startWorker(bundle, {
+    production: { except: { all: "its checks would add to the measurements" } },
     durableObjects: { CACHE: "Cache", PLAIN: "Plain" },
     // Bypasses Miniflare's own entry Worker, which would add to every measurement.
     unsafeDirectSockets: [{ host: "127.0.0.1" }],

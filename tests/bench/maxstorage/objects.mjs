@@ -35,6 +35,7 @@ async function withWorkerd(work) {
   });
   const classes = ["Plain", "InMemory", "Stored"].map((name) => [name, name]);
   const miniflare = startWorker(bundle, {
+    production: { except: { all: "its checks would add to the measurements" } },
     durableObjects: Object.fromEntries(classes),
     // Bypasses Miniflare's own entry Worker, which would add to every measurement.
     unsafeDirectSockets: [{ host: "127.0.0.1" }],

@@ -10,7 +10,7 @@ const interceptors = new WeakSet();
  * @param {string[]} methods
  * @param {(original: Function, args: any[], method: string, receiver: any) => unknown} around
  */
-function intercept(object, methods, around) {
+export function intercept(object, methods, around) {
   for (const method of methods) {
     let owner = object;
     while (!Object.hasOwn(owner, method)) owner = Object.getPrototypeOf(owner);

@@ -33,7 +33,8 @@ export const advanceClock = () => resets.forEach((reset) => reset());
 
 export function freezeClock() {
   const now = freeze(Date.now);
-  Date.now = now;
+  // A bound function prints as native code. Otherwise js/engine/clock.ts would take its path for fake timers.
+  Date.now = now.bind(Date);
   performance.now = freeze(performance.now.bind(performance));
   globalThis.Date = new Proxy(Date, {
     construct: (target, args, subclass) => Reflect.construct(target, args.length > 0 ? args : [now()], subclass),

@@ -1,5 +1,5 @@
 // Runs in workerd before the Worker's own modules. Wraps its entry points, and defines the global `production`.
-import { interceptBindings, interceptGlobals } from "./bindings.mjs";
+import { intercept, interceptBindings, interceptGlobals } from "./bindings.mjs";
 import { advanceClock, freezeClock } from "./clock.mjs";
 import { currentInvocation, invocations, newInvocation, peaks, routeOf, runEvent } from "./invocation.mjs";
 import { checkMemory, liveBytes, trackWasmMemories } from "./memory.mjs";
@@ -63,7 +63,7 @@ const objectInvocations = new WeakMap();
 /** workerd attributes all of an object's work to its latest incoming event, even work that began earlier. */
 function runObjectEvent(object, route, handle) {
   const invocation = objectInvocations.get(object);
-  const isOwnCall = invocations.getStore() === invocation;
+  const isOwnCall = !invocation || invocations.getStore() === invocation;
   return isOwnCall ? handle() : runEvent(Object.assign(invocation, { depth: 1, subrequests: 0 }, route), handle);
 }
 
@@ -85,10 +85,10 @@ export function wrapObject(Base) {
       objectInvocations.set(this, invocation);
     }
   }
-  for (const name of OBJECT_EVENTS.filter((event) => event in Base.prototype)) {
-    Wrapped.prototype[name] = function (...args) {
-      return runObjectEvent(this, routeOf(args[0]), () => Base.prototype[name].apply(this, args));
-    };
-  }
+  // These are not overrides, because CacheletObject behaves differently if a subclass has its own alarm().
+  const events = OBJECT_EVENTS.filter((event) => event in Base.prototype);
+  intercept(Base.prototype, events, (original, args, _, object) =>
+    runObjectEvent(object, routeOf(args[0]), () => original(...args)),
+  );
   return Object.defineProperty(Wrapped, "name", { value: Base.name });
 }

@@ -10,7 +10,10 @@ const realNow = Date.now;
 /** @type {Set<{ reference: WeakRef<WebAssembly.Memory>, initialBytes: number }>} */
 const memories = new Set();
 
+/** A WeakRef keeps its target until the next I/O, so a closed database counts until then. */
 export function trackWasmMemories() {
+  // Old compatibility dates have no WeakRef, so their reservations count in full.
+  if (!globalThis.WeakRef) return;
   WebAssembly.Instance = class Instance extends WebAssembly.Instance {
     constructor(module, imports) {
       super(module, imports);
