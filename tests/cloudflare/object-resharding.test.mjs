@@ -153,7 +153,8 @@ const scenarios = {
 };
 `;
 
-const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTING: "Evicting" });
+const production = { except: { memory: "it fills several shards, and local workerd runs all in one isolate" } };
+const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTING: "Evicting" }, { production });
 
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));

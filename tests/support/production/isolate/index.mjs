@@ -67,28 +67,35 @@ function runObjectEvent(object, route, handle) {
   return isOwnCall ? handle() : runEvent(Object.assign(invocation, { depth: 1, subrequests: 0 }, route), handle);
 }
 
+function deliver(route, method, ...args) {
+  if (Object.hasOwn(this, method) || typeof this[method] !== "function")
+    throw new TypeError(`The RPC receiver does not implement the method "${method}".`);
+  return runObjectEvent(this, route, () => this[method](...args));
+}
+
+/** Adds no overrides, because CacheletObject behaves differently if a subclass has its own alarm(). */
+function interceptEvents(prototype) {
+  Object.defineProperty(prototype, DELIVER, { value: deliver });
+  const events = OBJECT_EVENTS.filter((event) => event in prototype);
+  intercept(prototype, events, (original, args, _, object) =>
+    runObjectEvent(object, routeOf(args[0]), () => original(...args)),
+  );
+}
+
 /** @param {any} Base A Durable Object class. */
 export function wrapObject(Base) {
-  class Wrapped extends Base {
-    [DELIVER](route, method, ...args) {
-      if (Object.hasOwn(this, method) || typeof this[method] !== "function")
-        throw new TypeError(`The RPC receiver does not implement the method "${method}".`);
-      return runObjectEvent(this, route, () => this[method](...args));
-    }
-
+  interceptEvents(Base.prototype);
+  return class extends Base {
     constructor(ctx, env) {
       interceptBindings(env);
       interceptBindings(ctx.exports);
       advanceClock();
       const invocation = newInvocation();
-      invocations.run(invocation, () => super(ctx, env));
-      objectInvocations.set(this, invocation);
+      const object = invocations.run(invocation, () => Reflect.construct(Base, [ctx, env]));
+      objectInvocations.set(object, invocation);
+      // The constructor may have returned an instance of another class.
+      interceptEvents(Object.getPrototypeOf(object));
+      return object;
     }
-  }
-  // These are not overrides, because CacheletObject behaves differently if a subclass has its own alarm().
-  const events = OBJECT_EVENTS.filter((event) => event in Base.prototype);
-  intercept(Base.prototype, events, (original, args, _, object) =>
-    runObjectEvent(object, routeOf(args[0]), () => original(...args)),
-  );
-  return Object.defineProperty(Wrapped, "name", { value: Base.name });
+  };
 }
