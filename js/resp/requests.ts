@@ -22,6 +22,11 @@ export class RequestReader {
     return this.#parts.length > 0;
   }
 
+  /** The blocks of the request that is not complete yet. */
+  get partialRequest(): readonly Uint8Array[] {
+    return this.#parts;
+  }
+
   /** Yields the requests that these bytes complete. Throws for invalid input. */
   *take(bytes: Uint8Array): Generator<Uint8Array[]> {
     for (let start = 0, end; start < bytes.length; start = end) {

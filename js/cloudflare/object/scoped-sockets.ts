@@ -1,6 +1,7 @@
 // Connections with scoped tokens over hibernatable WebSockets. A socket's attachment holds the token's claims, but not its
 // signature, and the keys and channels that the client follows.
 import type { Connection } from "../../database/connection.js";
+import { type Size, toBytes } from "../../errors/options.js";
 import type { ScopedTransport } from "../../http/scoped/connection.js";
 import { type HubHost, ScopedHub } from "../../http/scoped/hub.js";
 import { upgraded } from "../../http/subprotocol.js";
@@ -16,6 +17,17 @@ declare const WebSocketRequestResponsePair: new (request: string, response: stri
 interface AutoResponder {
   getWebSocketAutoResponse(): { request: string } | null;
   setWebSocketAutoResponse(pair: object): void;
+}
+
+/** The memory of an isolate that the engine and the scoped connections share. The rest is for code and replies. */
+const SHARED_BYTES = 120 << 20;
+const MIN_BUDGET_BYTES = 24 << 20;
+const MAX_BUDGET_BYTES = 64 << 20;
+
+/** The memory for the scoped connections of an object with this `memoryLimit`. */
+export function scopedBudget(memoryLimit: Size | undefined): number {
+  const left = SHARED_BYTES - (toBytes("memoryLimit", memoryLimit ?? 0) || Infinity);
+  return Math.min(Math.max(left, MIN_BUDGET_BYTES), MAX_BUDGET_BYTES);
 }
 
 export class ScopedSockets {
@@ -34,10 +46,15 @@ export class ScopedSockets {
     for (const socket of this.#ctx.getWebSockets(SCOPED_PROTOCOL) as ObjectSocket[]) {
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
-      if (isBytes(state))
-        this.#connections.set(socket, this.hub.restore(this.#transportOf(socket), readText(state, 0, state.length)));
+      if (isBytes(state)) this.#restore(socket, readText(state, 0, state.length));
       else closeLost(socket);
     }
+  }
+
+  #restore(socket: ObjectSocket, state: string): void {
+    const connection = this.hub.restore(this.#transportOf(socket), state);
+    if (connection) this.#connections.set(socket, connection);
+    else completeClose(socket, 1000);
   }
 
   accept(): Response {

@@ -10,6 +10,7 @@ import { RequestReader } from "../../resp/requests.js";
 import { HEARTBEAT, HEARTBEAT_REPLY, MAX_REQUEST_BYTES, type TokenProblem } from "../../resp/scoped-protocol.js";
 import { encode } from "../../resp/text.js";
 import { AUTH_TIMEOUT_MS } from "../subprotocol.js";
+import { type Budget, inputCost } from "./budget.js";
 import { isError, type Listener } from "./engine.js";
 import type { Interests, SavedInterests } from "./interests.js";
 import * as limits from "./limits.js";
@@ -23,6 +24,7 @@ export interface ScopedTransport extends Transport {
 
 /** The services that a connection needs from its hub. */
 export interface ConnectionOwner {
+  readonly budget: Budget;
   readonly allowsHeartbeats: boolean;
   verify(token: string): Promise<Claims | undefined>;
   isRevoked(claims: Claims): boolean;
@@ -58,6 +60,9 @@ export class ScopedConnection implements Connection, Listener {
   #cancelTimeout: (() => void) | undefined;
   readonly #requests: Uint8Array[][] = [];
   #requestBytes = 0;
+  /** The cost of the waiting requests, and the cost of all input as the budget last saw it. */
+  #requestCost = 0;
+  #chargedInput = 0;
   readonly #changedKeys = new Set<string>();
   readonly #messages: Uint8Array[] = [];
   #messageBytes = 0;
@@ -117,6 +122,7 @@ export class ScopedConnection implements Connection, Listener {
     else {
       this.#requests.push(args);
       this.#requestBytes += size;
+      this.#requestCost += inputCost(args);
     }
   }
 
@@ -161,9 +167,12 @@ export class ScopedConnection implements Connection, Listener {
   }
 
   published(push: Uint8Array): void {
+    if (this.#isClosed) return;
     this.#messageBytes += push.length;
-    if (this.#messageBytes <= limits.MAX_QUEUED_MESSAGE_BYTES) this.#messages.push(push);
-    else this.#failure = `LIMIT more than ${limits.MAX_QUEUED_MESSAGE_BYTES} bytes of messages are waiting`;
+    if (this.#messageBytes <= limits.MAX_QUEUED_MESSAGE_BYTES) {
+      this.#messages.push(push);
+      this.#owner.budget.retainMessage(push);
+    } else this.#failure = `LIMIT more than ${limits.MAX_QUEUED_MESSAGE_BYTES} bytes of messages are waiting`;
     this.#owner.schedule(this);
   }
 
@@ -181,11 +190,27 @@ export class ScopedConnection implements Connection, Listener {
         if (Date.now() >= this.claims!.expiresAt) this.#refuseToken("expired");
         else this.#sendNext();
       }
+      if (this.#isClosed) return;
+      this.#chargeInput(this.#requestCost + inputCost(this.#reader.partialRequest));
+      const { budget } = this.#owner;
+      const hasBacklog = this.#chargedInput > 0 || this.#messages.length > 0;
+      if (hasBacklog && budget.isExceeded) return this.end(budget.refusal);
       this.#save();
       this.#output.flush();
     } catch (error) {
       this.#crash(error);
     }
+  }
+
+  #chargeInput(cost: number): void {
+    this.#owner.budget.addWaiting(cost - this.#chargedInput);
+    this.#chargedInput = cost;
+  }
+
+  #takeMessages(): Uint8Array[] {
+    for (const push of this.#messages) this.#owner.budget.releaseMessage(push);
+    this.#messageBytes = 0;
+    return this.#messages.splice(0);
   }
 
   get #hasWork(): boolean {
@@ -199,11 +224,11 @@ export class ScopedConnection implements Connection, Listener {
       const push = this.#access!.interests.pushFor(key);
       if (push) this.#output.add(push);
     } else if (this.#messages.length > 0) {
-      for (const push of this.#messages.splice(0)) this.#output.add(push);
-      this.#messageBytes = 0;
+      for (const push of this.#takeMessages()) this.#output.add(push);
     } else {
       const args = this.#requests.shift()!;
       this.#requestBytes -= sizeOf(args);
+      this.#requestCost -= inputCost(args);
       this.#output.add(this.#run(args));
     }
   }
@@ -260,6 +285,8 @@ export class ScopedConnection implements Connection, Listener {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#cancelTimeout?.();
+    this.#chargeInput(0);
+    this.#takeMessages();
     this.#owner.leave(this);
     this.#access?.interests.clear();
   }

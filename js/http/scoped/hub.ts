@@ -3,6 +3,7 @@ import type { Connection, Instance } from "../../database/instance.js";
 import { soon } from "../../engine/timers.js";
 import { warnOnce } from "../../errors/options.js";
 import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
+import { Budget, connectionCost } from "./budget.js";
 import { type ConnectionOwner, ScopedConnection, type ScopedTransport } from "./connection.js";
 import { ScopedEngine } from "./engine.js";
 import { Interests } from "./interests.js";
@@ -14,6 +15,8 @@ import { type Claims, MIN_SECRET_LENGTH, verifyToken } from "./token.js";
 export interface HubHost {
   readonly instance: Instance;
   readonly revocations: RevocationStore;
+  /** The memory that all connections together may hold. Default: no limit. */
+  readonly maxBytes?: number;
   /** The full token. */
   secret(): string | null | undefined;
   /** Whether this shard of a cluster owns a slot. Undefined outside a cluster. */
@@ -32,6 +35,7 @@ const nameOf = ({ user, id }: Pick<Claims, "user" | "id">): string =>
 
 export class ScopedHub implements ConnectionOwner {
   readonly name = SCOPED_PROTOCOL;
+  readonly budget: Budget;
   readonly #host: HubHost;
   readonly #engine: ScopedEngine;
   readonly #users = new Map<string, User>();
@@ -43,6 +47,7 @@ export class ScopedHub implements ConnectionOwner {
 
   constructor(host: HubHost) {
     this.#host = host;
+    this.budget = new Budget(host.maxBytes ?? Infinity);
     this.#engine = new ScopedEngine(host.instance);
   }
 
@@ -56,9 +61,12 @@ export class ScopedHub implements ConnectionOwner {
     return connection;
   }
 
-  /** Continues a connection after hibernation. */
-  restore(transport: ScopedTransport, saved: string): Connection {
-    return new ScopedConnection(this, transport, saved);
+  /** Continues a connection after hibernation, or ends it if the budget has become too small for it. */
+  restore(transport: ScopedTransport, saved: string): Connection | undefined {
+    const connection = new ScopedConnection(this, transport, saved);
+    if (this.budget.fits(0)) return connection;
+    connection.end(this.budget.refusal);
+    return undefined;
   }
 
   /** Connections are closed here, so that replies and pushes need not consult the store. */
@@ -101,6 +109,7 @@ export class ScopedHub implements ConnectionOwner {
     }
     if (this.#connections.size >= MAX_CONNECTIONS)
       return `LIMIT the database has ${MAX_CONNECTIONS} scoped connections`;
+    if (!this.budget.fits(connectionCost(claims))) return this.budget.refusal;
     const user = this.#users.get(nameOf(claims));
     if (!user || user.connections.size < MAX_CONNECTIONS_PER_USER) return undefined;
     // Connections that died without notice must not lock their user out.
@@ -116,8 +125,9 @@ export class ScopedHub implements ConnectionOwner {
     this.#users.set(name, user);
     this.#connections.set(connection, user);
     user.connections.add(connection);
+    this.budget.addLasting(connectionCost(claims));
     const isSharded = this.#host.ownsSlot?.(claims.slot) !== undefined;
-    return { interests: new Interests(this.#engine, connection, claims, isSharded), rate: user.rate };
+    return { interests: new Interests(this.#engine, this.budget, connection, claims, isSharded), rate: user.rate };
   }
 
   /** A user's rate outlasts the connections, so that reconnecting does not reset it. */
@@ -129,7 +139,7 @@ export class ScopedHub implements ConnectionOwner {
 
   leave(connection: ScopedConnection): void {
     this.#connections.get(connection)?.connections.delete(connection);
-    this.#connections.delete(connection);
+    if (this.#connections.delete(connection)) this.budget.addLasting(-connectionCost(connection.claims!));
   }
 
   schedule(connection: ScopedConnection): void {

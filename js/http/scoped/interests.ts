@@ -6,6 +6,7 @@ import { textOf } from "../../client/subscription.js";
 import { concat } from "../../resp/codec.js";
 import { encodeReply } from "../../resp/encode-reply.js";
 import { countBytes, encode } from "../../resp/text.js";
+import { type Budget, nameCost, readsCost } from "./budget.js";
 import { isError, isPushable, type Listener, type ScopedEngine } from "./engine.js";
 import * as limits from "./limits.js";
 import { encodeScope } from "./scope.js";
@@ -23,6 +24,7 @@ export class Interests {
   /** Set when {@link save} would return something new. */
   hasChanged = true;
   readonly #engine: ScopedEngine;
+  readonly #budget: Budget;
   readonly #listener: Listener;
   readonly #claims: Claims;
   readonly #isSharded: boolean;
@@ -30,8 +32,9 @@ export class Interests {
   readonly #channels = new Set<string>();
   #encodedScope: Uint8Array | undefined;
 
-  constructor(engine: ScopedEngine, listener: Listener, claims: Claims, isSharded: boolean) {
+  constructor(engine: ScopedEngine, budget: Budget, listener: Listener, claims: Claims, isSharded: boolean) {
     this.#engine = engine;
+    this.#budget = budget;
     this.#listener = listener;
     this.#claims = claims;
     this.#isSharded = isSharded;
@@ -94,6 +97,7 @@ export class Interests {
   }
 
   #addKey(key: string, reads: readonly string[]): void {
+    this.#budget.addLasting(nameCost(key));
     this.#setReads(key, reads);
     this.#engine.follow(key, this.#listener);
   }
@@ -101,17 +105,23 @@ export class Interests {
   /** A read that does not fit is left out of pushes, so the client repeats it after each change. */
   #addRead(key: string, id: string): void {
     const reads = this.#keys.get(key)!;
-    if (!reads.includes(id) && jsonSize([...this.#keys.values(), id]) <= limits.MAX_READS_BYTES)
+    if (reads.includes(id) || !this.#budget.fits(readsCost([id]))) return;
+    if (jsonSize([...this.#keys.values(), id]) <= limits.MAX_READS_BYTES)
       this.#setReads(key, [...reads, id].slice(-limits.MAX_READS_PER_KEY));
   }
 
   #setReads(key: string, reads: readonly string[]): void {
+    this.#budget.addLasting(readsCost(reads) - readsCost(this.#keys.get(key) ?? []));
     this.#keys.set(key, reads);
     this.hasChanged = true;
   }
 
   #unfollow(key: string): Uint8Array {
-    if (this.#keys.delete(key)) this.hasChanged = true;
+    const reads = this.#keys.get(key);
+    if (!reads) return OK;
+    this.#keys.delete(key);
+    this.hasChanged = true;
+    this.#budget.addLasting(-nameCost(key) - readsCost(reads));
     this.#engine.unfollow(key, this.#listener);
     return OK;
   }
@@ -129,13 +139,16 @@ export class Interests {
   }
 
   #addChannel(channel: string): void {
+    this.#budget.addLasting(nameCost(channel));
     this.#channels.add(channel);
     this.hasChanged = true;
     this.#engine.subscribe(channel, this.#listener);
   }
 
   #unsubscribe(channel: string): Uint8Array {
-    if (this.#channels.delete(channel)) this.hasChanged = true;
+    if (!this.#channels.delete(channel)) return OK;
+    this.hasChanged = true;
+    this.#budget.addLasting(-nameCost(channel));
     this.#engine.unsubscribe(channel, this.#listener);
     return OK;
   }
@@ -144,6 +157,7 @@ export class Interests {
   #refuseName(name: string): Uint8Array | undefined {
     if (jsonSize([...this.#keys.keys(), ...this.#channels, name]) > limits.MAX_NAMES_BYTES)
       return error(`LIMIT the names of a connection's keys and channels exceed ${limits.MAX_NAMES_BYTES} bytes`);
+    if (!this.#budget.fits(nameCost(name))) return error(this.#budget.refusal);
     // A busy engine would refuse the connection that all clients share.
     const reply = this.#engine.run(this.#scope, ["PING"]);
     return isError(reply) ? reply : undefined;
