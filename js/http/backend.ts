@@ -16,6 +16,13 @@ export type Step = readonly Arg[] | ReplyError;
 
 export type Awaitable<T> = T | Promise<T>;
 
+/** Like `then()`, but synchronous if the value is not a promise. */
+export const andThen = <T, U>(value: Awaitable<T>, next: (value: T) => Awaitable<U>): Awaitable<U> =>
+  value instanceof Promise ? value.then(next) : next(value);
+
+/** JSON, JSON with strings in Base64, or RESP2. */
+export type Format = "json" | "base64" | "resp2";
+
 export interface Backend {
   /** Whether the default user has a password. Only the `asDefaultUser` option needs it. */
   requiresPassword?(context: RequestContext | undefined): Promise<boolean>;
@@ -32,10 +39,13 @@ export interface Backend {
 export interface BackendRequest {
   /** Returns the reason why a command may not run, if there is one. */
   refuse(args: readonly Arg[]): ReplyError | undefined;
-  /** Returns one reply for each step, including errors. */
-  run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]>;
+  /**
+   * Returns one reply for each step, including errors. A backend for calls with `streams` must stop after the reply that
+   * `isLast` accepts, and is then called again with the remaining steps.
+   */
+  run(steps: readonly Step[], binary: boolean, isLast?: (reply: Reply) => boolean): Awaitable<Reply[]>;
   /** Like `run`, but returns the replies encoded as RESP2. */
-  runRaw(steps: readonly Step[]): Awaitable<Uint8Array>;
+  runRaw(steps: readonly Step[], isLast?: (reply: Uint8Array) => boolean): Awaitable<Uint8Array>;
   /** Runs the steps as a transaction. Throws a {@link ReplyError} if it is discarded. */
   transact(steps: readonly Step[], binary: boolean): Awaitable<Reply[]>;
   /** Returns a stream of server-sent events. */

@@ -80,6 +80,16 @@ export class EngineBackend implements Backend {
   }
 }
 
+function runUntil<R>(steps: readonly Step[], run: (step: Step) => R, isLast?: (reply: R) => boolean): R[] {
+  const replies: R[] = [];
+  for (const step of steps) {
+    const reply = run(step);
+    replies.push(reply);
+    if (isLast?.(reply)) break;
+  }
+  return replies;
+}
+
 class EngineRequest implements BackendRequest {
   readonly #backend: EngineBackend;
   readonly #db: Cachelet;
@@ -101,13 +111,13 @@ class EngineRequest implements BackendRequest {
     return this.#backend.refuse(this.#db, args);
   }
 
-  run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
-    return this.#inSession(() => steps.map((step) => this.#call(step, binary)));
+  run(steps: readonly Step[], binary: boolean, isLast?: (reply: Reply) => boolean): Awaitable<Reply[]> {
+    return this.#inSession(() => runUntil(steps, (step) => this.#call(step, binary), isLast));
   }
 
-  runRaw(steps: readonly Step[]): Awaitable<Uint8Array> {
+  runRaw(steps: readonly Step[], isLast?: (reply: Uint8Array) => boolean): Awaitable<Uint8Array> {
     return this.#inSession(() => {
-      const replies = steps.map((step) => this.#callRaw(step));
+      const replies = runUntil(steps, (step) => this.#callRaw(step), isLast);
       return replies.length === 1 ? replies[0]! : concat(replies);
     });
   }

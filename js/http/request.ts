@@ -2,6 +2,7 @@
 import type { RequestContext } from "../database/requests.js";
 import { concat } from "../resp/codec.js";
 import { BadBody } from "./json.js";
+import type { ReplyStreams } from "./reply-streams.js";
 import type { CallSync } from "./sync-header.js";
 
 /** An HTTP request. */
@@ -17,6 +18,8 @@ export interface Call {
   context?: RequestContext;
   /** @internal */
   sync?: CallSync;
+  /** @internal */
+  streams?: ReplyStreams;
 }
 
 /** An HTTP response. */

@@ -81,11 +81,12 @@ export const ABOUT = `Cachelet, a Redis-compatible database. This endpoint imple
 `;
 
 export const TEXT = { "content-type": "text/plain; charset=utf-8" };
+export const JSON_TYPE = { "content-type": "application/json; charset=utf-8" };
 export const OCTETS = { "content-type": "application/octet-stream" };
 export const EVENTS = { "content-type": "text/event-stream", "cache-control": "no-cache" };
 
 export function json(status: number, body: string): Answer {
-  return { status, headers: { "content-type": "application/json; charset=utf-8" }, body };
+  return { status, headers: JSON_TYPE, body };
 }
 
 /** Converts a thrown error to a response. */

@@ -11,13 +11,14 @@
 import { type Size, toBytes } from "../errors/options.js";
 import { ReplyError } from "../errors/index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import type { Access, Backend, BackendRequest, Step } from "./backend.js";
+import type { Access, Backend, BackendRequest, Format, Step } from "./backend.js";
 import { isPreflight, preflight, READABLE } from "./cors.js";
 import { isForeign, isSecret } from "./guard.js";
 import { BodyReader, itemOf } from "./json.js";
 import { type Answer, type Call, queryOf, tokenOf } from "./request.js";
 import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, TEXT, textOf } from "./rest-protocol.js";
 import { parseRevocation, type Revocation, REVOKE_PATH } from "./scoped/revocation.js";
+import { streamedPipeline } from "./streamed-pipeline.js";
 import { NO_SYNC_TOKEN, SYNC_HEADER } from "./sync-header.js";
 
 const NO_BYTES = new Uint8Array();
@@ -37,9 +38,6 @@ interface RouterOptions {
 export type Revoke = (revocation: Revocation) => void | Promise<void>;
 
 type Query = readonly [string, string][];
-
-/** JSON, JSON with strings in Base64, or RESP2. */
-type Format = "json" | "base64" | "resp2";
 
 export class Router {
   readonly #backend: Backend;
@@ -99,6 +97,7 @@ export class Router {
       const emptyError = format === "resp2" ? "ERR empty command" : "ERR empty pipeline command";
       const steps = stepsOf(request, body, "pipeline", emptyError);
       call.sync?.willRun(steps);
+      if (call.streams) return streamedPipeline(request, steps, format, call.streams, call.sync);
       if (format === "resp2") return octets(200, await request.runRaw(steps));
       return jsonList(await request.run(steps, format === "base64"), format);
     }

@@ -9,6 +9,8 @@ export const NO_SYNC_TOKEN = "1";
 /** Provides the sync token of one response, for a database whose reads can come from copies. */
 export interface CallSync {
   willRun(steps: readonly Step[]): void;
-  /** Called after the steps have run or failed. */
+  /** These steps run only after the headers have been sent. */
+  willRunLater(steps: readonly Step[]): void;
+  /** Called after the other steps have run or failed. */
   token(): string;
 }

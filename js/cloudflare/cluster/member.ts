@@ -8,22 +8,22 @@
 //
 // The cluster state is one SQLite row. It is committed in the same transaction as the database's writes, before any
 // reply leaves the object.
-import { word } from "../../client/marks.js";
 import type { Connection, Instance } from "../../database/instance.js";
 import { concat, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
+import type { Part } from "../../http/reply-streams.js";
 import type { ScopedHub } from "../../http/scoped/hub.js";
 import type { Revocation } from "../../http/scoped/revocation.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
-import { asRpcReplies } from "../object/replies.js";
+import { asBytesOrStream, asRpcReplies } from "../object/replies.js";
 import { RevocationTable } from "../object/revocations.js";
 import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
 import { isUnknownCall, mapCalls } from "./map-calls.js";
 import type { Report } from "./map-recovery.js";
-import { decoded, withOwnKeys } from "./own-keys.js";
+import { decoded } from "./own-keys.js";
 import {
   checkRouting,
   checkVersion,
@@ -41,6 +41,7 @@ import {
 import type { Region } from "./regions.js";
 import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
+import { type BatchHost, ShardBatches, startsWith } from "./shard-batches.js";
 import { EngineSlots } from "./slots.js";
 import { ownerOf, type Range, rangesOf, type SlotTable } from "./table.js";
 import { TableCheck } from "./table-check.js";
@@ -66,7 +67,7 @@ function namespaceOf({ env, exports, id }: MemberHost): ObjectNamespace {
 }
 
 /** The services that a member needs from its Durable Object. */
-export interface MemberHost {
+export interface MemberHost extends BatchHost {
   readonly storage: ObjectStorage;
   readonly env: unknown;
   /** `ctx.exports`, if the Worker's compatibility date has it. */
@@ -76,14 +77,6 @@ export interface MemberHost {
   readonly scoped: ScopedHub;
   /** Opens another engine, which stores and evicts nothing. */
   openInMemory(): Instance;
-  /** Runs commands synchronously in a new session. If `stopsAt` accepts a reply, the remaining commands are not run. */
-  run(
-    commands: readonly (readonly Arg[])[],
-    resp2: boolean,
-    stopsAt?: (reply: Uint8Array) => boolean,
-  ): Promise<Uint8Array[]>;
-  /** Joins replies into an RPC result, which is a stream if they are large. */
-  answer(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uint8Array>;
   /** Ensures that the alarm fires at this time or earlier. */
   ringBy(at: number): void;
 }
@@ -124,13 +117,7 @@ const CLOCK = {
   pause: (milliseconds: number) => new Promise<void>((wake) => setTimeout(wake, milliseconds)),
 };
 
-const TRY_AGAIN = encode("-TRYAGAIN ");
-
 const MOVED = encode("-MOVED ");
-
-const startsWith = (reply: Uint8Array, prefix: Uint8Array) => prefix.every((byte, at) => reply[at] === byte);
-
-const isTryAgain = (reply: Uint8Array) => startsWith(reply, TRY_AGAIN);
 
 /** Whether a caller with a table of `epoch` needs this one. A map without its witness can use an epoch twice. */
 const needsTable = (table: SlotTable, epoch: number, replies: readonly Uint8Array[]) =>
@@ -158,6 +145,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #shard: Shard | undefined;
   #tableCheck: TableCheck | undefined;
   #slots: EngineSlots | undefined;
+  #batches: ShardBatches | undefined;
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
   #creatingShard: Promise<Shard> | undefined;
@@ -269,7 +257,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   async #call(...args: Arg[]): Promise<Reply> {
-    const reply = decoded((await this.#host.run([args], false))[0]!);
+    const reply = decoded((await this.#host.run([args], false)).replies[0]!);
     if (reply instanceof ReplyError) throw reply;
     return reply;
   }
@@ -346,10 +334,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const mayRewind = run.epoch <= shard.table.epoch || (isLevelWithMap && (await this.#isLevelWithShardZero(shard)));
     const epoch = mayRewind ? run.epoch : shard.table.epoch;
     this.#feeds?.prune();
-    const { replies, table } = await this.#runAfterHolds(shard, commands, resp2);
-    if (shard.hasOthers)
-      commands.forEach((args, at) => (replies[at] = withOwnKeys(args, replies[at]!, shard, this.#slots!)));
-    return acceptsBare && !needsTable(table, epoch, replies) ? asRpcReplies(replies) : this.#ran(replies, table, epoch);
+    this.#batches ??= new ShardBatches(this.#host, shard, this.#slots!);
+    const { part, table } = await this.#batches.run(commands, resp2);
+    const isBare = acceptsBare && !needsTable(table, epoch, part.replies);
+    return isBare ? asRpcReplies(part, this.#host.queue.streams) : this.#ran(part, table, epoch);
   }
 
   /** Whether shard 0, which takes part in nearly every resharding, has no newer table than this shard. */
@@ -358,32 +346,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     return first !== undefined && first.epoch <= shard.table.epoch;
   }
 
-  /**
-   * Runs commands in order, waiting whenever the engine refuses one because slots are held.
-   *
-   * A script can return any error, so TRYAGAIN counts only if slots were held when the command ran. During a hold, the
-   * engine starts no script that may write, so a command that is repeated here has had no effect.
-   */
-  async #runAfterHolds(
-    shard: Shard,
-    commands: Run["commands"],
-    resp2: boolean,
-  ): Promise<{ replies: Uint8Array[]; table: SlotTable }> {
-    const isTransaction = word(commands[0]?.[0]) === "multi";
-    let done: Uint8Array[] = [];
-    for (;;) {
-      // Read in the same synchronous step that runs the commands.
-      const { table, settled } = shard;
-      const replies = await this.#host.run(commands.slice(done.length), resp2, settled && isTryAgain);
-      if (!settled || replies.length === 0 || !isTryAgain(replies.at(-1)!))
-        return { replies: done.concat(replies), table };
-      if (!isTransaction) done = done.concat(replies.slice(0, -1));
-      await settled;
-    }
-  }
-
-  #ran(replies: readonly Uint8Array[], table: SlotTable, epoch: number): Ran {
-    return { replies: this.#host.answer(replies), ...(needsTable(table, epoch, replies) ? { table } : {}) };
+  #ran(part: Part, table: SlotTable, epoch: number): Ran {
+    const update = needsTable(table, epoch, part.replies) ? { table } : {};
+    return { replies: asBytesOrStream(part, this.#host.queue.streams), ...update };
   }
 
   async #read(caller: ClusterName, index: number, run: Run, region: Region, maxStale: number): Promise<Ran> {
@@ -394,7 +359,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
     if (found) {
       checkRouting(caller, found.table);
-      return this.#ran(found.replies, found.table, run.epoch);
+      return this.#ran(found, found.table, run.epoch);
     }
     const { replies, table } = (await this.#stubOf(index).cacheletCluster(caller, "run", index, run)) as Ran;
     const { isRefused } = this.#replica;
@@ -423,6 +388,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const shard = await this.#forClient(index, epoch);
     checkRouting(caller, shard.table);
     await shard.meet(epoch);
+    // The session's commands follow its client's earlier batches.
+    await this.#host.queue.inTurn(() => {});
     const session = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
     this.#sessions.add(session);
     return () => void this.#sessions.delete(session);
@@ -495,7 +462,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const shard = await this.#asShard(index, table);
     await this.#tableCheck!.beforeExporting(table.epoch);
     checkIsOpen(pull.move, table, shard.table);
-    const batch = shard.give(table, pull);
+    // Only a last pull can begin a hold. See shard-batches.ts.
+    const give = () => shard.give(table, pull);
+    const batch = pull.isLast ? await this.#host.queue.inTurn(give) : give();
     return batch?.attempt === undefined
       ? batch
       : {

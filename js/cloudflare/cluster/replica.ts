@@ -15,6 +15,7 @@ import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
+import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
@@ -139,8 +140,8 @@ export class ReadReplica {
   }
 
   /**
-   * Runs reads for a caller whose table has this epoch. Returns undefined if the copy is too old, so the shard must run
-   * them.
+   * Runs reads for a caller whose table has this epoch. Returns undefined if the copy is too old or the replies are too
+   * large to hold, so the shard must run them.
    */
   read(
     commands: readonly (readonly Arg[])[],
@@ -153,14 +154,24 @@ export class ReadReplica {
     // Refreshing early means that frequent reads never wait for the shard.
     if (age >= maxStale / 2) void this.#catchUp();
     if (!snapshot || age >= maxStale) return undefined;
-    return { replies: this.#run([["HELLO", resp2 ? 2 : 3], ...commands]).slice(1), table: snapshot.table };
+    const replies = this.#run([["HELLO", resp2 ? 2 : 3], ...commands])?.slice(1);
+    return replies && { replies, table: snapshot.table };
   }
 
-  #run(commands: readonly (readonly Arg[])[]): Uint8Array[] {
+  /** Returns undefined if it gave up because of the replies' size. */
+  #run(commands: readonly (readonly Arg[])[]): Uint8Array[] | undefined {
     const { door } = this.#instance;
     const session = door.open(true);
     try {
-      return commands.map((args) => door.callRaw(session, args));
+      const replies: Uint8Array[] = [];
+      let size = 0;
+      for (const args of commands) {
+        if (size > MAX_BUFFERED_BYTES) return undefined;
+        const reply = door.callRaw(session, args);
+        replies.push(reply);
+        size += reply.length;
+      }
+      return replies;
     } finally {
       door.end(session);
     }

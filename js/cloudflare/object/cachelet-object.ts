@@ -9,7 +9,9 @@ import { type Connection, MAX_OBJECT_TIMER_MS, type Transport } from "../../data
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
 import { type Size, warnOnce } from "../../errors/options.js";
+import type { Awaitable } from "../../http/backend.js";
 import { isOpen, isSecret } from "../../http/guard.js";
+import { type Part, ReplyStreams } from "../../http/reply-streams.js";
 import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
@@ -30,10 +32,12 @@ import { restSync } from "../synced-client.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
-import type { ObjectContext } from "./context.js";
+import { CallQueue } from "./call-queue.js";
+import { committed, type ObjectContext } from "./context.js";
+import { runInParts } from "./parts.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
-import { ScopedSockets } from "./scoped-sockets.js";
+import { scopedBudget, ScopedSockets } from "./scoped-sockets.js";
 import { Settings } from "./settings.js";
 import { SettingsTable } from "./settings-table.js";
 import { Sockets } from "./sockets.js";
@@ -100,6 +104,9 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   readonly #alarms: Alarms;
   /** The function that replaces a subclass's `alarm()` on the instance. */
   readonly #alarmWrapper: unknown;
+  readonly #queue = new CallQueue(() => committed(this.ctx));
+  /** REST requests have no order among each other, so they wait for nothing. */
+  readonly #restStreams = new ReplyStreams({ committed: () => committed(this.ctx) });
   #db: Cachelet | undefined;
   #settings: Settings | undefined;
   #batches!: BatchRunner;
@@ -186,7 +193,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     this.#settings = settings;
     settings.start(() => this.#initializers > 0);
     settings.surviveRollbacks(ctx.storage);
-    this.#batches = new BatchRunner(instance);
+    this.#batches = new BatchRunner(instance, this.#queue);
     instance.onSchedule = (at) => this.#scheduleTick(at);
     // The next request starts a new object from the stored data.
     instance.onShutdown = () => ctx.abort("a client sent SHUTDOWN");
@@ -195,6 +202,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     this.#scoped = new ScopedSockets(ctx, {
       instance,
       revocations: new RevocationTable(ctx.storage),
+      maxBytes: scopedBudget(this.memoryLimit),
       secret: () => this.#fullToken,
       ownsSlot: (slot) => this.#member?.ownsSlot(slot),
     });
@@ -282,7 +290,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           return instance;
         },
         run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
-        answer: asBytesOrStream,
+        queue: this.#queue,
         ringBy: (at) => this.#alarms.ensureBy(at),
       },
       membership,
@@ -320,25 +328,25 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** Restarts the object if the engine crashes during `work`. */
-  #guard<T>(work: () => T): T {
+  readonly #guard = <T>(work: () => T): T => {
     try {
       return work();
     } catch (error) {
       if (error instanceof EngineLostError) this.ctx.abort(error.message);
       throw error;
     }
-  }
+  };
 
   /** RPC: runs one command in a temporary session. An error reply is thrown, with Redis' text as its message. */
   async call(...args: Arg[]): Promise<RpcReply> {
     const check = this.#member?.checkTable();
     if (check) await check;
-    return asValue(await this.#run([args], {}));
+    return asValue((await this.#queue.inTurn(() => this.#run([args], {}))).replies);
   }
 
   /**
-   * RPC for {@link cacheletClient}: runs commands in a temporary session, with no other command in between, and returns
-   * their replies in RESP3. With `streams`, large replies are returned as a stream.
+   * RPC for {@link cacheletClient}: runs commands in a temporary session, and returns their replies in RESP3. No other
+   * command runs in between, up to 8 MB of replies. With `streams`, larger ones are a stream, which must be read at once.
    */
   async execute(
     commands: Commands,
@@ -350,21 +358,16 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     checkRpcVersion(version);
     const check = this.#member?.checkTable();
     if (check) await check;
-    const result = this.#run(commands, { database });
-    const replies = Array.isArray(result) ? result : await result;
-    if (!streams) return asBytes(replies);
-    return version < 2 ? asBytesOrStream(replies) : asRpcReplies(replies);
+    const queue = this.#queue;
+    const result = queue.inTurn(() => this.#run(commands, { database }));
+    const part = result instanceof Promise ? await result : result;
+    if (!streams) return asBytes(part);
+    return version < 2 ? asBytesOrStream(part, queue.streams) : asRpcReplies(part, queue.streams);
   }
 
-  /** Returns a promise only if it must wait for a master or for storage that has failed. */
-  #run(commands: Commands, options: BatchOptions): Uint8Array[] | Promise<Uint8Array[]> {
-    const { instance } = this.db;
-    const following = this.#following;
-    const forward = async () => [await following!.run(commands, options.database ?? 0)];
-    if (following?.passes(commands)) return forward();
-    const { replies, hasWritten } = this.#guard(() => this.#batches.run(commands, options));
-    if (following && replies.some((reply) => following.isRefused(reply))) return forward();
-    return instance.persistence?.acknowledged(hasWritten)?.then(() => replies) ?? replies;
+  #run(commands: Commands, options: BatchOptions): Awaitable<Part> {
+    const host = { instance: this.db.instance, following: this.#following, batches: this.#batches, guard: this.#guard };
+    return runInParts(host, commands, options);
   }
 
   /** RPC for {@link cacheletClient}: opens a session. `write` receives its RESP3 output, and `ended` is called when it ends. */
@@ -377,7 +380,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     checkRpcVersion(version);
     const check = this.#member?.checkTable();
     if (check) await check;
-    return attach(write, ended, (transport) => this.#openSession(transport));
+    return this.#queue.inTurn(() => attach(write, ended, (transport) => this.#openSession(transport)));
   }
 
   #openSession(transport: Transport): Connection {
@@ -388,7 +391,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC: resolves when all writes so far are durable. */
   async durable(): Promise<void> {
-    await this.db.durable();
+    await this.#queue.inTurn(() => this.db.durable());
   }
 
   get #fullToken(): string | null | undefined {
@@ -436,6 +439,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       header,
       body: (most) => bodyOf(request, most),
       sync: restSync(new SyncState(header(SYNC_HEADER))),
+      streams: this.#restStreams,
     });
     if (db.instance.closed) this.ctx.abort("the engine stopped");
     return new Response(body, { status, headers });

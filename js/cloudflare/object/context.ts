@@ -10,3 +10,7 @@ export interface ObjectContext {
   getWebSockets(tag?: string): unknown[];
   abort(why?: string): void;
 }
+
+/** Resolves when Cloudflare has committed the object's writes so far. */
+export const committed = async ({ storage }: ObjectContext): Promise<void> =>
+  (storage as { sync?(): Promise<void> }).sync?.();

@@ -1,5 +1,6 @@
 // Converts RESP replies to values that Workers RPC can return.
 import { ReplyError } from "../../errors/index.js";
+import { MAX_BUFFERED_BYTES, type Part, type ReplyStreams, sizeOf } from "../../http/reply-streams.js";
 import { isBytes } from "../../resp/bytes.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";
 import { readText } from "../../resp/text.js";
@@ -17,15 +18,8 @@ export type RpcReply = Nested<Nested<Nested<Nested<Scalar>>>>;
 /** An RPC result holds 32 MiB, including its framing. */
 const MAX_RESULT_BYTES = 30 << 20;
 
-/** Joining and serializing replies copies them twice, which an isolate of 128 MB cannot afford for large ones. */
-const MAX_UNSTREAMED_BYTES = 8 << 20;
-
-const CHUNK_BYTES = 256 << 10;
-
 /** For longer replies, converting to a string and back costs more than it saves. */
 const MAX_STRING_BYTES = 4 << 10;
-
-const sizeOf = (replies: readonly Uint8Array[]) => replies.reduce((sum, reply) => sum + reply.length, 0);
 
 /** RPC sends a view's whole buffer, so a reply that shares one must be copied. */
 function join(replies: readonly Uint8Array[]): Uint8Array {
@@ -33,60 +27,46 @@ function join(replies: readonly Uint8Array[]): Uint8Array {
   return replies.length === 1 && first.length === first.buffer.byteLength ? first : concat(replies);
 }
 
-/** Returns replies as bytes, and throws if they are too large. */
-export function asBytes(replies: readonly Uint8Array[]): Uint8Array {
-  const bytes = join(replies);
-  if (bytes.length <= MAX_RESULT_BYTES) return bytes;
+function checkResultSize(size: number): void {
+  if (size <= MAX_RESULT_BYTES) return;
   throw new ReplyError(
-    `ERR a reply of ${bytes.length} bytes exceeds the RPC limit of ${MAX_RESULT_BYTES}. Use cacheletClient() for larger replies`,
+    `ERR a reply of ${size} bytes exceeds the RPC limit of ${MAX_RESULT_BYTES}. Use cacheletClient() for larger replies`,
   );
 }
 
-/** Returns replies as bytes, or as a stream if they are large. */
-export function asBytesOrStream(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uint8Array> {
-  if (sizeOf(replies) <= MAX_UNSTREAMED_BYTES) return join(replies);
-  const chunks = chunksOf(replies);
-  return new ReadableStream({
-    type: "bytes",
-    pull(controller) {
-      const { value } = chunks.next();
-      if (value) return controller.enqueue(value as Uint8Array<ArrayBuffer>);
-      controller.close();
-      controller.byobRequest?.respond(0);
-    },
-  });
+/** Runs a batch to its end. Returns its replies as bytes, and throws if they are too large. */
+export async function asBytes({ replies, rest }: Part): Promise<Uint8Array> {
+  let size = sizeOf(replies);
+  while (rest) {
+    const part = await rest.run(MAX_BUFFERED_BYTES);
+    size += sizeOf(part.replies);
+    replies = size <= MAX_RESULT_BYTES ? replies.concat(part.replies) : [];
+    rest = part.rest;
+  }
+  checkResultSize(size);
+  return join(replies);
 }
 
-/** Each chunk is a copy, because a byte stream takes over its buffer. */
-function* chunksOf(replies: readonly Uint8Array[]): Generator<Uint8Array, undefined> {
-  let parts: Uint8Array[] = [];
-  let size = 0;
-  for (const reply of replies) {
-    for (let at = 0; at < reply.length; at += CHUNK_BYTES) {
-      const part = reply.subarray(at, at + CHUNK_BYTES);
-      parts.push(part);
-      size += part.length;
-      if (size < CHUNK_BYTES) continue;
-      yield concat(parts);
-      [parts, size] = [[], 0];
-    }
-  }
-  if (size > 0) yield concat(parts);
+/** Returns replies as bytes, or as a stream if they are large. */
+export function asBytesOrStream(part: Part, streams: ReplyStreams): Uint8Array | ReadableStream<Uint8Array> {
+  return part.rest || sizeOf(part.replies) > MAX_BUFFERED_BYTES ? streams.open(part) : join(part.replies);
 }
 
 /** Returns replies in the cheapest form that version 2 of the protocol allows. */
-export function asRpcReplies(replies: readonly Uint8Array[]): RpcReplies {
-  if (sizeOf(replies) <= MAX_STRING_BYTES) {
+export function asRpcReplies(part: Part, streams: ReplyStreams): RpcReplies {
+  const { replies, rest } = part;
+  if (!rest && sizeOf(replies) <= MAX_STRING_BYTES) {
     const bytes = replies.length === 1 ? replies[0]! : concat(replies);
     const text = readText(bytes, 0, bytes.length);
     if (text.length === bytes.length && !text.includes("\uFFFD")) return text;
   }
-  return asBytesOrStream(replies);
+  return asBytesOrStream(part, streams);
 }
 
 /** Decodes the reply of one command, and throws it if it is an error. */
 export function asValue(replies: readonly Uint8Array[]): RpcReply {
-  const reply = new Decoder().reset(asBytes(replies)).read();
+  checkResultSize(sizeOf(replies));
+  const reply = new Decoder().reset(join(replies)).read();
   if (reply instanceof ReplyError) throw reply;
   return serializable(reply) as RpcReply;
 }

@@ -1,0 +1,174 @@
+// Sends large replies as streams, and runs their commands only as fast as the caller reads. The replies to one batch
+// can be larger than a Durable Object's whole isolate.
+import { later } from "../engine/timers.js";
+import { warnOnce } from "../errors/options.js";
+import { concat } from "../resp/codec.js";
+import type { Awaitable } from "./backend.js";
+
+/** Consecutive replies of a batch. */
+export interface Part {
+  readonly replies: Uint8Array[];
+  /** Present if there are more. */
+  readonly rest?: Remainder | undefined;
+}
+
+/** The commands of a batch that have not run yet. Call one of its methods, once. */
+export interface Remainder {
+  /** Runs commands until their replies exceed `maxBytes`. If it fails, no further command runs. */
+  run(maxBytes: number): Awaitable<Part>;
+  drop(): void;
+}
+
+/** Joining and serializing replies copies them twice, which an isolate of 128 MB cannot afford for more than this. */
+export const MAX_BUFFERED_BYTES = 8 << 20;
+
+export const CHUNK_BYTES = 256 << 10;
+
+/** A stream fails if it is not read during one check while other calls wait, or else during several in a row. */
+const STALL_CHECK_MS = 5_000;
+const MAX_STALL_CHECKS = 6;
+
+export const sizeOf = (replies: readonly Uint8Array[]): number => replies.reduce((sum, { length }) => sum + length, 0);
+
+export interface StreamHost {
+  /** Resolves when all writes so far are committed. The result of a call waits for that by itself, but chunks may not. */
+  committed(): Promise<void>;
+  /** Whether other calls are waiting for a stream. */
+  isContended?(): boolean;
+  /** A stream has ended, in any way. */
+  ended?(): void;
+}
+
+/** Streams that share one memory budget. Each can exceed it by a chunk and a reply, so that all make progress. */
+export class ReplyStreams {
+  readonly #host: StreamHost;
+  readonly #open = new Set<ReplyBuffer>();
+
+  constructor(host: StreamHost) {
+    this.#host = host;
+  }
+
+  get count(): number {
+    return this.#open.size;
+  }
+
+  /** The `maxBytes` for the next part of any batch. */
+  get allowance(): number {
+    let free = MAX_BUFFERED_BYTES;
+    for (const buffer of this.#open) free -= buffer.size;
+    return Math.max(free, CHUNK_BYTES);
+  }
+
+  /** Streams a part and those after it, and empties its array. Every command runs, even if the caller stops reading. */
+  open(first: Part): ReadableStream<Uint8Array> {
+    const host = this.#host;
+    const buffer = new ReplyBuffer(first, host);
+    let stopWatching: (() => void) | undefined;
+    const end = () => {
+      stopWatching?.();
+      if (this.#open.delete(buffer)) host.ended?.();
+    };
+    const abandon = () => {
+      void buffer.discard();
+      end();
+    };
+    const watch = (controller: ReadableByteStreamController, checks = 1) => {
+      stopWatching = later(() => {
+        if (checks < MAX_STALL_CHECKS && !host.isContended?.()) return watch(controller, checks + 1);
+        const reason = "a large reply was discarded, because its caller stopped reading";
+        warnOnce(reason);
+        abandon();
+        controller.error(new Error(reason));
+      }, STALL_CHECK_MS);
+    };
+    const send = async (controller: ReadableByteStreamController) => {
+      stopWatching?.();
+      // Running ahead of the reader finishes the batch sooner, which other calls may be waiting for.
+      const { allowance } = this;
+      if (buffer.size === 0 || allowance >= MAX_BUFFERED_BYTES / 4) await buffer.fill(allowance);
+      if (!this.#open.has(buffer)) return;
+      if (buffer.size > 0) controller.enqueue(buffer.take());
+      if (!buffer.isDone) return watch(controller);
+      end();
+      controller.close();
+      controller.byobRequest?.respond(0);
+    };
+    this.#open.add(buffer);
+    return new ReadableStream({
+      type: "bytes",
+      start: (controller) => watch(controller),
+      pull: (controller) =>
+        send(controller).catch((error: unknown) => {
+          abandon();
+          throw error;
+        }),
+      cancel: abandon,
+    });
+  }
+}
+
+/** The unsent replies of one batch. */
+class ReplyBuffer {
+  size = 0;
+  readonly #host: StreamHost;
+  /** In reverse order. */
+  #replies: Uint8Array[] = [];
+  #rest: Remainder | undefined;
+  #filling: Promise<void> | undefined;
+
+  constructor(first: Part, host: StreamHost) {
+    this.#host = host;
+    this.#add(first);
+  }
+
+  get isDone(): boolean {
+    return this.size === 0 && !this.#rest;
+  }
+
+  /** Runs the next part, if there is one. */
+  fill(maxBytes: number): Promise<void> {
+    return (this.#filling = this.#run(maxBytes));
+  }
+
+  /** Removes one chunk. It is a copy, because a byte stream takes over its memory. */
+  take(): Uint8Array<ArrayBuffer> {
+    const pieces: Uint8Array[] = [];
+    let room = Math.min(CHUNK_BYTES, this.size);
+    this.size -= room;
+    while (room > 0) {
+      const reply = this.#replies.pop()!;
+      if (reply.length > room) this.#replies.push(reply.subarray(room));
+      pieces.push(reply.subarray(0, room));
+      room -= reply.length;
+    }
+    return concat(pieces) as Uint8Array<ArrayBuffer>;
+  }
+
+  /** Runs the remaining commands without keeping their replies. */
+  async discard(): Promise<void> {
+    try {
+      await this.#filling;
+      for (this.#replies = []; this.#rest; this.#replies = []) await this.fill(CHUNK_BYTES);
+    } catch (error) {
+      warnOnce(`a batch with large replies failed before its end: ${String(error)}`);
+      this.#rest?.drop();
+      this.#rest = undefined;
+    }
+  }
+
+  async #run(maxBytes: number): Promise<void> {
+    const rest = this.#rest;
+    if (!rest) return;
+    this.#rest = undefined;
+    const part = rest.run(maxBytes);
+    // Other streams must see the new size before they run.
+    this.#add(part instanceof Promise ? await part : part);
+    await this.#host.committed();
+  }
+
+  #add({ replies, rest }: Part): void {
+    this.size += sizeOf(replies);
+    this.#replies = replies.splice(0).reverse().concat(this.#replies);
+    this.#rest = rest;
+  }
+}
