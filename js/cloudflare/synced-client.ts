@@ -4,7 +4,6 @@ import { isRepeatable } from "../client/core/traits.js";
 import { AsyncClient } from "../client/portable.js";
 import { hookOf } from "../client/trace.js";
 import { ReplyError } from "../errors/index.js";
-import type { Step } from "../http/backend.js";
 import type { CallSync } from "../http/sync-header.js";
 import { type CreateBackend, PerRequestExecutor } from "./per-request.js";
 import { SyncState } from "./sync-token.js";
@@ -63,25 +62,14 @@ export function withSyncToken(client: AsyncClient, token?: string | null): Synce
   return new SyncedClient(synced(sync), sync).trace(hookOf(client));
 }
 
-/** For writes whose time is not known yet. Like any unreadable token, it counts as a write at the time of its next use. */
-const UNSETTLED_TOKEN = "unsettled";
-
-const hasWrites = (steps: readonly Step[]): boolean =>
-  steps.some((step) => !(step instanceof ReplyError) && !isRepeatable(step));
-
 /** Makes a REST response carry a token that covers the request's token and its writes. */
 export function restSync(sync: SyncState): CallSync {
   let mayWrite = false;
-  let mayWriteLater = false;
   return {
     willRun(steps) {
-      mayWrite = hasWrites(steps);
-    },
-    willRunLater(steps) {
-      mayWriteLater = hasWrites(steps);
+      mayWrite = steps.some((step) => !(step instanceof ReplyError) && !isRepeatable(step));
     },
     token() {
-      if (mayWriteLater) return UNSETTLED_TOKEN;
       if (mayWrite) sync.wrote();
       return sync.token;
     },

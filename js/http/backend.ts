@@ -40,7 +40,7 @@ export interface BackendRequest {
   /** Returns the reason why a command may not run, if there is one. */
   refuse(args: readonly Arg[]): ReplyError | undefined;
   /**
-   * Returns one reply for each step, including errors. A backend for calls with `streams` must stop after the reply that
+   * Returns one reply for each step, including errors. A backend for calls with `pipeline` must stop after the reply that
    * `isLast` accepts, and is then called again with the remaining steps.
    */
   run(steps: readonly Step[], binary: boolean, isLast?: (reply: Reply) => boolean): Awaitable<Reply[]>;

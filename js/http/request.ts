@@ -1,8 +1,8 @@
 // Platform-independent HTTP requests and responses, and helpers to read a request.
 import type { RequestContext } from "../database/requests.js";
 import { concat } from "../resp/codec.js";
+import type { Awaitable, BackendRequest, Format, Step } from "./backend.js";
 import { BadBody } from "./json.js";
-import type { ReplyStreams } from "./reply-streams.js";
 import type { CallSync } from "./sync-header.js";
 
 /** An HTTP request. */
@@ -18,8 +18,8 @@ export interface Call {
   context?: RequestContext;
   /** @internal */
   sync?: CallSync;
-  /** @internal */
-  streams?: ReplyStreams;
+  /** @internal Answers a pipeline, for a host that cannot hold all of its replies. */
+  pipeline?(request: BackendRequest, steps: readonly Step[], format: Format): Awaitable<Answer>;
 }
 
 /** An HTTP response. */

@@ -18,7 +18,6 @@ import { BodyReader, itemOf } from "./json.js";
 import { type Answer, type Call, queryOf, tokenOf } from "./request.js";
 import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, TEXT, textOf } from "./rest-protocol.js";
 import { parseRevocation, type Revocation, REVOKE_PATH } from "./scoped/revocation.js";
-import { streamedPipeline } from "./streamed-pipeline.js";
 import { NO_SYNC_TOKEN, SYNC_HEADER } from "./sync-header.js";
 
 const NO_BYTES = new Uint8Array();
@@ -64,7 +63,7 @@ export class Router {
       answer = failure(error);
     }
     const syncToken = call.sync?.token() ?? NO_SYNC_TOKEN;
-    return { ...answer, headers: { ...answer.headers, [SYNC_HEADER]: syncToken, ...(needsToken ? READABLE : {}) } };
+    return { ...answer, headers: { [SYNC_HEADER]: syncToken, ...answer.headers, ...(needsToken ? READABLE : {}) } };
   }
 
   async #route(call: Call, needsToken: boolean): Promise<Answer> {
@@ -97,7 +96,7 @@ export class Router {
       const emptyError = format === "resp2" ? "ERR empty command" : "ERR empty pipeline command";
       const steps = stepsOf(request, body, "pipeline", emptyError);
       call.sync?.willRun(steps);
-      if (call.streams) return streamedPipeline(request, steps, format, call.streams, call.sync);
+      if (call.pipeline) return call.pipeline(request, steps, format);
       if (format === "resp2") return octets(200, await request.runRaw(steps));
       return jsonList(await request.run(steps, format === "base64"), format);
     }

@@ -1,19 +1,22 @@
 // Answers a REST pipeline in parts, if its replies are too large to hold at once. REST commands leave no state in their
 // session, so each part has its own.
+import { isRepeatable } from "../client/core/traits.js";
+import { ReplyError } from "../errors/index.js";
 import { encode } from "../resp/text.js";
 import { andThen, type Awaitable, type BackendRequest, type Format, type Step } from "./backend.js";
 import { itemOf } from "./json.js";
 import { CHUNK_BYTES, type Part, type ReplyStreams } from "./reply-streams.js";
 import type { Answer } from "./request.js";
 import { JSON_TYPE, OCTETS } from "./rest-protocol.js";
-import type { CallSync } from "./sync-header.js";
+import { SYNC_HEADER, UNSETTLED_SYNC_TOKEN } from "./sync-header.js";
+
+const mayWrite = (step: Step): boolean => !(step instanceof ReplyError) && !isRepeatable(step);
 
 export function streamedPipeline(
   request: BackendRequest,
   steps: readonly Step[],
   format: Format,
   streams: ReplyStreams,
-  sync: CallSync | undefined,
 ): Awaitable<Answer> {
   const isBase64 = format === "base64";
   let next = 0;
@@ -42,10 +45,11 @@ export function streamedPipeline(
   });
 
   return andThen(run(streams.allowance), (first) => {
-    sync?.willRunLater(steps.slice(next));
+    const headers: Answer["headers"] = { ...(format === "resp2" ? OCTETS : JSON_TYPE) };
+    if (steps.slice(next).some(mayWrite)) headers[SYNC_HEADER] = UNSETTLED_SYNC_TOKEN;
     const bytes = first.replies[0] as Uint8Array<ArrayBuffer>;
     // A large body is a stream even if it is complete, so that it counts towards the budget until it is read.
     const body = first.rest || bytes.length > CHUNK_BYTES ? streams.open(first) : bytes;
-    return { status: 200, headers: format === "resp2" ? OCTETS : JSON_TYPE, body };
+    return { status: 200, headers, body };
   });
 }

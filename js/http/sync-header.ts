@@ -6,11 +6,12 @@ export const SYNC_HEADER = "upstash-sync-token";
 /** The token that requires nothing. A database that has only one copy of its data always returns it. */
 export const NO_SYNC_TOKEN = "1";
 
+/** For writes whose time is not known yet. Like any unreadable token, it counts as a write at the time of its next use. */
+export const UNSETTLED_SYNC_TOKEN = "unsettled";
+
 /** Provides the sync token of one response, for a database whose reads can come from copies. */
 export interface CallSync {
   willRun(steps: readonly Step[]): void;
-  /** These steps run only after the headers have been sent. */
-  willRunLater(steps: readonly Step[]): void;
-  /** Called after the other steps have run or failed. */
+  /** Called after the steps have run or failed. */
   token(): string;
 }

@@ -15,6 +15,7 @@ import { type Part, ReplyStreams } from "../../http/reply-streams.js";
 import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
+import { streamedPipeline } from "../../http/streamed-pipeline.js";
 import { offeredProtocols, plainProtocol } from "../../http/subprotocol.js";
 import { SYNC_HEADER } from "../../http/sync-header.js";
 import { refusedUpgrade } from "../../http/websocket.js";
@@ -439,7 +440,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       header,
       body: (most) => bodyOf(request, most),
       sync: restSync(new SyncState(header(SYNC_HEADER))),
-      streams: this.#restStreams,
+      pipeline: (...pipeline) => streamedPipeline(...pipeline, this.#restStreams),
     });
     if (db.instance.closed) this.ctx.abort("the engine stopped");
     return new Response(body, { status, headers });
