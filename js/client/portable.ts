@@ -40,7 +40,7 @@ export interface Executor extends CommandRunner, Sessions {
 /** What runs the commands of portable clients of a database, where that is not its engine alone. */
 export const executors = new WeakMap<Instance, () => Executor>();
 
-const GET_PLACE = commands.findIndex(({ method }) => method === "get");
+const GET_PLACE = /* @__PURE__ */ commands.findIndex(({ method }) => method === "get");
 
 /** Runs commands on an engine in this program: what it has promised is already done. */
 export class LocalExecutor implements Executor {

@@ -7,8 +7,8 @@ import { isRepeatable, isWrite } from "../client/core/traits.js";
 import { isMarked, word } from "../client/marks.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { decodeReplies, isStartFailure, RPC_VERSION, type VersionedStub } from "./rpc.js";
-import { streamedReplies } from "./streamed-replies.js";
+import { isStartFailure, RPC_VERSION, type VersionedStub } from "./rpc.js";
+import { readReplies } from "./read-replies.js";
 import type { Duration } from "../errors/duration.js";
 
 /** The methods of a CacheletObject's stub, `env.CACHE.getByName("x")`, that a client uses. */
@@ -145,40 +145,28 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
     const commands = commandsIn(batch);
     const selectAt = isStateful === false ? -1 : commands.map(isSelect).lastIndexOf(true);
     if (selectAt >= 0) this.#database = Number(word(commands[selectAt]![1]));
-    let results: Reply[][] | undefined;
-    let answered = 0;
-    const answer = (replies: Reply[]) => {
-      const exchange = batch[answered++]!;
-      if (answered > 1 && wasSkipped(exchange, replies) && !this.#isClosed) void this.#execute([exchange], database);
-      else exchange.resolve(replies);
-    };
     this.#calls++;
     try {
       if (!this.#stub) this.#isRetry = batch.every(({ isRetry }) => isRetry);
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
-      if (typeof body === "string" || body instanceof Uint8Array)
-        results = decodeReplies(body, batch).map((replies) => this.#observed(replies, stub, commands));
-      else {
-        for await (const replies of streamedReplies(body, batch, () => this.#events.active())) {
-          this.#observed(replies, stub, commands);
-          // The last exchange is answered below, once the connection's state is up to date.
-          if (answered < batch.length - 1) answer(replies);
-          else results = [replies];
+      await readReplies(body, batch, this.#events, (replies, at) => {
+        const exchange = batch[at]!;
+        this.#observed(replies, stub, commands);
+        if (selectAt >= 0) {
+          const outcome = atomic ? (replies.at(-1) as Reply[] | null)?.[selectAt - 1] : replies[selectAt];
+          if (outcome !== "OK") this.#database = database;
         }
-      }
+        if (at > 0 && wasSkipped(exchange, replies) && !this.#isClosed) void this.#execute([exchange], database);
+        else exchange.resolve(replies);
+      });
     } catch (error) {
       if (!(error as StubError).remote || isStartFailure(error as StubError)) this.#stub = undefined;
       if (isRefusal(error as StubError)) this.#refused(batch, database, error as StubError);
       else this.#events.lost(this.#lossOf(error as StubError));
+      if (selectAt >= 0) this.#database = database;
     }
     if (--this.#calls === 0) this.#stub = undefined;
-    if (selectAt >= 0) {
-      const replies = results?.[0];
-      const outcome = atomic ? (replies?.at(-1) as Reply[] | null)?.[selectAt - 1] : replies?.[selectAt];
-      if (outcome !== "OK") this.#database = database;
-    }
-    results?.forEach(answer);
   }
 
   /** One exchange may have caused the failure of the whole call, so each that can safely be repeated is tried alone. */

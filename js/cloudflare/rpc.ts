@@ -60,7 +60,7 @@ export function asStartFailure(cause: unknown): unknown {
 
 export const isStartFailure = (error: Error): boolean => String(error.message).endsWith(START_FAILURE);
 
-/** Decodes the result of `execute`, once a stream has been read. Each exchange gets text or bytes by its own mode. */
+/** Decodes a result of `execute` that is not a stream. Each exchange gets text or bytes by its own mode. */
 export function decodeReplies(body: string | Uint8Array, batch: readonly Exchange[]): Reply[][] {
   if (typeof body === "string") {
     const reply = decodeScalar(body, batch[0]!.binary);

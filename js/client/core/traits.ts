@@ -11,7 +11,7 @@ export const isWrite = membersOf(WRITES);
 export const isRepeatable = membersOf(REPEATABLE);
 
 /** Whether a command delivers a message to subscribers. */
-export const publishes = membersOf(PUBLISHING);
+export const publishes = /* @__PURE__ */ membersOf(PUBLISHING);
 
 const isTracking = membersOf("client|tracking");
 

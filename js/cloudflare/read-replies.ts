@@ -1,0 +1,33 @@
+// Decodes the result of `execute`. A stream is decoded as it arrives, so that the caller never holds all of its bytes.
+import type { ConnectionEvents, Exchange } from "../client/core/endpoint.js";
+import { Decoder, type Reply } from "../resp/codec.js";
+import { FrameReader } from "../resp/frames.js";
+import { decodeReplies, type RpcReplies } from "./rpc.js";
+
+/** Passes the replies of each exchange in turn to `onReplies`. */
+export async function readReplies(
+  body: RpcReplies,
+  batch: readonly Exchange[],
+  events: ConnectionEvents,
+  onReplies: (replies: Reply[], at: number) => void,
+): Promise<void> {
+  if (typeof body === "string" || body instanceof Uint8Array) return decodeReplies(body, batch).forEach(onReplies);
+  const replies: Reply[] = [];
+  let at = 0;
+  const frames = new FrameReader((bytes, start, end) => {
+    const decoder = new Decoder().reset(bytes, start, end);
+    decoder.binary = batch[at]!.binary;
+    if (replies.push(decoder.read()) === batch[at]!.commands.length) onReplies(replies.splice(0), at++);
+  });
+  let cause: unknown;
+  try {
+    for await (const chunk of body as unknown as AsyncIterable<Uint8Array>) {
+      events.active();
+      frames.write(chunk);
+    }
+  } catch (error) {
+    cause = error;
+  }
+  // A stream's error may lack the properties by which Cloudflare reports a restart.
+  if (at < batch.length) throw Object.assign(new Error("the reply was interrupted", { cause }), { retryable: true });
+}
