@@ -53,6 +53,12 @@ test("each isolate has its own memory limit, and garbage does not count", async 
   await assert.rejects(run("holdInObject", { buffers: 30 }), OVER_MEMORY);
 });
 
+test("the three largest objects share an isolate", async (t) => {
+  const run = start(t);
+  await run("growObjects", 5, 32);
+  await assert.rejects(run("growObjects", 1, 64), OVER_MEMORY);
+});
+
 test("a peak inside synchronous code fails dispose() if the test bypasses dispatchFetch()", async () => {
   const worker = launch();
   try {

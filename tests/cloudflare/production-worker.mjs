@@ -5,7 +5,16 @@ import { cacheletClient, CacheletObject } from "cachelet/durable-object";
 
 const { production } = globalThis;
 const MB = 1 << 20;
+const PAGES_PER_MB = 16;
 const held = [];
+
+let latestMemory;
+WebAssembly.Instance = class extends WebAssembly.Instance {
+  constructor(...args) {
+    super(...args);
+    latestMemory = this.exports.memory;
+  }
+};
 
 const outcome = (promise) => promise.catch((error) => error.message);
 const times = (count, make) => Array.from({ length: count }, (_, index) => make(index));
@@ -24,6 +33,12 @@ const allocate = (sizes) => Object.entries(sizes).map(([kind, count]) => allocat
 
 export class Cache extends CacheletObject {
   token = null;
+
+  grow(megabytes) {
+    held.push(latestMemory);
+    latestMemory.grow(megabytes * PAGES_PER_MB);
+    production.checkMemory();
+  }
 }
 
 export class Probe extends DurableObject {
@@ -77,6 +92,9 @@ const scenarios = {
     return production.liveBytes() / MB;
   },
   holdInObject: (env, sizes) => env.PROBE.getByName("a").hold(sizes),
+  async growObjects(env, count, megabytes) {
+    for (let index = 0; index < count; index++) await env.CACHE.getByName(crypto.randomUUID()).grow(megabytes);
+  },
   garbage: () => times(10, () => (allocate({ buffers: 60 }), production.checkMemory())),
   peak() {
     held.push(allocate({ buffers: 130 }));

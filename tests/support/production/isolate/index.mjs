@@ -10,7 +10,7 @@ const WORKER_EVENTS = ["fetch", "scheduled", "queue"];
 const OBJECT_EVENTS = ["fetch", "alarm", "webSocketMessage", "webSocketClose", "webSocketError"];
 
 freezeClock();
-trackWasmMemories();
+trackWasmMemories(() => currentInvocation().objectId);
 interceptGlobals();
 
 globalThis.production = {
@@ -90,7 +90,7 @@ export function wrapObject(Base) {
       interceptBindings(env);
       interceptBindings(ctx.exports);
       advanceClock();
-      const invocation = newInvocation();
+      const invocation = { ...newInvocation(), objectId: String(ctx.id) };
       const object = invocations.run(invocation, () => Reflect.construct(Base, [ctx, env]));
       objectInvocations.set(object, invocation);
       // The constructor may have returned an instance of another class.

@@ -6,7 +6,8 @@ import { reportViolation, settings } from "./settings.mjs";
 
 /**
  * @typedef {{ depth: number, region: string }} Route The place of a call's receiver. The first Worker has depth 1.
- * @typedef {Route & { subrequests: number }} Invocation An object has only one, which each incoming event resets.
+ * @typedef {Route & { subrequests: number, objectId?: string }} Invocation
+ *   An object has only one, which each incoming event resets.
  */
 
 const MAX_DEPTH = 16;

@@ -3,35 +3,56 @@ import { reportViolation, settings } from "./settings.mjs";
 
 const MB = 1 << 20;
 const MEMORY_LIMIT = 128 * MB;
+/**
+ * Cloudflare spreads objects over isolates, and docs/going-live.md sizes for this many in one. Local workerd keeps all
+ * in one until they have been idle for a while, so counting all would make the result depend on the machine's speed.
+ */
+const OBJECTS_PER_ISOLATE = 3;
 
 const { gc, getV8Statistics } = globalThis;
 const realNow = Date.now;
 
-/** @type {Set<{ reference: WeakRef<WebAssembly.Memory>, initialBytes: number }>} */
+/** @type {Set<{ reference: WeakRef<WebAssembly.Memory>, initialBytes: number, objectId?: string }>} */
 const memories = new Set();
 
-/** A WeakRef keeps its target until the next I/O, so a closed database counts until then. */
-export function trackWasmMemories() {
+/**
+ * A WeakRef keeps its target until the next I/O, so a closed database counts until then.
+ * @param {() => string | undefined} currentObjectId
+ */
+export function trackWasmMemories(currentObjectId) {
   // Old compatibility dates have no WeakRef, so their reservations count in full.
   if (!globalThis.WeakRef) return;
   WebAssembly.Instance = class Instance extends WebAssembly.Instance {
     constructor(module, imports) {
       super(module, imports);
       const { memory } = this.exports;
-      if (memory) memories.add({ reference: new WeakRef(memory), initialBytes: memory.buffer.byteLength });
+      if (memory)
+        memories.add({
+          reference: new WeakRef(memory),
+          initialBytes: memory.buffer.byteLength,
+          objectId: currentObjectId(),
+        });
     }
   };
 }
 
-/** V8 counts a wasm memory that has grown at its reserved size, which is the next power of two. */
-function unusedWasmReservations() {
-  let total = 0;
+/** The wasm memory that V8 counts and the model does not. */
+function uncountedWasmBytes() {
+  let unused = 0;
+  const bytesByObject = new Map();
   for (const entry of memories) {
-    const bytes = entry.reference.deref()?.buffer.byteLength;
-    if (bytes === undefined) memories.delete(entry);
-    else if (bytes > entry.initialBytes) total += 2 ** Math.ceil(Math.log2(bytes)) - bytes;
+    const { reference, initialBytes, objectId } = entry;
+    const bytes = reference.deref()?.buffer.byteLength;
+    if (bytes === undefined) {
+      memories.delete(entry);
+      continue;
+    }
+    // V8 counts a memory that has grown at its reserved size, which is the next power of two.
+    if (bytes > initialBytes) unused += 2 ** Math.ceil(Math.log2(bytes)) - bytes;
+    if (objectId) bytesByObject.set(objectId, (bytesByObject.get(objectId) ?? 0) + bytes);
   }
-  return total;
+  const elsewhere = [...bytesByObject.values()].sort((a, b) => b - a).slice(OBJECTS_PER_ISOLATE);
+  return elsewhere.reduce((total, bytes) => total + bytes, unused);
 }
 
 /** Collects garbage, and returns the size of the JavaScript heap, ArrayBuffers and wasm memories. */
@@ -42,7 +63,7 @@ export function liveBytes() {
   const statistics = getV8Statistics();
   const spaces = Object.keys(statistics).filter((name) => name.endsWith("_space_live_bytes"));
   const heap = spaces.reduce((total, name) => total + statistics[name], 0);
-  return heap + statistics.amount_of_external_allocated_memory - unusedWasmReservations();
+  return heap + statistics.amount_of_external_allocated_memory - uncountedWasmBytes();
 }
 
 let threshold = MEMORY_LIMIT;
