@@ -1,8 +1,9 @@
 // Secondary storage for Better Auth, which holds its sessions, one-time tokens and rate limits.
 //
-// Every request involves one key and no script. It therefore works on clusters and the slim engine, and does not
+// Every request for data involves one key and no script. It therefore works on clusters and the slim engine, and does not
 // invalidate the rest of an isolate's read cache.
-import { checkOptions } from "../errors/options.js";
+import { traitsOf } from "../client/backend.js";
+import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { asyncClientOf } from "./below.js";
 import { expiryOf } from "./bulk.js";
@@ -41,9 +42,43 @@ function expiryAfter(seconds: number): ReturnType<typeof expiryOf> {
   return expiryOf(seconds * 1000);
 }
 
+/** The databases whose policy has been requested. Applications on Workers often create a storage for each request. */
+const checkedClients = new WeakSet<object>();
+const checkedNames = new Set<string>();
+const MAX_CHECKED_NAMES = 1000;
+
+/** Hosted servers often forbid CONFIG. A Durable Object must remove its expired keys for INFO, which is billed. */
+async function policyOf(client: AsyncClient): Promise<string | undefined> {
+  if (traitsOf(client).isServer)
+    return textOf((await client.call("INFO", "memory")) as string)?.match(/^maxmemory_policy:(\S+)/m)?.[1];
+  const reply = await client.call("CONFIG", "GET", "maxmemory-policy");
+  return textOf(Object.values(reply as object).at(-1) ?? null) ?? undefined;
+}
+
+/** Warns if the database has an eviction policy. It never rejects. */
+async function checkPolicy(client: AsyncClient): Promise<void> {
+  const identity = traitsOf(client).identity ?? client;
+  const checked = (typeof identity === "string" ? checkedNames : checkedClients) as Set<unknown>;
+  if (checked.has(identity)) return;
+  if (checkedNames.size >= MAX_CHECKED_NAMES) checkedNames.clear();
+  checked.add(identity);
+  try {
+    const policy = await policyOf(client);
+    if (policy && policy !== "noeviction")
+      warnOnce(
+        `betterAuthStorage() uses a database with maxmemory-policy ${policy}. Eviction can leave revoked sessions ` +
+          "valid and reset rate limits. Use a separate database with noeviction",
+      );
+  } catch (error) {
+    // An ACL may forbid the command for good. Any other failure is worth another attempt.
+    if ((error as Error).name !== "ReplyError") checked.delete(identity);
+  }
+}
+
 /**
  * Creates Better Auth's `secondaryStorage` for a database or any async client. Its reads bypass read caches, replicas
- * and `maxStale`, so a revoked session is refused at once. The database must not evict keys.
+ * and `maxStale`, so a revoked session is refused at once. The database must not evict keys: the first `set()` warns
+ * if it does.
  *
  * @example
  * const auth = betterAuth({ secondaryStorage: betterAuthStorage(cacheletClient(env.CACHE, "auth")) });
@@ -72,6 +107,8 @@ export function betterAuthStorage(
       const seconds = ttl ?? Infinity;
       // Better Auth rounds down, so it passes 0 for a session in its last second.
       if (seconds <= 0) return remove(key);
+      // A Worker cannot make this request at module scope, where a storage may be created.
+      void checkPolicy(client);
       // A retry could restore a session that was revoked after the first attempt.
       await client.set(prefix + key, value, expiryAfter(seconds));
     },

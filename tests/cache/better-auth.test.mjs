@@ -96,6 +96,28 @@ test("values stay strings below the prefix, and anything but a client is refused
     assert.throws(() => betterAuthStorage(other), /expects a Cachelet client/);
 });
 
+test("a database that evicts causes one warning", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const local = (policy, openBuild = open) => closing(t, openBuild({ config: { "maxmemory-policy": policy } }));
+  const remote = async (policy, denied) => {
+    const server = await redis(undefined, "--maxmemory-policy", policy);
+    const db = await closing(t, connect(`redis://127.0.0.1:${server.port}`));
+    await db.call("ACL", "SETUSER", "default", denied);
+    return db;
+  };
+  for (const db of [
+    await local("noeviction"),
+    await remote("noeviction", "-config"),
+    await remote("volatile-random", "-info"),
+    await local("allkeys-lru"),
+    (await local("volatile-ttl", openSlim)).binary(),
+    await remote("volatile-lru", "-config"),
+  ])
+    for (const key of ["first", "second"]) await betterAuthStorage(db).set(key, "ada", 60);
+  const policies = mock.calls.map(({ arguments: [message] }) => /maxmemory-policy ([\w-]+)/.exec(message)?.[1]);
+  assert.deepEqual(policies, ["allkeys-lru", "volatile-ttl", "volatile-lru"]);
+});
+
 test("an increment that the application's WATCH aborts is an error", async (t) => {
   const db = await closing(t, open());
   await db.asyncClient().watch("other");

@@ -11,6 +11,8 @@ import { betterAuthStorage } from "cachelet/cache";
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 
 let rows = 0;
+const warnings = [];
+console.warn = (message) => warnings.push(message);
 
 export class Cache extends CacheletObject {
   constructor(ctx, env) {
@@ -41,6 +43,8 @@ const clients = {
   readFrom: cluster(env.CACHE, { name: "regional", shards: 2, locationHint: "weur", readFrom: "apac", maxStale: "1h" }),
   replica: cacheletClient(env.REPLICA, "replica"),
   tiered: cacheletClient(env.TIERED, "tiered"),
+  "allkeys-lru": cacheletClient(env.CACHE, "evicting"),
+  "volatile-lru": cluster(env.CACHE, { name: "evicting", shards: 2 }),
   full: cacheletClient(env.CACHE, "full"),
 };
 
@@ -48,6 +52,7 @@ const methodsOf = (db) => ({
   ...betterAuthStorage(db),
   call: (...args) => db.call(...args),
   rows: () => rows,
+  warnings: () => warnings,
   async fill() {
     let key = 0;
     for (const size of [20_000, 100]) {
@@ -100,6 +105,15 @@ const isolates = (kind) =>
     if (error) throw new Error(error);
     return value;
   });
+
+test("an object and a cluster that evict each cause one warning", async () => {
+  for (const policy of ["allkeys-lru", "volatile-lru"]) {
+    const [writer, reader] = isolates(policy);
+    await writer("call", "CONFIG", "SET", "maxmemory-policy", policy);
+    for (const key of ["first", "second"]) await reader("set", key, "ada", 60);
+    assert.equal((await reader("warnings")).filter((message) => message.includes(policy)).length, 1, policy);
+  }
+});
 
 for (const kind of ["object", "cluster"]) {
   const [writer, reader] = isolates(kind);
@@ -166,6 +180,14 @@ test("an object that is full at its default limit still reads and deletes sessio
   const [writer, reader] = isolates("full");
   await writer("set", "token", "ada", 3600);
   await writer("fill");
+  // Memory use can drop just below the limit after that request, which admits another write.
+  let key = 0;
+  await until(() =>
+    reader("set", `last:${key++}`, "x".repeat(1000), 3600).then(
+      () => false,
+      () => true,
+    ),
+  );
   await assert.rejects(reader("set", "new", "x".repeat(1000), 3600), /OOM/);
   await assert.rejects(reader("increment", "x".repeat(1000), 3600), /OOM/);
   assert.equal(await reader("get", "token"), "ada");
