@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { buildSite, createSite } from "../projects/open-next-site.mjs";
+import { buildSite, createSite, nextConfig } from "../projects/open-next-site.mjs";
 import { startWorker } from "../support/workerd.mjs";
 import { cpuMs, findWorkerd } from "./cloudflare/runtime.mjs";
 import { median, table } from "./measure.mjs";
@@ -80,7 +80,7 @@ export default {
 };`;
 
 const FILES = {
-  "next.config.mjs": "export default {};",
+  "next.config.mjs": nextConfig(),
   "open-next.config.ts": CONFIG,
   "worker.js": WORKER,
   // The HTML contains the text twice.

@@ -2,6 +2,7 @@
 // tests/projects/open-next.test.mjs uses OpenNext itself.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createOverrides } from "../../dist/cloudflare/open-next/overrides.js";
+import { BUILD_START_GLOBAL } from "../../dist/cloudflare/open-next/runtime.js";
 import { Site } from "../../dist/cloudflare/open-next/site.js";
 import { open } from "../../dist/platform/node.js";
 
@@ -37,8 +38,9 @@ export class Deployment {
     return deployment;
   }
 
-  /** Deploys a build that has just prerendered `pages`. */
-  deploy(pages, id = `build-${++lastId}`) {
+  /** Deploys a build that has just prerendered `pages`. A build of release 0.2.0 has no `beganAt`. */
+  deploy(pages, { id = `build-${++lastId}`, beganAt } = {}) {
+    globalThis[BUILD_START_GLOBAL] = beganAt;
     process.env.OPEN_NEXT_BUILD_ID = id;
     globalThis["__BUILD_TIMESTAMP_MS__"] = advance(1);
     this.files = new Map(
@@ -74,6 +76,7 @@ export class Deployment {
 
 function requestTo({ incrementalCache, tagCache }, context) {
   const methods = {
+    get: incrementalCache.get,
     set: incrementalCache.set,
     delete: incrementalCache.delete,
     /** Returns "miss", the value's `html`, or that after "stale ". `pageTags` are those of the page that asks. */

@@ -28,6 +28,7 @@ async function simulate(t, seed, hits) {
   const isolates = [start(), start(), start()];
   const running = new Set();
   let nextBuild = prerender();
+  let beganAt = Date.now();
 
   /** Reads a layer or renders it from those below, and yields wherever other events may come between. */
   async function* load(request, name, [type, ...below], oldestAllowed) {
@@ -74,12 +75,12 @@ async function simulate(t, seed, hits) {
     },
     deploy() {
       running.clear();
-      site.deploy(nextBuild);
+      site.deploy(nextBuild, { beganAt });
+      beganAt = Date.now();
       nextBuild = prerender();
     },
   };
-  // A history that is lost during a build cannot show what the build has missed, so a seed has only one of these events.
-  const weights = { request: 25, proceed: 90, change: 4, restart: 2, [pick(["evict", "evict", "deploy"])]: 1 };
+  const weights = { request: 25, proceed: 90, change: 4, restart: 2, evict: 1, deploy: 1 };
   const weighted = Object.entries(weights).flatMap(([name, weight]) => Array(weight).fill(actions[name]));
   for (let step = 0; step < STEPS; step++) {
     advance(pick([0, 1, 2]));

@@ -135,14 +135,14 @@ test("a slow render does not replace the result of a later one", async (t) => {
 test("a deploy keeps fetched data and revalidations made during the build, and old entries expire", async (t) => {
   const site = await Deployment.start(t);
   const request = site.isolate();
-  site.deploy({}, "constant");
+  site.deploy({}, { id: "constant" });
   await request().render("/rendered", page("old"));
   await request().render("data", { html: "data" }, "fetch");
   await request().revalidate("before");
   advance(DAY);
   await request().revalidate("during");
   advance(600_000);
-  site.deploy({ "/before": page("built", ["before"]), "/during": page("built", ["during"]) }, "constant");
+  site.deploy({ "/before": page("built", ["before"]), "/during": page("built", ["during"]) }, { id: "constant" });
   const shown = await Promise.all(["/rendered", "/before", "/during"].map((key) => request().show(key)));
   assert.deepEqual(shown, ["miss", "built", "miss"]);
   assert.equal(await request().show("data", "fetch"), "data");
@@ -150,6 +150,44 @@ test("a deploy keeps fetched data and revalidations made during the build, and o
   assert.deepEqual(site.db.keys("*").sort(), ["next:journal", "next:times"]);
   assert.equal(await request().show("/before"), "built");
   assert.equal(await request().show("/during"), "miss");
+});
+
+test("build output honors exactly the revalidations since its build began, however long it took", async (t) => {
+  for (const duration of [1000, DAY]) {
+    const site = await Deployment.start(t);
+    const request = site.isolate();
+    await request().revalidate("before");
+    const beganAt = advance(1);
+    await request().revalidate("during");
+    await request().revalidate("soft", DAY);
+    advance(duration);
+    const tags = ["before", "during", "soft"];
+    site.deploy(Object.fromEntries(tags.map((tag) => [`/${tag}`, page("built", [tag])])), { beganAt });
+    assert.deepEqual(await Promise.all(tags.map((tag) => request().show(`/${tag}`))), ["built", "miss", "stale built"]);
+  }
+});
+
+test("fallbackToBuild serves build output with no-store, only while the object fails", async (t) => {
+  const site = await Deployment.start(t, { "/": page("built"), "/old": { type: "page", html: "built" } });
+  await site.isolate()().revalidate("a");
+  const options = { fallbackToBuild: true, ...CACHED };
+  for (const [timeout, intercept] of [
+    [0, unreachable],
+    [5, () => new Promise(() => {})],
+  ]) {
+    const request = site.isolate({ ...options, timeout });
+    site.intercept = intercept;
+    const { value } = await request().get("/");
+    assert.deepEqual([value.html, value.meta.headers["cache-control"]], ["built", "no-store"]);
+    // Without cache interception, a page of the Pages Router would lose that header.
+    for (const args of [["/old"], ["/unknown"], ["/", "fetch"]]) assert.equal(await request().show(...args), "miss");
+  }
+  assert.match(site.errors.join(), /unreachable.*did not respond/);
+  const request = site.isolate(options);
+  site.intercept = unreachable;
+  assert.equal(await request().show("/"), "built");
+  site.intercept = () => {};
+  assert.equal(await request().show("/"), "miss");
 });
 
 test("build output that was never requested outlives the journal", async (t) => {

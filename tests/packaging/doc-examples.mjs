@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 
 const FENCE = /^( *)(`{3,}|~{3,})(.*)\n([^]*?)^ *\2$/gm;
 const RUNNABLE = /^([jt]sx?)(?: (worker|browser|deno))?$/;
-const OPEN_NEXT = /^[jt]s open-next$/;
+const OPEN_NEXT = /^(?:[jt]s|jsonc) open-next$/;
 const JAVASCRIPT = /^\s*(?:[cm]?[jt]sx?|javascript|typescript)\b/i;
 const RESULT = /^(\s*)(\S.*?);\s*\/\/ => (.+)$/;
 const ARROW = /(?:\/\/|\/\*)\s*(?:=+>|-+>|[→⇒])/;
@@ -19,7 +19,7 @@ function showsResult(line) {
 /**
  * Returns the examples of a page, and the lines that look tested but would not be.
  * An example without an import continues the previous one.
- * `openNextFiles` are the blocks that tests/projects/open-next.test.mjs builds, by the file name in their first line.
+ * `openNextFiles` are the blocks that tests/projects/open-next*.test.mjs run, by the file name in their first line.
  */
 export function parseExamples(markdown) {
   const examples = [];

@@ -20,7 +20,11 @@ const PACKAGES = {
 const MODULE_TYPES = { ".js": "ESModule", ".wasm": "CompiledWasm" };
 const BUILD_TIMEOUT_MS = 1_800_000;
 
-function write(folder, files) {
+/** A next.config.mjs. By default, Next may look up security advisories on the internet. */
+export const nextConfig = (experimental) =>
+  `export default ${JSON.stringify({ experimental: { agentUpgrade: false, ...experimental } })};`;
+
+export function write(folder, files) {
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), typeof content === "string" ? content : JSON.stringify(content));
@@ -28,7 +32,7 @@ function write(folder, files) {
 }
 
 /** Returns the folder of an installed project. CACHELET_PROJECT names one to reuse and keep. */
-export async function createSite() {
+export async function createSite(packages = {}) {
   await useRecentNode();
   const folder = process.env.CACHELET_PROJECT ?? realpathSync(mkdtempSync(join(tmpdir(), "cachelet-open-next-")));
   if (!process.env.CACHELET_PROJECT) process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
@@ -46,14 +50,14 @@ export async function createSite() {
     },
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",
   });
-  await install(folder, PACKAGES);
+  await install(folder, { ...PACKAGES, ...packages });
   return folder;
 }
 
 /** Adds files, and runs the steps of a deployment up to the upload. Returns the Worker's options for Miniflare. */
 export async function buildSite(folder, name, files) {
   const output = join(folder, `.${name}`);
-  for (const path of [output, join(folder, ".next/cache/fetch-cache")]) rmSync(path, { recursive: true, force: true });
+  rmSync(output, { recursive: true, force: true });
   write(folder, files);
   const run = (command) => shell(folder, `npx --no-install ${command}`, "", BUILD_TIMEOUT_MS);
   await run("opennextjs-cloudflare build");

@@ -1,16 +1,17 @@
-// A Next.js site, built by OpenNext, runs in two isolates of workerd that share one NextCacheObject. It is deployed twice:
+// A Next.js site, built by OpenNext, runs in three isolates of workerd that share one NextCacheObject. It is deployed twice:
 // first with cache interception, and then with "use cache" and the read cache.
 // needs: recent-node
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, test } from "node:test";
+import { filesBelow } from "../../scripts/shell.mjs";
 import { parseExamples } from "../packaging/doc-examples.mjs";
 import { sleep, until } from "../support/wait.mjs";
 import { startWorker } from "../support/workerd.mjs";
-import { buildSite, createSite } from "./open-next-site.mjs";
+import { buildSite, createSite, nextConfig } from "./open-next-site.mjs";
 
 /** The data source. It has a version for each name, and counts the requests for it. */
 const versions = {};
@@ -28,6 +29,9 @@ const change = (name) => (versions[name] = (versions[name] ?? 0) + 1);
 const LOAD = `const load = async (name, init) => (await fetch("http://127.0.0.1:${source.address().port}/" + name, init)).text();
 const tagged = (name) => load(name, { cache: "force-cache", next: { tags: [name, ..."abcdefghi"] } });`;
 
+const READ_FILE = `import { readFileSync } from "node:fs";
+const read = () => readFileSync("content.txt", "utf8");`;
+
 const dynamicPage = (read) => `import { cacheTag, unstable_cache } from "next/cache";
 import { connection } from "next/server";
 import { Suspense } from "react";
@@ -38,8 +42,11 @@ export default () => <Suspense><Data /></Suspense>;`;
 
 const { openNextFiles: documented } = parseExamples(readFileSync("docs/open-next.md", "utf8"));
 
-/** The documented configuration, with a timeout for busy machines. */
-const CONFIG = documented["open-next.config.ts"].replace("openNextCache({", '$& timeout: "1m",');
+/** The documented configuration, with a timeout for busy machines. One isolate has `fallbackToBuild`. */
+const CONFIG = documented["open-next.config.ts"].replace(
+  "openNextCache({",
+  '$& timeout: "1m", fallbackToBuild: process.env.ISOLATE === "fallback",',
+);
 const INTERCEPTING_CONFIG = CONFIG.replace(/readCache: \{.*?\}/, "").replace(
   "queue }",
   "queue, enableCacheInterception: true }",
@@ -76,6 +83,14 @@ export default {
   "app/posts/[id]/page.js": `${LOAD}
 export const generateStaticParams = () => ["built", "a é", "tag", "path", "soft", "late", "outage"].map((id) => ({ id }));
 export default async ({ params }) => <p>{await tagged(decodeURIComponent((await params).id))}</p>;`,
+  // These can render only during the build.
+  "app/file/page.js": `${READ_FILE} export default () => <p>{read()}</p>;`,
+  "app/file-route/route.js": `${READ_FILE}
+export const dynamic = "force-static";
+export const GET = () => new Response(read(), { headers: { "Cache-Control": "max-age=60" } });`,
+  "pages/old-file.js": `${READ_FILE}
+export const getStaticProps = () => ({ props: { text: read() } });
+export default ({ text }) => <p>{text}</p>;`,
   "app/isr/page.js": `${LOAD} export default async () => <p>{await load("isr", { next: { revalidate: 2 } })}</p>;`,
   "app/fetch/page.js": dynamicPage(`const read = () => tagged("fetch");`),
   "app/function/page.js": dynamicPage(
@@ -83,9 +98,9 @@ export default async ({ params }) => <p>{await tagged(decodeURIComponent((await 
   ),
   "app/revalidate/route.js": `import { revalidatePath, revalidateTag } from "next/cache";
 export async function POST(request) {
-  const { tag, path, profile = { expire: 0 } } = await request.json();
+  const { tag, path, type, profile = { expire: 0 } } = await request.json();
   if (tag) revalidateTag(tag, profile);
-  else revalidatePath(path);
+  else revalidatePath(path, type);
   return Response.json("done");
 }`,
   "pages/old/[id].js": `${LOAD}
@@ -103,7 +118,7 @@ const DEPLOYS = [
     name: "interception",
     maxStale: 0,
     data: ["fetch", "function"],
-    files: { ...FILES, "next.config.mjs": "export default {};", "open-next.config.ts": INTERCEPTING_CONFIG },
+    files: { ...FILES, "next.config.mjs": nextConfig(), "open-next.config.ts": INTERCEPTING_CONFIG },
   },
   {
     name: "directive",
@@ -111,7 +126,7 @@ const DEPLOYS = [
     data: ["fetch", "function", "directive"],
     files: {
       // With `cacheComponents`, renders hang in workerd, also without any cache.
-      "next.config.mjs": "export default { experimental: { useCache: true } };",
+      "next.config.mjs": nextConfig({ useCache: true }),
       "open-next.config.ts": CONFIG,
       "app/directive/page.js": dynamicPage(
         `async function read() { "use cache"; cacheTag("directive"); return load("directive"); }`,
@@ -127,8 +142,9 @@ after(() => workerd?.dispose());
 
 async function start(bundle) {
   await workerd?.dispose();
-  const workers = ["one", "two"].map((name) => ({
+  const workers = ["one", "two", "fallback"].map((name) => ({
     name,
+    bindings: { ISOLATE: name },
     routes: [`${name}.localhost/*`],
     assets: { ...bundle.assets, workerName: name },
     serviceBindings: { WORKER_SELF_REFERENCE: name },
@@ -155,10 +171,15 @@ async function assertCurrent(path, name = path.split("/").at(-1)) {
 
 for (const { name, maxStale, data, files } of DEPLOYS) {
   test(`deploy with ${name}`, async (t) => {
-    change("built");
-    const bundle = await buildSite(folder, name, files);
-    change("late");
     const isRedeploy = workerd !== undefined;
+    if (isRedeploy) {
+      // This precedes the build, so it must not discard the build's pages.
+      await request("one", "/revalidate", { path: "/", type: "layout" });
+      await assertCurrent("/posts/built");
+    }
+    change("built");
+    const bundle = await buildSite(folder, name, { ...files, "content.txt": `[v${change("file")}]` });
+    change("late");
     if (isRedeploy) {
       await request("one", "/revalidate", { tag: "late" });
       change("page");
@@ -169,8 +190,15 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
 
     await t.test("prerendered pages are served from the first request on", async () => {
       const before = { ...reads };
-      for (const path of ["/posts/built", "/posts/a é", "/old/other"]) await assertCurrent(path);
+      for (const path of ["/posts/built", "/posts/a é", "/old/other", "/file"]) await assertCurrent(path);
       assert.deepEqual(reads, before);
+    });
+
+    await t.test("responses that the build fetched are not deployed", () => {
+      const fetched = filesBelow(join(folder, ".next/cache/fetch-cache"));
+      assert.ok(fetched.length > 0);
+      const deployed = filesBelow(bundle.assets.directory).filter((file) => fetched.includes(basename(file)));
+      assert.deepEqual(deployed, []);
     });
 
     if (isRedeploy)
@@ -245,6 +273,31 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
         await assertCurrent(path);
       assert.equal(await shown("two", "/old/unknown"), -1);
       await object("call", "DEL", "down");
+    });
+
+    await t.test("fallbackToBuild serves the build's pages with no-store, and only during an outage", async () => {
+      const get = async (isolate, path, headers) => {
+        const response = await workerd.dispatchFetch(`http://${isolate}.localhost${path}`, { headers });
+        const isBuilt = (await response.text()).includes(`[v${versions.file}]`);
+        return { status: response.status, isBuilt, isNoStore: /no-store/.test(response.headers.get("cache-control")) };
+      };
+      const served = { status: 200, isBuilt: true, isNoStore: true };
+      await object("call", "SET", "down", 1);
+      try {
+        assert.equal((await get("one", "/file")).status, 500);
+        for (const path of ["/file", "/file-route"]) assert.deepEqual(await get("fallback", path), served, path);
+        assert.deepEqual(await get("fallback", "/file?_rsc", { rsc: "1" }), served);
+        const prefetch = { rsc: "1", "next-router-prefetch": "1", "next-router-segment-prefetch": "/_tree" };
+        assert.equal((await get("fallback", "/file", prefetch)).isNoStore, true);
+        if (name === "interception") assert.deepEqual(await get("fallback", "/old-file"), served);
+        else assert.equal((await get("fallback", "/old-file")).status, 500);
+        assert.ok((await shown("fallback", "/posts/tag")) < versions.tag);
+        assert.equal(await shown("fallback", "/posts/rendered"), 0);
+      } finally {
+        await object("call", "DEL", "down");
+      }
+      await until(async () => (await shown("fallback", "/posts/tag")) === versions.tag);
+      assert.deepEqual(await get("fallback", "/file"), { ...served, isNoStore: false });
     });
 
     await t.test("revalidated pages stay gone after eviction and a restart", async () => {

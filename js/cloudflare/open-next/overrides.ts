@@ -3,6 +3,7 @@ import { checkOptions, type OptionNames } from "../../errors/options.js";
 import { SharedResults } from "../../frameworks/next/shared-results.js";
 import { readCacheLimits } from "../read-cache/options.js";
 import { Answers, type Dated } from "./answers.js";
+import { attachToBuild } from "./build.js";
 import { Connection } from "./connection.js";
 import type { Answer } from "./protocol.js";
 import { RequestCache } from "./request-cache.js";
@@ -14,6 +15,7 @@ const OPTIONS: OptionNames<OpenNextCacheOptions> = {
   name: 1,
   locationHint: 1,
   readCache: 1,
+  fallbackToBuild: 1,
   timeout: 1,
   onError: 1,
 };
@@ -27,6 +29,7 @@ const OPTIONS: OptionNames<OpenNextCacheOptions> = {
  */
 export function openNextCache(options: OpenNextCacheOptions = {}): OpenNextCache {
   checkOptions("openNextCache", options, OPTIONS);
+  attachToBuild();
   // OpenNext bundles its configuration once for routing and once for the server. Both must use the same read cache.
   const identity = `cachelet.openNext ${JSON.stringify(options)}`;
   return ((globalThis as Record<symbol, OpenNextCache>)[Symbol.for(identity)] ??= createOverrides(identity, options));
@@ -50,7 +53,7 @@ export function createOverrides(identity: string, options: OpenNextCacheOptions)
       name: ASSETS_CACHE_NAME,
       get: async (key, type = "cache") =>
         request()
-          .get(key, type)
+          .get(key, type, options.fallbackToBuild === true)
           .catch((error) => (report(error), null)),
       set: async (key, value, type = "cache") => request().set(key, value, type).catch(report),
       delete: async (key) => request().set(key, undefined, "cache").catch(report),

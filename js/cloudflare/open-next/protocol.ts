@@ -47,8 +47,8 @@ export interface Write {
 export interface SiteCalls {
   /** Reads an entry and validates it against the tags that it was stored with. */
   lookup(request: { key: string; withChanges: boolean }): Promise<Lookup>;
-  /** Validates the build output for a key that has no valid entry. */
-  adopt(request: { key: string; tags: string[]; builtAt: number }): Promise<Lookup>;
+  /** Validates the build output for a key that has no valid entry. The build ran from `beganAt` to `builtAt`. */
+  adopt(request: { key: string; tags: string[]; builtAt: number; beganAt?: number | undefined }): Promise<Lookup>;
   /** Validates an entry against other tags. */
   check(request: { renderedAt: string; tags: string[] }): Promise<Answer & { changes: Changes }>;
   lastRevalidated(request: { tags: string[] }): Promise<Answer & { time: number }>;

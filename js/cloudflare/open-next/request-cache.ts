@@ -7,8 +7,9 @@ import { text } from "../../frameworks/next/store.js";
 import { encode } from "../../resp/text.js";
 import type { Answers, Dated } from "./answers.js";
 import type { Connection } from "./connection.js";
+import { fallbackPage, outagePage } from "./fallbacks.js";
 import type { Answer, Lookup } from "./protocol.js";
-import { buildId, buildTime, isRegeneration, readOutput } from "./runtime.js";
+import { buildId, buildStart, buildTime, isRegeneration, readOutput } from "./runtime.js";
 import type { CacheResult, CacheType, TagWrite } from "./types.js";
 
 /** The fields of OpenNext's values that Cachelet uses. */
@@ -71,12 +72,15 @@ export class RequestCache {
     this.#sharedBefore = shared.count;
   }
 
-  async get(key: string, type: CacheType): Promise<CacheResult | null> {
+  async get(key: string, type: CacheType, fallbackToBuild: boolean): Promise<CacheResult | null> {
     const name = nameOf(key, type);
     if (!this.#lookedUpAt.has(name)) this.#lookedUpAt.set(name, Date.now());
     const answer = await this.#read(name, type !== "cache", () => this.#lookup(key, type));
     const { entry, body } = answer ?? {};
-    if (!entry || !body) return type === "cache" ? fallbackPage(key) : null;
+    if (!entry || !body) {
+      if (type !== "cache") return null;
+      return (await fallbackPage(key)) ?? (fallbackToBuild && !answer ? outagePage(key) : null);
+    }
     this.#found.add(name);
     if (type === "composable") this.#share(answer);
     // OpenNext names the tags of fetched data only when it checks them, and only that check can report staleness.
@@ -181,7 +185,12 @@ export class RequestCache {
     if (!output) return found;
     const judged = found.entry
       ? found
-      : await this.#connection.call("adopt", { key: name, tags: pageTags(key, parse(output)), builtAt: buildTime() });
+      : await this.#connection.call("adopt", {
+          key: name,
+          tags: pageTags(key, parse(output)),
+          builtAt: buildTime(),
+          beganAt: buildStart(),
+        });
     return { ...judged, body: judged.entry && (judged.body ?? output) };
   }
 
@@ -196,11 +205,4 @@ export class RequestCache {
     );
     return undefined;
   }
-}
-
-/** A fallback page of the Pages Router has no data, and Next cannot render it at run time, so it is always valid. */
-async function fallbackPage(key: string): Promise<CacheResult | null> {
-  const output = /\/\[[^/]+\](\/|$)/.test(key) ? await readOutput(key) : undefined;
-  const value = output && parse(output);
-  return value?.type === "page" ? { value, lastModified: buildTime(), shouldBypassTagCache: true } : null;
 }

@@ -23,11 +23,23 @@ export function currentContext(): CloudflareContext {
   return context;
 }
 
+const requestState = (): { isISRRevalidation?: boolean; mergeHeadersPriority?: string } | undefined =>
+  Reflect.get(globalThis, "__openNextAls")?.getStore();
+
+/** Whether cache interception is reading, rather than Next. OpenNext sets the priority just before it calls Next. */
+export const isInterception = (): boolean =>
+  Boolean(Reflect.get(globalThis, "openNextConfig")?.dangerous?.enableCacheInterception) &&
+  requestState()?.mergeHeadersPriority === undefined;
+
 /** Whether OpenNext's queue has sent the current request, to regenerate a stale page. */
-export const isRegeneration = (): boolean =>
-  Boolean(Reflect.get(globalThis, "__openNextAls")?.getStore()?.isISRRevalidation);
+export const isRegeneration = (): boolean => Boolean(requestState()?.isISRRevalidation);
 
 export const buildId = (): string => process.env.OPEN_NEXT_BUILD_ID ?? "";
+
+export const BUILD_START_GLOBAL = "__CACHELET_BUILD_START_MS__";
+
+/** When the build began, if build.ts could record it. */
+export const buildStart = (): number | undefined => Reflect.get(globalThis, BUILD_START_GLOBAL);
 
 /** When prerendering ended. */
 export const buildTime = (): number => Reflect.get(globalThis, "__BUILD_TIMESTAMP_MS__") ?? 0;

@@ -14,7 +14,7 @@ import type { Changes, Lookup, RequestOf, ResultOf, SiteCalls, Write } from "./p
 import { codec, type StoredEntry } from "./stored-entry.js";
 import { TagTimes } from "./tag-times.js";
 
-/** OpenNext records when a build ended. Its pages may have missed any revalidation since it began. */
+/** The assumed duration of a build whose start is unknown, such as one made with release 0.2.0. */
 const MAX_BUILD_MS = 3_600_000;
 
 const MAX_RENDER_MS = 600_000;
@@ -54,11 +54,12 @@ export class Site implements SiteCalls {
     };
   }
 
-  adopt({ key, tags, builtAt }: RequestOf<"adopt">): Promise<Lookup> {
+  adopt(request: RequestOf<"adopt">): Promise<Lookup> {
+    const { key, tags, builtAt } = request;
     return this.#update(async () => {
       const current = await this.lookup({ key, withChanges: false });
       if (current.entry) return current;
-      const freshness = this.#judgeOutput(key, tags, builtAt);
+      const freshness = this.#judgeOutput(request);
       if (freshness === "expired") return current;
       const { position } = current;
       const entry = { lastModified: builtAt, isStale: freshness === "stale", renderedAt: position };
@@ -141,10 +142,11 @@ export class Site implements SiteCalls {
     return all.filter(([, freshness]) => freshness !== "fresh");
   }
 
-  #judgeOutput(key: string, tags: readonly string[], builtAt: number): Freshness {
-    if (this.#times.horizon() >= builtAt || this.#times.get(outputTag(key)) > 0) return "expired";
+  /** Build output may have missed any revalidation since its build began. */
+  #judgeOutput({ key, tags, builtAt, beganAt }: RequestOf<"adopt">): Freshness {
+    if (this.#times.horizon() >= (beganAt ?? builtAt) || this.#times.get(outputTag(key)) > 0) return "expired";
     const { journal } = this.#entries;
-    const began = builtAt - MAX_BUILD_MS;
+    const began = beganAt ?? builtAt - MAX_BUILD_MS;
     const isStale = (tag: string) => journal.reaches(began) && journal.since(began, tag) === "stale";
     return worst(
       tags.filter((tag) => this.#times.get(tag) >= began).map((tag) => (isStale(tag) ? "stale" : "expired")),

@@ -12,6 +12,11 @@ export interface OpenNextCacheOptions extends Pick<NextCacheOptions, "timeout" |
   locationHint?: string;
   /** Caches pages and data in the isolate. Default: no cache. */
   readCache?: ReadCacheOptions;
+  /**
+   * While the object is unreachable, serves prerendered pages as they were built, with `no-store`, instead of rendering
+   * them. That includes pages that were changed or withdrawn since. Default: false.
+   */
+  fallbackToBuild?: boolean;
 }
 
 /** A response, fetched data, or a "use cache" result. */

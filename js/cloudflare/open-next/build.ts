@@ -1,0 +1,47 @@
+// Cachelet's part of `opennextjs-cloudflare build`. OpenNext has no build hooks, but that command loads the configuration,
+// and so calls openNextCache(), before it starts Next.js.
+import type * as FileSystem from "node:fs";
+import { warnOnce } from "../../errors/options.js";
+import { BUILD_START_GLOBAL } from "./runtime.js";
+
+/** Next.js would prerender from the responses of earlier builds, which may have been revalidated since. */
+const EARLIER_RESPONSES = ".next/cache/fetch-cache";
+
+/** OpenNext would deploy these responses, with their headers, as static assets. The cache never reads them. */
+const BUNDLED_RESPONSES = ".open-next/cache/__fetch";
+
+/** Next.js writes this file before it compiles. With `--skipNextBuild`, that was before this process started. */
+const FIRST_NEXT_OUTPUT = ".next/package.json";
+
+/** The Worker imports this module, in which OpenNext records when the build ended. */
+const INIT_MODULE = ".open-next/cloudflare/init.js";
+
+/** Does nothing in a Worker, or in any other command. */
+export function attachToBuild(): void {
+  const [, script = "", ...args] = globalThis.process?.argv ?? [];
+  if (!/opennextjs[-/\\]cloudflare/.test(script) || !args.includes("build")) return;
+  // OpenNext also bundles this module for a platform on which an import of node:fs does not resolve.
+  const fs = process.getBuiltinModule?.("node:fs");
+  if (!fs) return warnUnfinished("needs Node.js 20.16 or later to finish the build");
+  const startedAt = Date.now();
+  fs.rmSync(EARLIER_RESPONSES, { recursive: true, force: true });
+  process.once("exit", (code) => {
+    if (code === 0) finishBuild(fs, startedAt);
+  });
+}
+
+function finishBuild(fs: typeof FileSystem, startedAt: number): void {
+  const modifiedAt = (path: string) => fs.statSync(path, { throwIfNoEntry: false })?.mtimeMs;
+  const isBuiltHere = (modifiedAt(INIT_MODULE) ?? 0) >= startedAt;
+  if (!isBuiltHere) return warnUnfinished("did not find this build in ./.open-next");
+  fs.rmSync(BUNDLED_RESPONSES, { recursive: true, force: true });
+  const beganAt = Math.floor(Math.min(startedAt, modifiedAt(FIRST_NEXT_OUTPUT) ?? Infinity));
+  fs.appendFileSync(INIT_MODULE, `\nglobalThis.${BUILD_START_GLOBAL} = ${beganAt};\n`);
+}
+
+function warnUnfinished(problem: string): void {
+  warnOnce(
+    `openNextCache() ${problem}. Delete ${BUNDLED_RESPONSES} before you deploy, and ${EARLIER_RESPONSES} before the ` +
+      "next build. Pages that were revalidated in the hour before the build will render again",
+  );
+}
