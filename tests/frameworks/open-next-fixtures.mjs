@@ -24,6 +24,8 @@ let lastId = 0;
 export class Deployment {
   /** The methods that were called on the object. */
   calls = [];
+  /** For each stub, whether the runtime would retry its calls. */
+  runtimeRetries = [];
   errors = [];
   background = [];
   /** Runs before each call, and may throw or wait. */
@@ -69,7 +71,11 @@ export class Deployment {
       const value = this.files.get(decodeURIComponent(new URL(url).pathname));
       return Response.json(value ?? null, { status: value ? 200 : 404 });
     };
-    const env = { NEXT_CACHE: { idFromName: String, get: () => ({ cacheletNext }) }, ASSETS: { fetch } };
+    const get = (_, { retry }) => {
+      this.runtimeRetries.push(retry?.maxRetries !== 0);
+      return { cacheletNext };
+    };
+    const env = { NEXT_CACHE: { idFromName: String, get }, ASSETS: { fetch } };
     return () => requestTo(overrides, { env, ctx: { waitUntil: (work) => this.background.push(work) } });
   }
 }

@@ -272,6 +272,13 @@ test("a call is repeated after a restart, but not when the object is overloaded"
   }
 });
 
+test("the runtime retries only the first attempt of a call", async (t) => {
+  const site = await Deployment.start(t);
+  site.intercept = () => Promise.reject(Object.assign(new Error("reset"), { retryable: true }));
+  await site.isolate()().show("/");
+  assert.deepEqual(site.runtimeRetries, [true, false, false]);
+});
+
 test("a key cannot name the build output of another page", async (t) => {
   const request = (await Deployment.start(t, { "/a/b": page("built"), "/50% é?": page("odd") })).isolate();
   for (const key of ["/a/c/../b", "/a/./b", "/a//b", "/a/%62", "/a/b.cache?", "/a\\b"])

@@ -83,7 +83,7 @@ export class Connection {
   async #send<M extends keyof SiteCalls>(method: M, request: RequestOf<M>): Promise<ResultOf<M>> {
     for (let attempt = 0; ; attempt++) {
       try {
-        return await this.#stub().cacheletNext(method, request);
+        return await this.#stub(attempt > 0).cacheletNext(method, request);
       } catch (error) {
         if (attempt === RETRY_PAUSES_MS.length || !isTransient(error as Error)) throw error;
         await sleep(RETRY_PAUSES_MS[attempt]!);
@@ -91,11 +91,11 @@ export class Connection {
     }
   }
 
-  #stub(): Stub {
+  #stub(isRetry: boolean): Stub {
     const { binding = "NEXT_CACHE", name = "next", locationHint } = this.#options;
     const namespace = currentContext().env[binding] as ObjectNamespace | undefined;
     if (typeof namespace?.idFromName !== "function")
       throw new TypeError(`openNextCache() needs a Durable Object binding "${binding}" for the class NextCacheObject`);
-    return namespace.get(namespace.idFromName(name), stubOptions(locationHint)) as unknown as Stub;
+    return namespace.get(namespace.idFromName(name), stubOptions(locationHint, isRetry)) as unknown as Stub;
   }
 }
