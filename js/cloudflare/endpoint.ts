@@ -147,7 +147,10 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
     if (selectAt >= 0) this.#database = Number(word(commands[selectAt]![1]));
     this.#calls++;
     try {
-      if (!this.#stub) this.#isRetry = batch.every(({ isRetry }) => isRetry);
+      if (!this.#stub || this.#isRetry) {
+        this.#isRetry = batch.every(({ isRetry }) => isRetry);
+        if (!this.#isRetry) this.#stub = undefined;
+      }
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
       await readReplies(body, batch, this.#events, (replies, at) => {

@@ -62,6 +62,18 @@ const scenarios = {
     same(await db.incr("a"), 1);
   },
 
+  async writeBehindRetry(env) {
+    const db = clientOf(env, "object", "behind");
+    let calls = 0;
+    let write;
+    const fault = production.dropCalls(RUNTIME_ATTEMPTS + 1, () => {
+      // The second call is the retry of the read, and the third is the write.
+      if (++calls === 2) write = db.incr("a");
+      return calls !== 2;
+    });
+    same([await db.get("a"), await write, fault.remaining], [null, 1, 0]);
+  },
+
   async mapOutage(env) {
     const db = clientOf(env, "cluster", "waking");
     await db.set("a", 1);
@@ -97,6 +109,7 @@ for (const kind of ["object", "cluster"]) {
   test(`${kind}: a write that is undelivered at first runs once`, () => run("undeliveredWrite", kind));
   test(`${kind}: the client's retries do not multiply the runtime's`, () => run("outage", kind));
 }
+test("a write that follows a retry has the runtime's retries", () => run("writeBehindRetry"));
 test("a waking shard's retries do not multiply the runtime's", () => run("mapOutage"));
 
 test("a write waits for the retry of an earlier read, and is not interrupted by its failure", async (t) => {
