@@ -276,3 +276,24 @@ for (const name of ["XADD", "RPUSH", "HSET"]) {
     assertPages({ db: cache.replica }, 10);
   });
 }
+
+for (const maxmemory of alternate([SMALL_LIMIT / 2, 0], 0))
+  for (const [what, count, request] of [
+    ["a replica", 1, "PSYNC ? -1"],
+    ["replicas", 5, "PSYNC ? -1"],
+    ["subscribers", 12, "SUBSCRIBE news"],
+  ])
+    test(`the unread output of ${what} does not block writes: ${maxmemory ? "with" : "no"} maxmemory`, async (t) => {
+      const cache = await Cache.open(t, { memoryLimit: SMALL_LIMIT, config: { maxmemory } });
+      let isReading = true;
+      for (let at = 0; at < count; at++)
+        cache.db.instance.connect({ write: () => isReading, close() {} }).receive(Buffer.from(`${request}\r\n`));
+      const check = await fillEvenly(cache, 1000);
+      isReading = false;
+      for (const at of range(SMALL_LIMIT / 1000)) {
+        await cache.run(["SET", `key:${String(at).padStart(7, "0")}`, text(at, 1000)]);
+        if (what === "subscribers") await cache.send(["PUBLISH", "news", text(at, 100)]);
+      }
+      // The backlog of a master lowers the floor.
+      if (what === "subscribers") check();
+    });

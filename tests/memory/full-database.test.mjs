@@ -80,7 +80,10 @@ for (const policy of ["noeviction", "allkeys-lru"]) {
     test(`${policy}, ${store}: large function libraries are saved and exported`, async (t) => {
       const prepare = (db) => range(3, (index) => db.call("FUNCTION", "LOAD", library(index, 200_000)));
       const { db, simulation, options, connect } = await openFull(t, { policy, prepare, storage: create(t) });
-      await simulation.until("the store is idle", () => !/in_progress:1/.test(db.info("persistence")));
+      await simulation.until(
+        "the store is idle",
+        () => !/in_progress:1|aof_buffer_length:[1-9]/.test(db.info("persistence")),
+      );
       assert.ok((await ask(connect(), "FUNCTION", "DUMP")).length > 600_000);
       assert.ok(Buffer.concat([...exportRdb(db)]).length > 600_000);
       assert.equal(await ask(connect(), "SAVE"), "OK");

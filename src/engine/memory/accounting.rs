@@ -1,7 +1,7 @@
 //! Divides the memory in use into data, fixed memory and working space. The allocator knows only the total, so data is
 //! the rest after every other owner has been subtracted. Any new buffer that can grow large must be listed here.
 
-use super::rule::{Cause, Levels};
+use super::rule::{Cause, Levels, SLACK_SHARE};
 use crate::engine::Engine;
 use crate::keyspace::STORES_VALUES;
 
@@ -35,7 +35,9 @@ impl Engine {
             working += bytes;
             ordinary += if has_written && bytes <= ORDINARY_BUFFERS { bytes } else { 0 };
         }
-        (working, ordinary.min(ORDINARY_BUFFERS))
+        // They displace data, so they must stay within the slack.
+        let slack = memory.limit.saturating_sub(memory.startup + self.replication.backlog_bytes()) / SLACK_SHARE;
+        (working, ordinary.min(ORDINARY_BUFFERS).min(slack))
     }
 
     /// The bytes that do not count towards `maxmemory`.

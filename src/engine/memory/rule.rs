@@ -7,7 +7,7 @@
 use crate::keyspace::Victims;
 
 /// The slack, for sampling and rounding, is this fraction of the floor.
-const SLACK_SHARE: usize = 10;
+pub(super) const SLACK_SHARE: usize = 10;
 
 /// The reason for an eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

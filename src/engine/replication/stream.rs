@@ -112,7 +112,7 @@ impl StreamWriter {
         if let Some((start, _)) = &mut self.open {
             *start = 0;
         }
-        if self.bytes.is_empty() && self.bytes.capacity() > 1 << 20 {
+        if self.bytes.is_empty() && self.bytes.capacity() > crate::memory::RESERVE {
             self.bytes = Vec::new();
         }
     }
