@@ -30,18 +30,15 @@ import { createWorker } from ${JSON.stringify(join(import.meta.dirname, "safety/
 export const { Cache, Docs, Next, Plain, handler } = createWorker(app, Started, Documented);
 export default handler;`;
 const bundle = await bundleWorker(source).finally(() => rmSync(directory, { recursive: true }));
-const options = {
+const worker = startWorker(bundle, {
   durableObjects: { Cache: "Cache", Docs: "Docs", Next: "Next", Plain: "Plain" },
   // It provides setMaxPageCountForTest().
   compatibilityFlags: ["experimental"],
-};
-const worker = startWorker(bundle, options);
+});
 after(() => worker.dispose());
 
-const run = (...scenario) => runIn(worker, ...scenario);
-
-async function runIn(target, ...scenario) {
-  const response = await target.dispatchFetch("http://worker/", { method: "POST", body: JSON.stringify(scenario) });
+async function run(...scenario) {
+  const response = await worker.dispatchFetch("http://worker/", { method: "POST", body: JSON.stringify(scenario) });
   assert.ok(response.ok, await response.clone().text());
   return response.json();
 }
@@ -71,11 +68,7 @@ test("memoryLimit can be lowered after maxstorage is turned on", () => run("lowe
 test("memoryLimit can be lowered in the deploy that turns on maxstorage", () => run("lowerMemory", true));
 
 test("updates of stored values at most double the bytes of a wake-up", async (t) => {
-  const all =
-    "the result depends on timing: a GET can begin a checkpoint, and does so again if a restart interrupts it";
-  const plain = startWorker(bundle, { ...options, production: { except: { all } } });
-  t.after(() => plain.dispose());
-  const result = await runIn(plain, "wakeAfterUpdates", sized(10_000, 100_000));
+  const result = await run("wakeAfterUpdates", sized(10_000, 100_000));
   t.diagnostic(JSON.stringify(result));
   assert.ok(result.after <= 2 * result.before);
 });
