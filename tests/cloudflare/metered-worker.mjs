@@ -22,12 +22,12 @@ globalThis.timers = new Map();
 `;
 
 /** `file` is the Worker's module in this directory. Each of its `classes` is bound under its own name. */
-export async function startMeteredWorker(file, classes, bindings = {}, production = {}) {
+export async function startMeteredWorker(file, classes, bindings = {}) {
   const path = JSON.stringify(join(import.meta.dirname, file));
   const bundle = await bundleWorker(`export * from ${path}; export { default } from ${path};`);
   bundle.modules[0].contents = PRELUDE + bundle.modules[0].contents;
   const durableObjects = Object.fromEntries(classes.map((name) => [name, name]));
-  const worker = startWorker(bundle, { durableObjects, bindings, production });
+  const worker = startWorker(bundle, { durableObjects, bindings });
   after(() => worker.dispose());
   return {
     async act(...action) {

@@ -16,7 +16,6 @@ const { act, connect } = await startMeteredWorker(
   "expiry-scenarios.mjs",
   ["Plain", "Lru", "Unbounded", "Eager", "Replica"],
   { MASTER: `redis://127.0.0.1:${server.resp[0].port}` },
-  { except: { all: "a large request after waking occasionally stores too few keys in it, for an unknown reason" } },
 );
 
 let objects = 0;

@@ -336,3 +336,20 @@ for (const kind of ["synchronous", "async"]) {
     assert.deepEqual(reopened.keys("*").sort(), keys);
   });
 }
+
+for (const ticks of [0, 1, 3])
+  test(`a snapshot's copies of expired keys do not block large writes, after ${ticks} ticks`, async (t) => {
+    const { db, simulation } = await openFull(t, {
+      policy: "noeviction",
+      ttl: 600_000,
+      storage: memory(),
+      config: { appendfsync: "always", save: "", "auto-aof-rewrite-percentage": 0 },
+      prepare: ({ instance }) => instance.door.rarely((engine) => engine.defer_expiry(true)),
+    });
+    await simulation.until("the store is idle", () => !/in_progress:1/.test(db.info("persistence")));
+    db.call("BGREWRITEAOF");
+    simulation.now += 660_000;
+    for (let tick = 0; tick < ticks; tick++) await simulation.step();
+    for (const index of range(3)) db.set(`new:${index}`, "x".repeat(0.75 * MB));
+    assert.equal(db.dbsize(), 3);
+  });

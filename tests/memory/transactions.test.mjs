@@ -8,6 +8,8 @@ import { MB, range } from "./support/values.mjs";
 
 const LIMIT = 16 * MB;
 
+const COUNTS = [4, 40, 1000, 10_000];
+
 const SETUPS = {
   "memory only": {},
   storage: { hasStorage: true },
@@ -43,7 +45,7 @@ const refill = (cache) => cache.fill((at) => ["SET", `old:${++lastId}`, text(at,
 
 for (const [turn, [setup, options]] of Object.entries(SETUPS).entries())
   for (const [index, [name, write]] of Object.entries(WRITES).entries())
-    for (const count of [4, 40, 1000, 10_000].filter((_, at) => runsAllCases || (at + turn + index) % 4 === 0))
+    for (const count of runsAllCases ? COUNTS : COUNTS.slice(0, -1).filter((_, at) => (at + turn + index) % 4 === 0))
       test(`${count} × ${name} run completely or not at all: ${setup}`, async (t) => {
         const cache = await openFull(t, options);
         const keys = range(count, (at) => `new:${at}`);

@@ -112,17 +112,33 @@ impl Engine {
         }
         eviction.apply(&mut self.keyspace, self.scripts.keys_in_use());
         let fits = self.make_fit(need, cause, eviction.replaced) || {
-            // A snapshot starts again if its copies, which cannot move, are all that is in the way.
-            let held = self.keyspace.tracker.held();
-            let may_restart = cause.is_some() || need.stored > 0 || need.effect_bytes > 0;
-            let would_help = self.memory.lacking(&self.keyspace, &all, 0) <= if cause.is_some() { held } else { 0 };
             let has_freed = self.keyspace.trim_strings()
                 || self.loading.is_recovering() && self.keyspace.pack_sorted_sets()
-                || held > UNCHECKED && may_restart && would_help && self.keyspace.give_up_cuts();
+                || self.restart_snapshots_for(&all, eviction);
             has_freed && self.make_fit(need, None, None)
         };
         self.keyspace.spare(Vec::new());
         fits
+    }
+
+    /// Restarts the snapshots if their copies, which cannot move, are in the way of a need. Returns whether it did.
+    fn restart_snapshots_for(&mut self, need: &Need, eviction: Eviction) -> bool {
+        let held = self.keyspace.tracker.held();
+        let is_required = eviction.cause.is_some() || need.stored > 0 || need.effect_bytes > 0;
+        if held <= UNCHECKED || !is_required {
+            return false;
+        }
+        // Removing an expired key frees nothing while a snapshot copies it.
+        let has_expired = self.expiry.may_defer()
+            && eviction.cause.is_some()
+            && self.keyspace.next_expiry().is_some_and(|at| at <= self.keyspace.now());
+        let would_help = has_expired || self.memory.lacking(&self.keyspace, need, 0) <= held;
+        // Writes wait during an exclusive snapshot, which must finish.
+        let has_restarted = would_help && !self.pauses.is_active() && self.keyspace.give_up_cuts();
+        if has_restarted && has_expired {
+            self.remove_loaded_expired(&|_| true);
+        }
+        has_restarted
     }
 
     /// Frees memory and compacts, in turns. Each turn frees more `extra` memory, because some holes are too small for the

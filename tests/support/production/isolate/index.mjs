@@ -86,7 +86,6 @@ function interceptEvents(prototype) {
 export function wrapObject(Base) {
   interceptEvents(Base.prototype);
   return class extends Base {
-    // oxlint-disable-next-line constructor-super -- Reflect.construct() keeps this class out of the instance.
     constructor(ctx, env) {
       interceptBindings(env);
       interceptBindings(ctx.exports);
