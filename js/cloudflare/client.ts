@@ -41,12 +41,13 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   const { commandTimeout, locationHint, readCache } = (renews && options) || {};
   const id = renews ? idOf(target as ObjectNamespace, name) : (target as { id?: unknown } | undefined)?.id;
   const stub = (isRetry?: boolean) => (renews ? (target as ObjectNamespace).get(id, stubOptions(locationHint, isRetry)) : target) as CacheletStub;
+  const access = { stub, renews, commandTimeout };
   const limits = readCacheLimits(readCache);
   let identity: string | undefined;
   const identify = () => (identity ??= `object ${id}`);
   return new AsyncClient(
     new SyncableExecutor((sync) => (role, like) => {
-      const endpoint = objectEndpoint({ stub, renews, commandTimeout });
+      const endpoint = objectEndpoint(access);
       // Stubs without an ID must not share an identity.
       const pool = new Pool(id ? endpoint : { ...endpoint, traits: {} });
       return new CachingExecutor(new SessionExecutor(pool, newSession(pool, role, like?.database, like?.auth)), identify, limits, sync);

@@ -34,6 +34,8 @@ export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
   stub(isRetry?: boolean): S;
   /** Whether {@link stub} returns a new stub each time. A stub is unusable once its object has restarted. */
   readonly renews: boolean;
+  /** Maintained by the connections: set once a stub that cannot be renewed has broken. */
+  closedError?: ClosedError;
   readonly commandTimeout?: Duration | undefined;
   readonly resp2?: boolean;
   /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
@@ -99,7 +101,7 @@ const isSelect = (args: Args) => args.length === 2 && word(args[0]) === "select"
 class ObjectConnection<S extends CacheletStub> implements Connection {
   readonly #access: ObjectAccess<S>;
   readonly #events: ConnectionEvents;
-  readonly #needsSession: boolean;
+  readonly #role: Role;
   /** Calls on one stub arrive in order, so it is kept while calls are outstanding. An idle one may be broken. */
   #stub: S | undefined;
   /** Whether that stub was created for a retry. */
@@ -113,7 +115,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   constructor(access: ObjectAccess<S>, events: ConnectionEvents, role: Role) {
     this.#access = access;
     this.#events = events;
-    this.#needsSession = role !== "shared";
+    this.#role = role;
   }
 
   get canDrain(): boolean {
@@ -126,9 +128,12 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   }
 
   send(batch: readonly Exchange[]): void {
+    const { closedError } = this.#access;
+    // A write that is not sent has certainly not run. A subscription ends only when it loses its connection.
+    if (closedError && this.#role !== "subscription") return batch.forEach((exchange) => exchange.reject(closedError));
     const { atomic, isStateful, commands } = batch[0]!;
     const isStateless = atomic || isStateful === false || !commands.some(needsSession);
-    if (isStateless && !this.#session && !this.#needsSession) return void this.#execute(batch);
+    if (isStateless && !this.#session && this.#role === "shared") return void this.#execute(batch);
     const { connection, stub } = (this.#session ??= this.#attach());
     connection.send(
       batch.map((exchange) => ({ ...exchange, resolve: (replies) => exchange.resolve(this.#observed(replies, stub)) })),
@@ -199,7 +204,10 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   #brokenStub(cause: StubError): Loss {
     if (this.#access.renews) return { cause };
     const what = "the stub (use cacheletClient(namespace, name) to reconnect automatically)";
-    return { cause, error: Object.assign(new ClosedError(what, cause), { retryable: true }), isPermanent: true };
+    const error = Object.assign(new ClosedError(what, cause), { retryable: true });
+    // Calls on a session that was closed can fail while the stub still works.
+    if (!this.#isClosed) this.#access.closedError = error;
+    return { cause, error, isPermanent: true };
   }
 
   #attach(): { connection: RespConnection; stub: S } {

@@ -92,6 +92,24 @@ const scenarios = {
     same(await outcome(db.subscribe("news")), "ClosedError");
   },
 
+  async brokenStub(env) {
+    const commands = [(db) => db.incr("a"), (db) => db.multi().incr("a").exec(), (db) => db.blpop("queue", 1)];
+    const firstFailures = [
+      [(db) => db.get("a"), "ClosedError"],
+      [(db) => db.subscribe("news"), "ClosedError"],
+      [(db) => db.incr("a"), "InterruptedError"],
+    ];
+    for (const [first, expected] of firstFailures) {
+      const db = cacheletClient(env.CACHE.getByName("broken"));
+      await db.set("a", 1);
+      await restart(env, "broken");
+      same(await outcome(first(db)), expected);
+      for (const command of commands) same(await outcome(command(db)), "ClosedError");
+      same(await Promise.all(commands.map((command) => outcome(command(db)))), commands.map(() => "ClosedError"));
+      same(await cacheletClient(env.CACHE, "broken").get("a"), "1");
+    }
+  },
+
   async renewal(env) {
     const db = cacheletClient(env.CACHE, "renewal");
     const subscription = await db.subscribe("news");
@@ -109,6 +127,7 @@ for (const kind of ["object", "cluster"]) {
   test(`${kind}: a write that is undelivered at first runs once`, () => run("undeliveredWrite", kind));
   test(`${kind}: the client's retries do not multiply the runtime's`, () => run("outage", kind));
 }
+test("writes on a stub that is known to be broken fail with ClosedError", () => run("brokenStub"));
 test("a write that follows a retry has the runtime's retries", () => run("writeBehindRetry"));
 test("a waking shard's retries do not multiply the runtime's", () => run("mapOutage"));
 

@@ -32,7 +32,7 @@ try {
   await extra("object: a client that was given a stub reports a restart instead of hanging", async () => {
     const [subscription, blocked, read, write] = await ask("/fixed-stub");
     assert.deepEqual([subscription, blocked, read], ["ClosedError", "InterruptedError", "ClosedError"]);
-    assert.match(write, /^(?:Closed|Interrupted)Error$/);
+    assert.equal(write, "ClosedError");
   });
   await extra("object-cluster: every reshard of the matrix moves the scenarios' keys", async () => {
     for (const [from, to] of [
