@@ -1,13 +1,17 @@
-// Checks every Cloudflare project in examples/ against docs/going-live.md, with the limits of the free plan.
+// Runs the Worker of docs/going-live.md, and checks every Cloudflare project in examples/ against that page, with the
+// limits of the free plan.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { Redis } from "@upstash/redis";
+import { transform } from "esbuild";
 import { connect } from "../../dist/remote/index.js";
 import { installed } from "../js/package.mjs";
 import { runsAllCases } from "../memory/support/selection.mjs";
+import { parseExamples } from "../packaging/doc-examples.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const TOKEN = "a-token-of-at-least-32-characters";
@@ -46,6 +50,39 @@ async function checkDatabase(url, backup) {
   }
 }
 
+const textAt = async (url) => (await fetch(url, { headers: { authorization: `Bearer ${TOKEN}` } })).text();
+
+async function checkRest(url) {
+  const client = (enableAutoPipelining) => new Redis({ url, token: TOKEN, enableAutoPipelining });
+  assert.equal(await client(false).incr("rest/count"), 1);
+  assert.equal(await client(true).incr("rest/count"), 2);
+  assert.deepEqual(await client(false).multi().incr("rest/count").exec(), [3]);
+  assert.equal(await textAt(`${url}/get/rest%2Fcount`), '{"result":"3"}');
+}
+
+test("the documented Worker serves each object below its prefix", async (t) => {
+  const page = readFileSync("docs/going-live.md", "utf8");
+  const { code } = await transform(parseExamples(page).examples[0].code, { loader: "ts" });
+  const worker = startWorker(await bundleWorker(code), {
+    durableObjects: { STATE: "State", CACHE: "Cache" },
+    bindings: { CACHELET_TOKEN: TOKEN },
+    production: { plan: "free" },
+  });
+  t.after(() => worker.dispose());
+  const { origin } = await worker.ready;
+  for (const url of [`${origin}/state`, `${origin}/cache`]) {
+    await checkRest(url);
+    assert.match((await cachelet("cli", "-u", url, "info", "memory")).stdout, /used_memory:/);
+    assert.match(await (await fetch(`${url}/metrics`)).text(), /WRONGPASS/);
+    assert.equal(await textAt(`${url}ment`), "Hello");
+  }
+
+  const db = await connect(`${origin.replace("http", "ws")}/cache`, { token: TOKEN });
+  await db.call("CONFIG", "SET", "maxstorage", "700mb").finally(() => db.close());
+  const metrics = await textAt(`${origin}/cache/metrics`);
+  for (const name of page.match(/\bredis_\w+/g)) assert.match(metrics, new RegExp(`^${name} \\d`, "m"));
+});
+
 for (const name of readdirSync("examples").filter((example) => existsSync(`examples/${example}/wrangler.jsonc`))) {
   test(`examples/${name} passes the checklist`, async (t) => {
     const { requests, routes, secret = "CACHELET_TOKEN" } = EXAMPLES[name];
@@ -76,8 +113,10 @@ for (const name of readdirSync("examples").filter((example) => existsSync(`examp
     await withoutSecret.ready;
     for (const [path, options] of requests) assert.ok((await statusOf(worker, path, options)) < 400, path);
     for (const route of routes) {
-      assert.deepEqual([await statusOf(worker, route), await statusOf(withoutSecret, route)], [401, 503]);
+      const path = `${route}/dbsize`;
+      assert.deepEqual([await statusOf(worker, path), await statusOf(withoutSecret, path)], [401, 503]);
       await checkDatabase(`ws://${(await worker.ready).host}${route}`, join(directory, "backup.rdb"));
+      await checkRest(`${(await worker.ready).origin}${route}`);
     }
   });
 }

@@ -28,14 +28,24 @@ export const links = (env: Cloudflare.Env) => cacheletClient(env.CACHE, "links",
 export const clicks = (env: Cloudflare.Env) =>
   cluster(env.CACHE, { name: "clicks", shards: 2, token: env.CACHELET_TOKEN });
 
+/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
+function below(prefix: string, request: Request): Request | undefined {
+  const url = new URL(request.url);
+  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
+  url.pathname = url.pathname.slice(prefix.length);
+  return new Request(url, request);
+}
+
 export default {
   async fetch(request: Request, env: Cloudflare.Env): Promise<Response> {
     const name = new URL(request.url).pathname.slice(1);
     if (name === "") return new Response("PUT a URL to /name, then open /name.\n");
 
     // For backups and monitoring. Both require CACHELET_TOKEN.
-    if (name === "cache/links") return env.CACHE.getByName("links").fetch(request);
-    if (name === "cache/clicks") return clicks(env).fetch(request);
+    const toLinks = below("/cache/links", request);
+    if (toLinks) return env.CACHE.getByName("links").fetch(toLinks);
+    const toClicks = below("/cache/clicks", request);
+    if (toClicks) return clicks(env).fetch(toClicks);
 
     if (request.method === "PUT") {
       const url = await request.text();

@@ -51,6 +51,14 @@ async function leaders(cache: Cluster) {
   return best.players;
 }
 
+/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
+function below(prefix: string, request: Request): Request | undefined {
+  const url = new URL(request.url);
+  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
+  url.pathname = url.pathname.slice(prefix.length);
+  return new Request(url, request);
+}
+
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const cache = cluster(env.CACHE, { name: "game", shards: 2, token: env.ADMIN_TOKEN });
@@ -82,7 +90,8 @@ export default {
     }
 
     // For backups and monitoring. The cluster checks the token.
-    if (pathname === "/cache") return cache.fetch(request);
+    const toCache = below("/cache", request);
+    if (toCache) return cache.fetch(toCache);
 
     // Reading the status queries every shard, so it is restricted to administrators.
     if (pathname === "/shards") {
