@@ -16,6 +16,9 @@ import { accounts, DAY_MS, handlerFor, idle, Metered, ownMeters, settle, takeUsa
 
 export { Metered };
 
+/** Both moves involve the third shard, so each has its own alarm. The alarm that would resume a crashed round follows. */
+const RESHARD_ROUNDS = 2;
+
 export class Lru extends Metered {
   config = { "maxmemory-policy": "allkeys-lru" };
 
@@ -92,11 +95,13 @@ const scenarios = {
   async "Resharding 100 keys between two and three shards"({ env, name, round }) {
     const db = cluster(env.Metered, { name, shards: 2 });
     if (round === 0) await db.mset(Object.fromEntries(range(100).map((at) => [at, "x"])));
+    // A shard withdraws a move that stalls for a second, so a slow machine would be billed for another round.
+    const isInRound = () => ownMeters().some((one) => one.isRinging);
+    globalThis.clock.postpones = (delay) => delay > 100 && isInRound();
     await db.reshard(round === 1 ? 2 : 3);
     // A shard that has sent keys checks on the receiver five seconds later.
-    await until(
-      () => accounts.current.alarms > 0 && globalThis.timers.size === 0 && !ownMeters().some((one) => one.isRinging),
-    );
+    await until(() => accounts.current.alarms >= RESHARD_ROUNDS && globalThis.timers.size === 0 && !isInRound());
+    globalThis.clock.postpones = undefined;
   },
   async "Sessions: `begin()` and `read()`"({ db }) {
     const store = sessions(db);

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
-/** Tracks the pending timers, and lets the clock skip ahead. It runs before the package captures these functions. */
+/**
+ * Tracks the pending timers, and lets the clock skip ahead. A timer is postponed while `clock.postpones(delay)` is true.
+ * It runs before the package captures these functions.
+ */
 export const PRELUDE = `
 globalThis.clock = { offset: 0 };
 globalThis.timers = new Map();
@@ -13,7 +16,11 @@ globalThis.timers = new Map();
   const { now } = Date;
   Date.now = () => now() + clock.offset;
   globalThis.setTimeout = (work, delay) => {
-    const id = setTimeout(() => (timers.delete(id), work()), delay);
+    const fire = () => {
+      if (clock.postpones?.(delay)) setTimeout(() => timers.has(id) && fire(), 20);
+      else (timers.delete(id), work());
+    };
+    const id = setTimeout(fire, delay);
     timers.set(id, Date.now() + delay);
     return id;
   };
