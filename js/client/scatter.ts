@@ -16,6 +16,7 @@ import { blocks, isCancellation, outlastsClose } from "./blocking.js";
 import { isRepeatable, mayBlock } from "./core/traits.js";
 import { isMarked, word } from "./marks.js";
 import { commandName } from "./names.js";
+import { SendOrder } from "./send-order.js";
 
 type Args = readonly Arg[];
 
@@ -238,6 +239,7 @@ const firstReply = (replies: Reply[]) => replies[0]!;
 /** One session on a cluster. */
 export class Scatter<N> {
   readonly #nodes: Nodes<N>;
+  readonly #order = new SendOrder(() => this.#nodes.layout?.() ?? 0);
   /** The slot of the keys that are watched. */
   #watched: number | undefined;
   /** The nodes that have accepted a WATCH. After a slot has moved, that is not its owner. */
@@ -265,7 +267,14 @@ export class Scatter<N> {
         return { parts: [], join: () => error };
       }
     });
-    await this.#deliver(plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts), binary, earlier);
+    // A pipeline that blocks may be waiting for a later request, so none may wait for it.
+    const ticket = commands.some((args) => blocks(args)) ? undefined : this.#order.begin();
+    try {
+      const all = plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts);
+      await this.#deliver(all, binary, earlier, ticket);
+    } finally {
+      if (ticket !== undefined) this.#order.end();
+    }
     return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
@@ -290,17 +299,24 @@ export class Scatter<N> {
       await unwatch();
       throw error;
     }
-    for (let tries = 1; ; tries++) {
-      const node = slot === undefined ? this.#nodes.all()[0]! : this.#nodes.owner(slot);
-      // The new owner of a slot does not know whether the watched keys have changed.
-      if (watchers.some((watcher) => watcher !== node)) return unwatch().then(() => null);
-      try {
-        return await this.#nodes.send(node, commands, true, binary);
-      } catch (error) {
-        const refused = error instanceof ReplyError && error.cause instanceof ReplyError ? error.cause : error;
-        if (tries === MAX_REDIRECTS || !(await this.isRedirect(refused, node, slot))) throw error;
-        if (watched !== undefined) return null;
+    const ticket = this.#order.begin();
+    try {
+      for (let tries = 1; ; tries++) {
+        const turn = this.#order.turn(ticket, tries > 1);
+        if (turn) await turn;
+        const node = slot === undefined ? this.#nodes.all()[0]! : this.#nodes.owner(slot);
+        // The new owner of a slot does not know whether the watched keys have changed.
+        if (watchers.some((watcher) => watcher !== node)) return unwatch().then(() => null);
+        try {
+          return await this.#nodes.send(node, commands, true, binary);
+        } catch (error) {
+          const refused = error instanceof ReplyError && error.cause instanceof ReplyError ? error.cause : error;
+          if (tries === MAX_REDIRECTS || !(await this.isRedirect(refused, node, slot))) throw error;
+          if (watched !== undefined) return null;
+        }
       }
+    } finally {
+      this.#order.end();
     }
   }
 
@@ -323,9 +339,11 @@ export class Scatter<N> {
   }
 
   /** Sends each part to its node, and follows redirects. */
-  async #deliver(parts: readonly Part<N>[], binary: boolean, earlier: readonly Args[]): Promise<void> {
+  async #deliver(parts: readonly Part<N>[], binary: boolean, earlier: readonly Args[], ticket?: number): Promise<void> {
     let isFinishing = false;
     for (let tries = 1, left = parts; left.length > 0; tries++) {
+      const turn = ticket !== undefined && this.#order.turn(ticket, tries > 1);
+      if (turn) await turn;
       const batches = new Map<N, Part<N>[]>();
       for (const part of left) {
         const node = part.node ?? this.#nodes.owner(part.slot!);

@@ -30,13 +30,14 @@ export default {
   async fetch(request, bindings, ctx) {
     const env = { ...bindings, exports: ctx.exports };
     const { name, args } = await request.json();
-    return scenarios[name](env, ...args).then(() => new Response(), (error) => new Response(error.stack, { status: 500 }));
+    return scenarios[name](env, ...args).then((result) => new Response(String(result === true)), (error) => new Response(error.stack, { status: 500 }));
   },
 };
 `;
 
 /**
- * Starts the Worker for the current test file, and returns a function that runs one scenario in it.
+ * Starts the Worker for the current test file, and returns a function that runs one scenario in it. That
+ * function resolves to whether the scenario has returned `true`.
  * @param {string} name
  * @param {string} source defines `scenarios` and exports the classes
  * @param {Record<string, string>} classes class names by binding
@@ -70,6 +71,8 @@ export function scenarioRunner(name, source, classes, { unbound = [], modules = 
       body: JSON.stringify({ name, args }),
       signal: AbortSignal.timeout(Number(process.env.CACHELET_PATIENCE ?? 120_000)),
     });
-    assert.ok(response.ok, await response.text());
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text === "true";
   };
 }

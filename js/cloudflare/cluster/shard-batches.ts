@@ -3,6 +3,7 @@
 // The caller gets the slot table before a stream's first byte, so the table must hold for the whole batch. A stream
 // therefore never overlaps a hold: a large batch waits for the hold to end, and a hold begins only in its turn.
 import { word } from "../../client/marks.js";
+import { keySlot, keysOf } from "../../client/scatter.js";
 import { andThen } from "../../http/backend.js";
 import { MAX_BUFFERED_BYTES, type Part } from "../../http/reply-streams.js";
 import { encode } from "../../resp/text.js";
@@ -32,12 +33,17 @@ const TRY_AGAIN = encode("-TRYAGAIN ");
 export const startsWith = (reply: Uint8Array, prefix: Uint8Array): boolean =>
   prefix.every((byte, at) => reply[at] === byte);
 
+const slotsOf = (commands: Commands): number[] =>
+  commands.flatMap((args) => keysOf(args).map((at) => keySlot(args[at]!)));
+
 export class ShardBatches {
   readonly #host: BatchHost;
   readonly #shard: Shard;
   readonly #slots: EngineSlots;
   /** The size of the replies of the batches that are waiting for the hold. */
   #heldBytes = 0;
+  /** The slots of their remaining commands, which later batches must not overtake. */
+  readonly #waitingSlots = new Set<number>();
 
   constructor(host: BatchHost, shard: Shard, slots: EngineSlots) {
     this.#host = host;
@@ -68,7 +74,10 @@ export class ShardBatches {
     const { table, settled } = this.#shard;
     if (!settled || commands.length === 0) return { ...(await this.#host.run(commands, resp2)), table };
     // This also keeps later batches behind one that was stopped for its size.
-    if (this.#heldBytes > MAX_BUFFERED_BYTES) return { replies: [], table, resumesAfter: settled };
+    if (this.#heldBytes > MAX_BUFFERED_BYTES || slotsOf(commands).some((slot) => this.#waitingSlots.has(slot))) {
+      this.#noteWaiting(settled, commands, 0);
+      return { replies: [], table, resumesAfter: settled };
+    }
     let size = 0;
     let count = 0;
     let isRefused = false;
@@ -78,7 +87,7 @@ export class ShardBatches {
       count++;
       isRefused = startsWith(reply, TRY_AGAIN);
       isStopped = isRefused || (size > MAX_BUFFERED_BYTES && count < commands.length);
-      if (isStopped) this.#countUntil(settled, size);
+      if (isStopped) this.#noteWaiting(settled, commands.slice(count - 1), size);
       return isStopped;
     });
     if (!isStopped) return { replies, table };
@@ -88,9 +97,13 @@ export class ShardBatches {
     return { replies: isTransaction ? [] : replies, table, resumesAfter: settled };
   }
 
-  #countUntil(settled: Promise<void>, bytes: number): void {
+  #noteWaiting(settled: Promise<void>, commands: Commands, bytes: number): void {
     this.#heldBytes += bytes;
-    void settled.then(() => (this.#heldBytes -= bytes));
+    for (const slot of slotsOf(commands)) this.#waitingSlots.add(slot);
+    void settled.then(() => {
+      this.#heldBytes -= bytes;
+      this.#waitingSlots.clear();
+    });
   }
 
   /** Hides the keys of other shards in a part that begins at the command `first`, and in the later parts. */

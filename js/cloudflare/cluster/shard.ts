@@ -165,6 +165,8 @@ export class Shard {
   #taking: { move: number; attempt: Promise<number | undefined> } | undefined;
   /** Callbacks that wait for the hold to end. */
   #waiting: (() => void)[] = [];
+  /** Callbacks that wait for a table, with its epoch. */
+  readonly #callersAhead = new Map<() => void, number>();
   #cleaning: Promise<void> | undefined;
   /** Increases whenever more keys need deleting, so that a cleanup in progress runs again. */
   #cleanupRequests = 0;
@@ -226,7 +228,13 @@ export class Shard {
    */
   async meet(epoch: number): Promise<boolean> {
     if (epoch <= this.table.epoch) return true;
-    const table = await this.checkTable();
+    // The table can also arrive by another call. This caller must then continue before the ones that came after it.
+    let caughtUp!: () => void;
+    const table = await new Promise<SlotTable>((resolve, reject) => {
+      caughtUp = () => resolve(this.table);
+      this.#callersAhead.set(caughtUp, epoch);
+      this.checkTable().then(resolve, reject);
+    }).finally(() => this.#callersAhead.delete(caughtUp));
     return epoch <= this.table.epoch || table.epoch >= this.table.epoch;
   }
 
@@ -280,6 +288,7 @@ export class Shard {
     const wasHeld = this.#state.held;
     this.#state = state;
     if (wasHeld && !state.held) for (const go of this.#waiting.splice(0)) go();
+    for (const [caughtUp, epoch] of this.#callersAhead) if (epoch <= state.table.epoch) caughtUp();
   }
 
   #serve(): void {
