@@ -4,7 +4,7 @@ import { check, range, same } from "../../contract/registry.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 import { docs, isAcknowledged, MB, Subject, text } from "./subject.mjs";
 
-const untilIdle = (object) =>
+export const untilIdle = (object) =>
   until("nothing is scheduled", () => object.inside((db) => db.instance.door.nextTick() < 0));
 
 export const FULL_STORE_SCENARIOS = {
@@ -79,9 +79,11 @@ export const FULL_STORE_SCENARIOS = {
   /** 15 MB of pages in a store of 20 MB, which has no space for a second copy. */
   async lowerMemoryInFullStore(env, memoryLimit, config) {
     const object = new Subject(env.Cache, {}, 20 * MB);
-    await object.signIn();
     await object.fill("page:", 300, 50_000);
     await object.fill("session:", 1000, 100);
+    // The free space would otherwise depend on how far a checkpoint has got.
+    await untilIdle(object);
+    await object.signIn();
     for (const round of range(2)) {
       await object.restart({ ...docs(config), memoryLimit });
       same(await object.count("page:", 300, 50_000), 300, "the pages");

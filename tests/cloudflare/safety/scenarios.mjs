@@ -2,7 +2,7 @@
 import { takeCounts } from "../../bench/cloudflare/meter.mjs";
 import { check, range, same } from "../../contract/registry.mjs";
 import { sleep, until } from "../../support/wait.mjs";
-import { FULL_STORE_SCENARIOS } from "./full-store.mjs";
+import { FULL_STORE_SCENARIOS, untilIdle } from "./full-store.mjs";
 import { below, createClasses, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
 
 const ENTRY_BYTES = 100_000;
@@ -182,6 +182,8 @@ const SCENARIOS = {
   async wakeWithSmallValues(env, policy) {
     const object = new Subject(env.Cache, docs({ "maxmemory-policy": policy }));
     await isAcknowledged(object.fill("key:", 26_000, 700), /OOM/);
+    // An object hibernates only after its pending checkpoint.
+    await untilIdle(object);
     return object.bytesPerWake("key:");
   },
 

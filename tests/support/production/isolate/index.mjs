@@ -86,6 +86,7 @@ function interceptEvents(prototype) {
 export function wrapObject(Base) {
   interceptEvents(Base.prototype);
   return class extends Base {
+    // oxlint-disable-next-line constructor-super -- It returns an instance that it constructs inside the invocation.
     constructor(ctx, env) {
       interceptBindings(env);
       interceptBindings(ctx.exports);
