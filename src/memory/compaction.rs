@@ -357,8 +357,9 @@ impl Map {
         let free: usize = self.parts.iter().map(|part| step.saturating_sub(part.used)).sum();
         let (mut best, mut least) = (None, usize::MAX);
         let weigh = |part: &Part| [part.used as u64, part.blocks as u64, u64::from(part.is_fixed)];
-        for (window, sums) in self.windows(bytes, weigh) {
-            let [used, blocks, fixed] = sums.map(|sum| sum as usize);
+        self.visit_windows(bytes, weigh, |window, [used, blocks, fixed]| {
+            let used = used as usize;
+            let blocks = blocks as usize;
             let outside = free.saturating_sub(window.len().saturating_sub(used));
             if fixed == 0 && outside >= used + used / waste_share && blocks + used / BLOCK_COST <= least {
                 let large = self.plan_moves(&window);
@@ -367,26 +368,33 @@ impl Map {
                     (best, least) = (Some(window), cost);
                 }
             }
-        }
+        });
         best
     }
 
-    /// Each run of parts that is long enough for a block of `bytes`, with the sums of its parts' weights.
-    fn windows<'m, const N: usize>(
-        &'m self,
+    /// Visits each run of parts that is long enough for a block of `bytes`, with the sums of its parts' weights. A build
+    /// for size does not inline iterator adapters, so this uses none.
+    #[inline(always)]
+    fn visit_windows(
+        &self,
         bytes: usize,
-        weigh: impl Fn(&Part) -> [u64; N] + 'm,
-    ) -> impl Iterator<Item = (Range<usize>, [u64; N])> + 'm {
-        let (step, count) = (1usize << self.shift, (bytes >> self.shift) + 2);
-        let mut sums = [0; N];
-        self.parts.iter().enumerate().filter_map(move |(at, part)| {
-            sums.iter_mut().zip(weigh(part)).for_each(|(sum, weight)| *sum += weight);
-            let first = (at + 1).checked_sub(count)?;
+        weigh: impl Fn(&Part) -> [u64; 3],
+        mut visit: impl FnMut(Range<usize>, [u64; 3]),
+    ) {
+        let step = 1usize << self.shift;
+        let count = (bytes >> self.shift) + 2;
+        let mut sums = [0; 3];
+        let mut end = 0;
+        while let Some(part) = self.parts.get(end) {
+            end += 1;
+            let added = weigh(part);
+            sums = [sums[0] + added[0], sums[1] + added[1], sums[2] + added[2]];
+            let Some(first) = end.checked_sub(count) else { continue };
             let start = self.start + first * step;
-            let window = (start..start.saturating_add(count * step), sums);
-            sums.iter_mut().zip(weigh(&self.parts[first])).for_each(|(sum, weight)| *sum -= weight);
-            Some(window)
-        })
+            visit(start..start.saturating_add(count * step), sums);
+            let removed = weigh(&self.parts[first]);
+            sums = [sums[0] - removed[0], sums[1] - removed[1], sums[2] - removed[2]];
+        }
     }
 
     /// A window of `least` to `most` bytes whose blocks very likely all find holes, the longer the better.
@@ -401,15 +409,15 @@ impl Map {
             holes if part.is_fixed || holes == 0 => FULL,
             holes => FULL * step as u64 / holes as u64,
         };
-        let weigh = |part: &Part| [load(part), (part.blocks + part.used / BLOCK_COST) as u64];
+        let weigh = |part: &Part| [load(part), (part.blocks + part.used / BLOCK_COST) as u64, 0];
         let mut bytes = most;
         loop {
             let (mut best, mut lowest) = (None, u64::MAX);
-            for (window, [load, cost]) in self.windows(bytes, weigh) {
+            self.visit_windows(bytes, weigh, |window, [load, cost, _]| {
                 if load <= FULL / 4 * 3 && cost < lowest && self.plan_moves(&window).is_some() {
                     (best, lowest) = (Some(window), cost);
                 }
-            }
+            });
             if best.is_some() || bytes <= least {
                 return best;
             }
