@@ -233,7 +233,10 @@ for (const maxmemory of [SMALL_LIMIT / 2, 0])
       const ids = reply.text.match(/^\d+-\d+/gm);
       assert.equal(cache.db.call("XACK", "jobs", "workers", ...ids), 100);
     }
-    assert.ok(cache.db.dbsize() > 4000);
+    // Without maxmemory, the stream alone exceeds the floor, so the rule guarantees other keys only the slack.
+    const minKeys = maxmemory ? 4000 : floorOf(cache) / 10 / 400;
+    t.diagnostic(`${cache.db.dbsize()} keys`);
+    assert.ok(cache.db.dbsize() > minKeys);
   });
 
 for (const command of [
