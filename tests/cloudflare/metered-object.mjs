@@ -35,7 +35,10 @@ export function takeUsage() {
   return { requests, alarms, rows };
 }
 
-/** Counts the rows that an object writes. Only alarms that are due at once fire by themselves: {@link idle} does the rest. */
+/** An alarm that is due this soon fires by itself, such as the map's retry of a move. {@link idle} delivers later ones. */
+const MAX_REAL_ALARM_MS = 1_000;
+
+/** Counts the rows that an object writes, and postpones its distant alarms. */
 function meterStorage(ctx) {
   const id = String(ctx.id);
   if (!meters.has(id)) meters.set(id, { id, account: accounts.current, starts: 0, alarmAt: Infinity });
@@ -57,7 +60,8 @@ function meterStorage(ctx) {
   storage.setAlarm = (at) => {
     account.rows++;
     meter.alarmAt = +at;
-    return setAlarm(Date.now() - clock.offset + (at > Date.now() + 100 ? DAY_MS : 0));
+    const delay = Math.max(at - Date.now(), 0);
+    return setAlarm(Date.now() - clock.offset + (delay > MAX_REAL_ALARM_MS ? DAY_MS : delay));
   };
   storage.deleteAlarm = () => (account.rows++, (meter.alarmAt = Infinity), deleteAlarm());
   for (const target of [storage, storage.kv]) {
