@@ -11,9 +11,9 @@ import { GATHERED, PLACES } from "../generated/routes.js";
 import { encode } from "../resp/text.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
-import { blocks, isCancellation, outlastsClose } from "./blocking.js";
+import { ReplyError } from "../errors/index.js";
 import { isRepeatable, mayBlock } from "./core/traits.js";
+import { Delivery, MAX_REDIRECTS, type Part, type Router, type Transport } from "./delivery.js";
 import { isMarked, word } from "./marks.js";
 import { commandName } from "./names.js";
 import { SendOrder } from "./send-order.js";
@@ -21,29 +21,13 @@ import { SendOrder } from "./send-order.js";
 type Args = readonly Arg[];
 
 /** A client's view of the nodes of a cluster. */
-export interface Nodes<N> {
-  /** The node that owns a slot. */
-  owner(slot: number): N;
+export interface Nodes<N> extends Transport<N> {
   /** All nodes that own slots. SCAN visits them in this order, so new ones must be appended. */
   all(): readonly N[];
-  /** Runs commands on a node in one request. The arguments and the result are those of `Executor.batch`. */
-  send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
   /** Decides whether a MOVED error for a command on `slot` is a redirect. If so, {@link owner} is up to date and the command is resent. */
   moved?(error: ReplyError, node: N, slot: number): boolean | Promise<boolean>;
   /** Identifies the current assignment of slots to nodes, in 32 bits. A SCAN starts over when it changes. Default: 0. */
   layout?(): number;
-}
-
-/** A command for one node. */
-interface Part<N> {
-  readonly args: Args;
-  /** The slot of its keys, which determines the node unless `node` is set. */
-  readonly slot?: number | undefined;
-  readonly node?: N;
-  readonly isWatch?: boolean;
-  /** The positions of its keys among the keys of the original command. */
-  readonly places?: readonly number[];
-  reply?: Reply;
 }
 
 /** The parts of a command, and how to merge their replies. */
@@ -51,9 +35,6 @@ interface Plan<N> {
   readonly parts: readonly Part<N>[];
   join(replies: Reply[]): Reply;
 }
-
-/** The most attempts for a command that is redirected, as in other cluster clients. */
-export const MAX_REDIRECTS = 16;
 
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 
@@ -237,23 +218,28 @@ const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
 const firstReply = (replies: Reply[]) => replies[0]!;
 
 /** One session on a cluster. */
-export class Scatter<N> {
-  readonly #nodes: Nodes<N>;
-  readonly #order = new SendOrder(() => this.#nodes.layout?.() ?? 0);
+export class Scatter<N> implements Router<N> {
+  readonly nodes: Nodes<N>;
+  readonly order = new SendOrder(() => this.nodes.layout?.() ?? 0);
   /** The slot of the keys that are watched. */
   #watched: number | undefined;
   /** The nodes that have accepted a WATCH. After a slot has moved, that is not its owner. */
   readonly #watchers = new Set<N>();
 
   constructor(nodes: Nodes<N>) {
-    this.#nodes = nodes;
+    this.nodes = nodes;
   }
 
   /**
    * Sends commands before it returns. Resolves with their replies in order, errors included. `earlier` are the commands
-   * of the same pipeline that have already run.
+   * of the same pipeline that have already run. `onBlocked` is called whenever a command starts to block.
    */
-  async run(commands: readonly Args[], binary: boolean, earlier: readonly Args[] = []): Promise<Reply[]> {
+  async run(
+    commands: readonly Args[],
+    binary: boolean,
+    earlier: readonly Args[] = [],
+    onBlocked?: () => void,
+  ): Promise<Reply[]> {
     // The commands between a refused MULTI and its end must not run outside the transaction.
     let refusal: ReplyError | undefined;
     const plans = commands.map((args): Plan<N> => {
@@ -267,14 +253,8 @@ export class Scatter<N> {
         return { parts: [], join: () => error };
       }
     });
-    // A pipeline that blocks may be waiting for a later request, so none may wait for it.
-    const ticket = commands.some((args) => blocks(args)) ? undefined : this.#order.begin();
-    try {
-      const all = plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts);
-      await this.#deliver(all, binary, earlier, ticket);
-    } finally {
-      if (ticket !== undefined) this.#order.end();
-    }
+    const all = plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts);
+    await new Delivery(this, binary, onBlocked).run(all, earlier);
     return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
@@ -282,11 +262,11 @@ export class Scatter<N> {
   async transaction(commands: readonly Args[], binary: boolean): Promise<Reply[] | null> {
     const watched = this.#watched;
     const watchers = this.#takeWatchers();
-    const unwatch = () => Promise.all(watchers.map((node) => this.#nodes.send(node, [["UNWATCH"]], false, binary)));
+    const unwatch = () => Promise.all(watchers.map((node) => this.nodes.send(node, [["UNWATCH"]], false, binary)));
     let slot = watched;
     try {
       for (const args of commands) {
-        if (needsAllNodes(args) && this.#nodes.all().length > 1) {
+        if (needsAllNodes(args) && this.nodes.all().length > 1) {
           const name = args.slice(0, gathered!.get(word(args[0])) === CONTAINER ? 2 : 1).map(word);
           throw new ReplyError(
             `CROSSSLOT ${name.join(" ").toUpperCase()} applies to all shards, so it cannot run in a transaction. Call it by itself or in a pipeline`,
@@ -299,16 +279,16 @@ export class Scatter<N> {
       await unwatch();
       throw error;
     }
-    const ticket = this.#order.begin();
+    const ticket = this.order.begin();
     try {
       for (let tries = 1; ; tries++) {
-        const turn = this.#order.turn(ticket, tries > 1);
+        const turn = this.order.turn(ticket, tries > 1);
         if (turn) await turn;
-        const node = slot === undefined ? this.#nodes.all()[0]! : this.#nodes.owner(slot);
+        const node = slot === undefined ? this.nodes.all()[0]! : this.nodes.owner(slot);
         // The new owner of a slot does not know whether the watched keys have changed.
         if (watchers.some((watcher) => watcher !== node)) return unwatch().then(() => null);
         try {
-          return await this.#nodes.send(node, commands, true, binary);
+          return await this.nodes.send(node, commands, true, binary);
         } catch (error) {
           const refused = error instanceof ReplyError && error.cause instanceof ReplyError ? error.cause : error;
           if (tries === MAX_REDIRECTS || !(await this.isRedirect(refused, node, slot))) throw error;
@@ -316,7 +296,7 @@ export class Scatter<N> {
         }
       }
     } finally {
-      this.#order.end();
+      this.order.end();
     }
   }
 
@@ -333,62 +313,9 @@ export class Scatter<N> {
       slot !== undefined &&
       reply instanceof ReplyError &&
       reply.code === "MOVED" &&
-      this.#nodes.moved !== undefined &&
-      this.#nodes.moved(reply, node, slot)
+      this.nodes.moved !== undefined &&
+      this.nodes.moved(reply, node, slot)
     );
-  }
-
-  /** Sends each part to its node, and follows redirects. */
-  async #deliver(parts: readonly Part<N>[], binary: boolean, earlier: readonly Args[], ticket?: number): Promise<void> {
-    let isFinishing = false;
-    for (let tries = 1, left = parts; left.length > 0; tries++) {
-      const turn = ticket !== undefined && this.#order.turn(ticket, tries > 1);
-      if (turn) await turn;
-      const batches = new Map<N, Part<N>[]>();
-      for (const part of left) {
-        const node = part.node ?? this.#nodes.owner(part.slot!);
-        const batch = batches.get(node);
-        if (batch) batch.push(part);
-        else batches.set(node, [part]);
-      }
-      const again: Part<N>[] = [];
-      const sent: Promise<void>[] = [];
-      batches.forEach((batch, node) => sent.push(this.#send(node, batch, binary, tries < MAX_REDIRECTS && again)));
-      try {
-        await (sent.length === 1 ? sent[0] : Promise.all(sent));
-      } catch (error) {
-        const write = [...earlier, ...parts.map(({ args }) => args)].find((args) => !isRepeatable(args));
-        if (!(error instanceof ClosedError) || !write) throw error;
-        if (batches.size === 1 && tries === 1 && earlier.every(isRepeatable)) throw error;
-        // Other nodes may have run their parts. If the client was closed, they report that soon.
-        const outcomes = isCancellation(error) ? await Promise.allSettled(sent) : undefined;
-        const isKnown = outcomes?.every((one) => !("reason" in one) || isCancellation(one.reason));
-        const ran = [...earlier, ...parts.filter(({ reply }) => reply !== undefined).map(({ args }) => args)];
-        if (isKnown && !outlastsClose(error, ran)) throw error;
-        if (!isKnown || isFinishing) throw new InterruptedError(word(write[0]).toUpperCase(), error);
-        // The cancelled requests have changed nothing, so they are sent again without their blocking commands.
-        isFinishing = true;
-        const cancelled = [...batches.values()].filter((_, at) => "reason" in outcomes![at]!);
-        for (const part of [...again.splice(0), ...cancelled.flat()]) {
-          if (blocks(part.args)) part.reply = null;
-          else again.push(part);
-        }
-      }
-      left = again;
-    }
-  }
-
-  /** Sends parts to one node and stores their replies. Those that it redirects are added to `again`. */
-  async #send(node: N, parts: readonly Part<N>[], binary: boolean, again: Part<N>[] | false): Promise<void> {
-    const commands = parts.map(({ args }) => args);
-    const replies = (await this.#nodes.send(node, commands, false, binary))!;
-    for (let at = 0; at < parts.length; at++) {
-      const part = parts[at]!;
-      part.reply = replies[at]!;
-      if (part.isWatch && part.reply === "OK" && this.#watched === part.slot) this.#watchers.add(node);
-      if (again && part.reply instanceof ReplyError && (await this.isRedirect(part.reply, node, part.slot)))
-        again.push(part);
-    }
   }
 
   #plan(args: Args, binary: boolean): Plan<N> {
@@ -401,7 +328,7 @@ export class Scatter<N> {
       throw new ReplyError(`ERR ${name.toUpperCase()} is not allowed in cluster mode`);
     if (name === "scan" && args.length > 1) return this.#scan(args, binary);
     if (name === "unwatch" && this.#watched !== undefined) {
-      const nodes = new Set([this.#nodes.owner(this.#watched), ...this.#takeWatchers()]);
+      const nodes = new Set([this.nodes.owner(this.#watched), ...this.#takeWatchers()]);
       return joined(
         [...nodes].map((node) => ({ args, node })),
         "all_succeeded",
@@ -412,16 +339,20 @@ export class Scatter<N> {
     if (keys.length === 0) {
       // A command that describes a single node goes to the first one.
       if (policy === undefined || (policy === "special" && !isMarked(args, "allKeys")))
-        return { parts: [{ args, node: this.#nodes.all()[0]! }], join: firstReply };
+        return { parts: [{ args, node: this.nodes.all()[0]! }], join: firstReply };
       return joined(
-        this.#nodes.all().map((node) => ({ args, node })),
+        this.nodes.all().map((node) => ({ args, node })),
         policy,
       );
     }
     if (policy !== undefined) return split(args, keys, policy);
     const slot = slotOf(args, keys)!;
-    if (name === "watch" && (this.#watched ??= slot) !== slot) throw new ReplyError(CROSS_SLOT);
-    return { parts: [{ args, slot, isWatch: name === "watch" }], join: firstReply };
+    if (name !== "watch") return { parts: [{ args, slot }], join: firstReply };
+    if ((this.#watched ??= slot) !== slot) throw new ReplyError(CROSS_SLOT);
+    const onReply = (reply: Reply, node: N) => {
+      if (reply === "OK" && this.#watched === slot) this.#watchers.add(node);
+    };
+    return { parts: [{ args, slot, onReply }], join: firstReply };
   }
 
   /**
@@ -429,8 +360,8 @@ export class Scatter<N> {
    * that is still to come to one that is done, so the scan starts over.
    */
   #scan(args: Args, binary: boolean): Plan<N> {
-    const nodes = this.#nodes.all();
-    const layoutNow = () => BigInt(this.#nodes.layout?.() ?? 0);
+    const nodes = this.nodes.all();
+    const layoutNow = () => BigInt(this.nodes.layout?.() ?? 0);
     const layout = layoutNow();
     const text = word(args[1]);
     const isValid = /^\d{1,30}$/.test(text);

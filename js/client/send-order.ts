@@ -30,6 +30,17 @@ export class SendOrder {
     });
   }
 
+  /** Starts a blocking command in its turn. Later requests do not wait for its reply, because it may be waiting for them. */
+  async startInTurn<T>(isRedirected: boolean, start: () => Promise<T>): Promise<T> {
+    const turn = this.turn(this.begin(), isRedirected);
+    try {
+      if (turn) await turn;
+      return start();
+    } finally {
+      this.end();
+    }
+  }
+
   end(): void {
     if (--this.#inFlight > 0 || this.#waiting.length === 0) return;
     const layout = this.#layoutNow();

@@ -108,6 +108,14 @@ export class SessionExecutor implements SessionBackend {
     return this.pool.cancellable(this, (signal) => this.#runInParts(commands, binary, signal));
   }
 
+  /** Like {@link batch}, but never blocks. The replies end before the first command that needs {@link wait}. */
+  batchUntilBlocking(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    const mayBlock = !atomic && commands.some((args) => blocks(args));
+    return mayBlock && !this.#isClosing
+      ? this.#runUntilBlocking(commands, binary)
+      : this.batch(commands, atomic, binary);
+  }
+
   /** The position of the first command that would hold up the client's other commands, or -1. */
   #firstToRunApart(commands: readonly Args[]): number {
     const { isServer } = this.pool.endpoint;

@@ -3,7 +3,8 @@ import { ClosedError, ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { Backend, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
 import { blocks } from "../blocking.js";
-import { MAX_REDIRECTS, type Nodes, Scatter, slotOf } from "../scatter.js";
+import { MAX_REDIRECTS } from "../delivery.js";
+import { type Nodes, Scatter, slotOf } from "../scatter.js";
 import type { Args, Connection, ConnectionEvents, Endpoint, Exchange } from "./endpoint.js";
 import { abortable, onlyReply, SessionExecutor } from "./executor.js";
 import { listen } from "./listen.js";
@@ -13,7 +14,7 @@ import { atMost } from "./watchdog.js";
 import { rethrow } from "../caller-stack.js";
 
 /** The nodes of a sharded database, and how to reach them. */
-export interface Topology<N> extends Omit<Nodes<N>, "send"> {
+export interface Topology<N> extends Omit<Nodes<N>, "send" | "wait"> {
   pool(node: N): Pool;
   /** The endpoint for one subscription command. See {@link FanOut}. */
   subscription(args: Args): Endpoint;
@@ -35,7 +36,11 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
 
   constructor(topology: Topology<N>) {
     this.#topology = topology;
-    this.scatter = new Scatter({ ...topology, send: (...request) => this.send(...request) });
+    this.scatter = new Scatter({
+      ...topology,
+      send: (...request) => this.send(...request),
+      wait: (...request) => this.waitAt(...request, undefined),
+    });
   }
 
   abstract client(): SessionBackend;
@@ -73,10 +78,14 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
   protected send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     if (this.#isClosed && !atomic && commands.some((args) => blocks(args)))
       return Promise.reject(new ClosedError("this client"));
-    return this.at(node).batch(commands, atomic, binary);
+    const executor = this.at(node);
+    return this.#topology.moved
+      ? executor.batchUntilBlocking(commands, atomic, binary)
+      : executor.batch(commands, atomic, binary);
   }
 
   protected waitAt(node: N, args: Args, binary: boolean, signal: AbortSignal | undefined): Promise<Reply> {
+    if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
     return this.at(node).wait(args, binary, signal);
   }
 
@@ -107,8 +116,13 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
     return pending.length > 0 ? atMost(FINISH_TIMEOUT_MS, Promise.all(pending)) : undefined;
   }
 
-  protected route(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
-    return atomic ? this.scatter.transaction(commands, binary) : this.scatter.run(commands, binary);
+  protected route(
+    commands: readonly Args[],
+    atomic: boolean,
+    binary: boolean,
+    onBlocked?: () => void,
+  ): Promise<Reply[] | null> {
+    return atomic ? this.scatter.transaction(commands, binary) : this.scatter.run(commands, binary, [], onBlocked);
   }
 
   /** A blocking command follows its keys when they move. */
@@ -116,9 +130,13 @@ export abstract class ShardedExecutor<N> implements SessionBackend {
     const slot = slotOf(args);
     if (slot === undefined) return this.#waitWithoutKeys(args, binary, signal);
     for (let tries = 1; ; tries++) {
-      const node = this.#topology.owner(slot);
+      let node!: N;
+      const start = () => {
+        node = this.#topology.owner(slot);
+        return this.waitAt(node, args, binary, signal);
+      };
       try {
-        return await this.waitAt(node, args, binary, signal);
+        return await this.scatter.order.startInTurn(tries > 1, start);
       } catch (error) {
         if (tries === MAX_REDIRECTS || !(await this.scatter.isRedirect(error, node, slot))) throw error;
       }

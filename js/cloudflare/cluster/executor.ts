@@ -46,7 +46,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   readonly #replicas = new Map<number, SessionExecutor>();
   /** With state on a shard, such as watched keys, reads must go to the shards. */
   #hasState = false;
-  /** Resolves when the outstanding commands for the whole cluster will not be repeated any more. */
+  /** Resolves when the outstanding commands for the whole cluster will not be repeated any more, or are blocked. */
   #barrier: Promise<unknown> | undefined;
 
   constructor(view: View, resp2 = false, sync?: SyncState) {
@@ -110,17 +110,23 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     const prefix = view.cluster.ratelimitPrefix;
     const commands = prefix === undefined ? given : given.map((args) => taggedCommand(prefix, args));
     const isClusterWide = commands.some(atomic ? needsAllNodes : isForCluster);
+    let liftBarrier: (() => void) | undefined;
+    // A blocked command may be waiting for one of the later commands.
+    const onBlocked = () => liftBarrier?.();
     const send = () => {
-      if (!isClusterWide) return this.route(commands, atomic, binary);
+      if (!isClusterWide) return this.route(commands, atomic, binary, onBlocked);
       // Such a transaction is allowed only with a single shard, so the number of shards must be current.
-      return atomic ? view.refresh().then(() => this.route(commands, true, binary)) : this.#inParts(commands, binary);
+      return atomic
+        ? view.refresh().then(() => this.route(commands, true, binary))
+        : this.#inParts(commands, binary, onBlocked);
     };
     const run = () => (view.isUnconfirmed ? view.confirmRouting().then(send) : send());
     // Later commands wait for the first one's confirmation, and are then sent together.
     const isBarrier = isClusterWide || (view.isUnconfirmed && !this.#barrier);
     const replies = this.#barrier ? this.#barrier.then(run) : run();
     if (isBarrier) {
-      const barrier = (this.#barrier = replies.catch(() => {}));
+      const barrier = (this.#barrier = new Promise<void>((resolve) => (liftBarrier = () => resolve())));
+      void replies.then(liftBarrier, liftBarrier);
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }
     return this.track(commands, replies);
@@ -130,7 +136,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
    * A cluster-wide command may be repeated, so later commands wait for it. Otherwise a repeated FLUSHDB would delete
    * their writes.
    */
-  async #inParts(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
+  async #inParts(commands: readonly Args[], binary: boolean, onBlocked: () => void): Promise<Reply[]> {
     const { known } = this.#view;
     const parts: Reply[][] = [];
     let from = 0;
@@ -142,19 +148,19 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       if (isOfLibraries) await this.#view.refresh();
       let { changes } = known;
       const { rewinds } = known;
-      const replies = await this.scatter.run(commands.slice(from, at + 1), binary, commands.slice(0, from));
+      const replies = await this.scatter.run(commands.slice(from, at + 1), binary, commands.slice(0, from), onBlocked);
       // If the table has changed, the command may have missed new shards.
       while (changes !== known.changes) {
         if (known.rewinds - rewinds > MAX_REWINDS)
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");
         ({ changes } = known);
-        const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1));
+        const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1), onBlocked);
         if (!isOfLibraries) replies[at - from] = renewed!;
       }
       parts.push(replies);
       from = at + 1;
     }
-    return [...parts, await this.scatter.run(commands.slice(from), binary, commands.slice(0, from))].flat();
+    return [...parts, await this.scatter.run(commands.slice(from), binary, commands.slice(0, from), onBlocked)].flat();
   }
 
   async durable(): Promise<void> {
