@@ -5,6 +5,7 @@ import { execFile } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { stripPrefix } from "../../dist/cloudflare/strip-prefix.js";
 import { promisify } from "node:util";
 import { Redis } from "@upstash/redis";
 import { transform } from "esbuild";
@@ -120,3 +121,12 @@ for (const name of readdirSync("examples").filter((example) => existsSync(`examp
     }
   });
 }
+
+test("stripPrefix() removes whole segments, and keeps the rest of the URL", () => {
+  const strip = (prefix, path) => stripPrefix(prefix, new Request(`http://worker${path}`))?.url;
+  assert.equal(strip("/cache", "/cache"), "http://worker/");
+  assert.equal(strip("/cache/", "/cache/set/a%2Fb/1?EX=5"), "http://worker/set/a%2Fb/1?EX=5");
+  assert.equal(strip("/café", "/café//ping"), "http://worker//ping");
+  assert.equal(strip("/cache", "/cached"), undefined);
+  assert.throws(() => strip("cache", "/cache"), /requires a path/);
+});

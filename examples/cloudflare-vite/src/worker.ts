@@ -1,5 +1,5 @@
 // A link shortener. One Durable Object stores the links, and a cluster counts their clicks.
-import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, cluster, stripPrefix } from "cachelet/durable-object";
 
 declare global {
   namespace Cloudflare {
@@ -28,23 +28,15 @@ export const links = (env: Cloudflare.Env) => cacheletClient(env.CACHE, "links",
 export const clicks = (env: Cloudflare.Env) =>
   cluster(env.CACHE, { name: "clicks", shards: 2, token: env.CACHELET_TOKEN });
 
-/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
-function below(prefix: string, request: Request): Request | undefined {
-  const url = new URL(request.url);
-  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
-  url.pathname = url.pathname.slice(prefix.length);
-  return new Request(url, request);
-}
-
 export default {
   async fetch(request: Request, env: Cloudflare.Env): Promise<Response> {
     const name = new URL(request.url).pathname.slice(1);
     if (name === "") return new Response("PUT a URL to /name, then open /name.\n");
 
     // For backups and monitoring. Both require CACHELET_TOKEN.
-    const toLinks = below("/cache/links", request);
+    const toLinks = stripPrefix("/cache/links", request);
     if (toLinks) return env.CACHE.getByName("links").fetch(toLinks);
-    const toClicks = below("/cache/clicks", request);
+    const toClicks = stripPrefix("/cache/clicks", request);
     if (toClicks) return clicks(env).fetch(toClicks);
 
     if (request.method === "PUT") {

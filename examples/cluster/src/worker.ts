@@ -1,6 +1,6 @@
 // A game in which the player with the most clicks leads. Sessions, a rate limit and a leaderboard are stored in a
 // cluster of Durable Objects, which can be resized while people play.
-import { CacheletObject, cluster, type Cluster } from "cachelet/durable-object";
+import { CacheletObject, cluster, type Cluster, stripPrefix } from "cachelet/durable-object";
 import { page } from "./page.js";
 
 interface Env {
@@ -51,14 +51,6 @@ async function leaders(cache: Cluster) {
   return best.players;
 }
 
-/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
-function below(prefix: string, request: Request): Request | undefined {
-  const url = new URL(request.url);
-  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
-  url.pathname = url.pathname.slice(prefix.length);
-  return new Request(url, request);
-}
-
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const cache = cluster(env.CACHE, { name: "game", shards: 2, token: env.ADMIN_TOKEN });
@@ -90,7 +82,7 @@ export default {
     }
 
     // For backups and monitoring. The cluster checks the token.
-    const toCache = below("/cache", request);
+    const toCache = stripPrefix("/cache", request);
     if (toCache) return cache.fetch(toCache);
 
     // Reading the status queries every shard, so it is restricted to administrators.

@@ -1,4 +1,4 @@
-import { cacheletClient, CacheletObject } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, stripPrefix } from "cachelet/durable-object";
 
 interface Env {
   CACHE: DurableObjectNamespace<Cache>;
@@ -15,19 +15,11 @@ const LIMIT = 30;
 
 const MAX_PATH_LENGTH = 200;
 
-/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
-function below(prefix: string, request: Request): Request | undefined {
-  const url = new URL(request.url);
-  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
-  url.pathname = url.pathname.slice(prefix.length);
-  return new Request(url, request);
-}
-
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { pathname } = new URL(request.url);
     // For backups and monitoring. The object requires CACHELET_TOKEN.
-    const toCache = below("/cache", request);
+    const toCache = stripPrefix("/cache", request);
     if (toCache) return env.CACHE.getByName("site").fetch(toCache);
     if (pathname.length > MAX_PATH_LENGTH) return new Response("The path is too long.\n", { status: 414 });
 

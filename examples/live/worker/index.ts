@@ -1,5 +1,5 @@
 // Issues scoped tokens, performs all writes, and passes the pages' WebSockets to the database.
-import { cacheletClient, CacheletObject } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, stripPrefix } from "cachelet/durable-object";
 import { createToken, revokeTokens } from "cachelet/http";
 import { cartKey, LEADERBOARD_KEY, PRODUCTS, userPrefix } from "../shared.ts";
 import { endSession, signedInUser, startSession } from "./demo-auth.ts";
@@ -23,20 +23,12 @@ redis.call("DEL", KEYS[1])`;
 
 const refuse = (status: number, message: string) => new Response(message, { status });
 
-/** Returns the request without the prefix, if its path has it. The REST API reads commands from the path. */
-function below(prefix: string, request: Request): Request | undefined {
-  const url = new URL(request.url);
-  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) return undefined;
-  url.pathname = url.pathname.slice(prefix.length);
-  return new Request(url, request);
-}
-
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { origin, pathname, searchParams } = new URL(request.url);
     const object = env.CACHE.getByName("shop");
     // The object checks the token itself.
-    const toCache = below("/cache", request);
+    const toCache = stripPrefix("/cache", request);
     if (toCache) return object.fetch(toCache);
     if (request.method !== "POST") return refuse(404, "Not found.");
     if (request.headers.get("origin") !== origin) return refuse(403, "Cross-origin requests are not allowed.");
