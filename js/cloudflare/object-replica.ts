@@ -17,7 +17,7 @@ import { SessionExecutor } from "../client/core/executor.js";
 import { Pool } from "../client/core/pool.js";
 import { hello, serverEndpoint, tcpChannel } from "../client/core/tcp.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
-import { type Arg, concat, Decoder, encodeCommand } from "../resp/codec.js";
+import { type Arg, Decoder, encodeCommand } from "../resp/codec.js";
 import { afterFirstFrame } from "../resp/frames.js";
 import type { RedisUrl } from "../resp/url.js";
 import { encodeReply } from "../resp/encode-reply.js";
@@ -130,14 +130,15 @@ export class Following {
 
   /**
    * Runs commands on the master. Returns their RESP3 replies once their effects have been replicated to this object.
+   * The pieces are not joined, which would copy every value.
    */
-  async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array> {
+  async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array[]> {
     // Commands that leave state on a connection get their own connection.
     const isAlone = commands.some((args) => isMarked(args, "state") || /^select$/i.test(String(args[0])));
     const executor = isAlone ? this.#newExecutor() : this.#executor!;
     executor.database = database;
     try {
-      return concat((await executor.pass(commands, true)).flatMap((reply) => encodeReply(reply)));
+      return (await executor.pass(commands, true)).flatMap((reply) => encodeReply(reply));
     } finally {
       if (isAlone) void executor.close();
     }

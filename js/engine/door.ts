@@ -549,6 +549,11 @@ export class Door {
     });
   }
 
+  /** @internal The length of a session's unsent output. */
+  unsent(session: number): number {
+    return this.guard((exports) => exports.door_output(this.address, session) >>> 0);
+  }
+
   /** Records that `count` bytes of a session's output were taken. Returns true if that resumed its stalled commands. */
   sent(session: number, count: number): boolean {
     return this.guard((exports) => exports.door_sent(this.address, session, count) !== 0);

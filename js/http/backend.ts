@@ -39,19 +39,26 @@ export interface Backend {
 export interface BackendRequest {
   /** Returns the reason why a command may not run, if there is one. */
   refuse(args: readonly Arg[]): ReplyError | undefined;
-  /**
-   * Returns one reply for each step, including errors. A backend for calls with `pipeline` must stop after the reply that
-   * `isLast` accepts, and is then called again with the remaining steps.
-   */
-  run(steps: readonly Step[], binary: boolean, isLast?: (reply: Reply) => boolean): Awaitable<Reply[]>;
+  /** Returns one reply for each step, including errors. */
+  run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]>;
   /** Like `run`, but returns the replies encoded as RESP2. */
-  runRaw(steps: readonly Step[], isLast?: (reply: Uint8Array) => boolean): Awaitable<Uint8Array>;
+  runRaw(steps: readonly Step[]): Awaitable<Uint8Array>;
   /** Runs the steps as a transaction. Throws a {@link ReplyError} if it is discarded. */
   transact(steps: readonly Step[], binary: boolean): Awaitable<Reply[]>;
   /** Returns a stream of server-sent events. */
   subscribe(command: "subscribe" | "psubscribe", channels: readonly Arg[]): ReadableStream<Uint8Array>;
   /** Returns metrics in Prometheus' text format. */
   metrics?(): Awaitable<string>;
+  /** Opens a RESP2 session with the request's permissions, if the engine is in this process. The caller closes it. */
+  openSession?(): number;
+}
+
+/** The checked commands of a request. */
+export interface Job {
+  readonly request: BackendRequest;
+  readonly kind: "command" | "pipeline" | "transaction";
+  readonly steps: readonly Step[];
+  readonly format: Format;
 }
 
 /** The error for a transaction that was discarded because one of its commands could not be queued. */

@@ -9,7 +9,7 @@ import { type Access, type Awaitable, type Backend, type BackendRequest, discard
 import { engineEvents } from "./events.js";
 import { isOpen } from "./guard.js";
 import { metrics } from "./metrics.js";
-import { nameOf, refuseSession } from "./rest-protocol.js";
+import { nameOf, refuseSession, wouldBlock } from "./rest-protocol.js";
 import { makeReadOnly } from "./session-control.js";
 
 export class EngineBackend implements Backend {
@@ -80,16 +80,6 @@ export class EngineBackend implements Backend {
   }
 }
 
-function runUntil<R>(steps: readonly Step[], run: (step: Step) => R, isLast?: (reply: R) => boolean): R[] {
-  const replies: R[] = [];
-  for (const step of steps) {
-    const reply = run(step);
-    replies.push(reply);
-    if (isLast?.(reply)) break;
-  }
-  return replies;
-}
-
 class EngineRequest implements BackendRequest {
   readonly #backend: EngineBackend;
   readonly #db: Cachelet;
@@ -111,13 +101,13 @@ class EngineRequest implements BackendRequest {
     return this.#backend.refuse(this.#db, args);
   }
 
-  run(steps: readonly Step[], binary: boolean, isLast?: (reply: Reply) => boolean): Awaitable<Reply[]> {
-    return this.#inSession(() => runUntil(steps, (step) => this.#call(step, binary), isLast));
+  run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
+    return this.#inSession(() => steps.map((step) => this.#call(step, binary)));
   }
 
-  runRaw(steps: readonly Step[], isLast?: (reply: Uint8Array) => boolean): Awaitable<Uint8Array> {
+  runRaw(steps: readonly Step[]): Awaitable<Uint8Array> {
     return this.#inSession(() => {
-      const replies = runUntil(steps, (step) => this.#callRaw(step), isLast);
+      const replies = steps.map((step) => this.#callRaw(step));
       return replies.length === 1 ? replies[0]! : concat(replies);
     });
   }
@@ -151,12 +141,10 @@ class EngineRequest implements BackendRequest {
     return this.#inSession(() => metrics(call, this.#db.instance.door.now()), false);
   }
 
-  /** Calls `work` in a new session. With `appendfsync always`, the result is delayed until its writes are durable. */
-  #inSession<T>(work: () => T, isReadOnly = this.#access.reads): Awaitable<T> {
+  openSession(isReadOnly = this.#access.reads): number {
     const { instance } = this.#db;
     const { password } = this.#access;
-    const session = (this.#session = instance.door.open(true));
-    let result: T;
+    const session = instance.door.open(true);
     try {
       // Upstash's libraries give their scripts a flag that other servers do not have.
       instance.door.rarely((engine) => engine.allow_key_locking(session));
@@ -167,6 +155,19 @@ class EngineRequest implements BackendRequest {
       // The password may have changed since the router checked it.
       if (hello instanceof ReplyError) throw hello;
       if (isReadOnly) makeReadOnly(instance, session);
+      return session;
+    } catch (error) {
+      instance.door.end(session);
+      throw error;
+    }
+  }
+
+  /** Calls `work` in a new session. With `appendfsync always`, the result is delayed until its writes are durable. */
+  #inSession<T>(work: () => T, isReadOnly?: boolean): Awaitable<T> {
+    const { instance } = this.#db;
+    const session = (this.#session = this.openSession(isReadOnly));
+    let result: T;
+    try {
       result = work();
     } finally {
       if (!instance.closed) instance.door.end(session);
@@ -178,10 +179,7 @@ class EngineRequest implements BackendRequest {
     if (step instanceof ReplyError) return step;
     const reply = this.#db.instance.call(this.#session, step, binary);
     this.#trackWrites();
-    if (reply !== undefined) return reply;
-    return new ReplyError(
-      `ERR Command is not available: '${nameOf(step)}' would block. Use RESP over TCP or WebSocket`,
-    );
+    return reply === undefined ? wouldBlock(step) : reply;
   }
 
   #callRaw(step: Step): Uint8Array {

@@ -116,7 +116,7 @@ export function itemOf(reply: Reply, base64: boolean): string {
 }
 
 /** A reply as JSON. `base64` encodes every string, status replies too. */
-function jsonOf(reply: Reply, base64: boolean): string {
+export function jsonOf(reply: Reply, base64: boolean): string {
   if (reply === null) return "null";
   if (typeof reply === "string") return base64 ? `"${toBase64(encoder.encode(reply))}"` : JSON.stringify(reply);
   if (typeof reply === "number" || typeof reply === "bigint" || typeof reply === "boolean") return String(reply);

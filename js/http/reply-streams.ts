@@ -4,8 +4,9 @@ import { later } from "../engine/timers.js";
 import { warnOnce } from "../errors/options.js";
 import { concat } from "../resp/codec.js";
 import type { Awaitable } from "./backend.js";
+import { sizeWithTail, type Tail, takeTail } from "./reply-tail.js";
 
-/** Consecutive replies of a batch. */
+/** Consecutive replies of a batch. They may have tails. */
 export interface Part {
   readonly replies: Uint8Array[];
   /** Present if there are more. */
@@ -28,7 +29,8 @@ export const CHUNK_BYTES = 256 << 10;
 const STALL_CHECK_MS = 5_000;
 const MAX_STALL_CHECKS = 6;
 
-export const sizeOf = (replies: readonly Uint8Array[]): number => replies.reduce((sum, { length }) => sum + length, 0);
+export const sizeOf = (replies: readonly Uint8Array[]): number =>
+  replies.reduce((sum, reply) => sum + sizeWithTail(reply), 0);
 
 export interface StreamHost {
   /** Resolves when all writes so far are committed. The result of a call waits for that by itself, but chunks may not. */
@@ -50,6 +52,12 @@ export class ReplyStreams {
 
   get count(): number {
     return this.#open.size;
+  }
+
+  /** Whether a reply may still occupy the engine's working space. */
+  get hasTail(): boolean {
+    for (const buffer of this.#open) if (buffer.hasTail) return true;
+    return false;
   }
 
   /** The `maxBytes` for the next part of any batch. */
@@ -83,11 +91,16 @@ export class ReplyStreams {
     };
     const send = async (controller: ReadableByteStreamController) => {
       stopWatching?.();
-      // Running ahead of the reader finishes the batch sooner, which other calls may be waiting for.
-      const { allowance } = this;
-      if (buffer.size === 0 || allowance >= MAX_BUFFERED_BYTES / 4) await buffer.fill(allowance);
-      if (!this.#open.has(buffer)) return;
-      if (buffer.size > 0) controller.enqueue(buffer.take());
+      let chunk: Uint8Array<ArrayBuffer>;
+      do {
+        // Running ahead of the reader finishes the batch sooner, which other calls may be waiting for.
+        const { allowance } = this;
+        const mayRunAhead = allowance >= MAX_BUFFERED_BYTES / 4 && !buffer.hasTail;
+        if (buffer.size === 0 || mayRunAhead) await buffer.fill(allowance);
+        if (!this.#open.has(buffer)) return;
+        chunk = buffer.take();
+      } while (chunk.length === 0 && !buffer.isDone);
+      if (chunk.length > 0) controller.enqueue(chunk);
       if (!buffer.isDone) return watch(controller);
       end();
       controller.close();
@@ -112,13 +125,18 @@ class ReplyBuffer {
   size = 0;
   readonly #host: StreamHost;
   /** In reverse order. */
-  #replies: Uint8Array[] = [];
+  #replies: (Uint8Array | Tail)[] = [];
+  #tails = 0;
   #rest: Remainder | undefined;
   #filling: Promise<void> | undefined;
 
   constructor(first: Part, host: StreamHost) {
     this.#host = host;
     this.#add(first);
+  }
+
+  get hasTail(): boolean {
+    return this.#tails > 0;
   }
 
   get isDone(): boolean {
@@ -133,10 +151,10 @@ class ReplyBuffer {
   /** Removes one chunk. It is a copy, because a byte stream takes over its memory. */
   take(): Uint8Array<ArrayBuffer> {
     const pieces: Uint8Array[] = [];
-    let room = Math.min(CHUNK_BYTES, this.size);
-    this.size -= room;
-    while (room > 0) {
-      const reply = this.#replies.pop()!;
+    let room = CHUNK_BYTES;
+    while (room > 0 && this.size > 0) {
+      const reply = this.#pop();
+      this.size -= Math.min(reply.length, room);
       if (reply.length > room) this.#replies.push(reply.subarray(room));
       pieces.push(reply.subarray(0, room));
       room -= reply.length;
@@ -144,13 +162,32 @@ class ReplyBuffer {
     return concat(pieces) as Uint8Array<ArrayBuffer>;
   }
 
+  /** Removes the next reply, or the next chunk of a tail. Its bytes still count in `size`. */
+  #pop(): Uint8Array {
+    const next = this.#replies.at(-1)!;
+    if (next instanceof Uint8Array) return this.#replies.pop() as Uint8Array;
+    const held = next.size;
+    const chunk = next.read();
+    this.size += chunk.length + next.size - held;
+    if (next.size === 0) {
+      this.#replies.pop();
+      this.#tails--;
+    }
+    return chunk;
+  }
+
+  #clear(): void {
+    for (const reply of this.#replies.splice(0)) if (!(reply instanceof Uint8Array)) reply.drop();
+  }
+
   /** Runs the remaining commands without keeping their replies. */
   async discard(): Promise<void> {
     try {
       await this.#filling;
-      for (this.#replies = []; this.#rest; this.#replies = []) await this.fill(CHUNK_BYTES);
+      for (this.#clear(); this.#rest; this.#clear()) await this.fill(CHUNK_BYTES);
     } catch (error) {
       warnOnce(`a batch with large replies failed before its end: ${String(error)}`);
+      this.#clear();
       this.#rest?.drop();
       this.#rest = undefined;
     }
@@ -168,7 +205,12 @@ class ReplyBuffer {
 
   #add({ replies, rest }: Part): void {
     this.size += sizeOf(replies);
-    this.#replies = replies.splice(0).reverse().concat(this.#replies);
+    const added = replies.splice(0).flatMap((reply) => {
+      const tail = takeTail(reply);
+      if (tail) this.#tails++;
+      return tail ? [reply, tail] : [reply];
+    });
+    this.#replies = added.reverse().concat(this.#replies);
     this.#rest = rest;
   }
 }

@@ -1,7 +1,7 @@
 // Platform-independent HTTP requests and responses, and helpers to read a request.
 import type { RequestContext } from "../database/requests.js";
 import { concat } from "../resp/codec.js";
-import type { Awaitable, BackendRequest, Format, Step } from "./backend.js";
+import type { Awaitable, Job } from "./backend.js";
 import { BadBody } from "./json.js";
 import type { CallSync } from "./sync-header.js";
 
@@ -18,8 +18,8 @@ export interface Call {
   context?: RequestContext;
   /** @internal */
   sync?: CallSync;
-  /** @internal Answers a pipeline, for a host that cannot hold all of its replies. */
-  pipeline?(request: BackendRequest, steps: readonly Step[], format: Format): Awaitable<Answer>;
+  /** @internal Runs the commands, for a host that cannot hold all of their replies. */
+  run?(job: Job): Awaitable<Answer>;
 }
 
 /** An HTTP response. */

@@ -27,6 +27,10 @@ export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyErro
   );
 }
 
+/** The error for a command that was accepted, but did not reply at once. */
+export const wouldBlock = (args: readonly Arg[]): ReplyError =>
+  new ReplyError(`ERR Command is not available: '${nameOf(args)}' would block. Use RESP over TCP or WebSocket`);
+
 /**
  * Whether a command with the `blocking` flag can block with these arguments. Commands such as XREAD need the BLOCK
  * option.

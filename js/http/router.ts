@@ -11,7 +11,7 @@
 import { type Size, toBytes } from "../errors/options.js";
 import { ReplyError } from "../errors/index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import type { Access, Backend, BackendRequest, Format, Step } from "./backend.js";
+import type { Access, Backend, BackendRequest, Format, Job, Step } from "./backend.js";
 import { isPreflight, preflight, READABLE } from "./cors.js";
 import { isForeign, isSecret } from "./guard.js";
 import { BodyReader, itemOf } from "./json.js";
@@ -91,20 +91,17 @@ export class Router {
       return json(200, itemOf("OK", false));
     }
     const request = await this.#backend.open(access, call.context);
+    const run = (kind: Job["kind"], steps: Step[]) => {
+      call.sync?.willRun(steps);
+      return (call.run ?? runWhole)({ request, kind, steps, format });
+    };
 
     if (endpoint === "/pipeline") {
       const emptyError = format === "resp2" ? "ERR empty command" : "ERR empty pipeline command";
-      const steps = stepsOf(request, body, "pipeline", emptyError);
-      call.sync?.willRun(steps);
-      if (call.pipeline) return call.pipeline(request, steps, format);
-      if (format === "resp2") return octets(200, await request.runRaw(steps));
-      return jsonList(await request.run(steps, format === "base64"), format);
+      return run("pipeline", stepsOf(request, body, "pipeline", emptyError));
     }
-    if (endpoint === "/multi-exec") {
-      const steps = stepsOf(request, body, "transaction", "ERR empty command");
-      call.sync?.willRun(steps);
-      return jsonList(await request.transact(steps, format === "base64"), format);
-    }
+    if (endpoint === "/multi-exec")
+      return run("transaction", stepsOf(request, body, "transaction", "ERR empty command"));
     if (endpoint === "/metrics" && method === "GET" && request.metrics)
       return { status: 200, headers: PROMETHEUS, body: await request.metrics() };
 
@@ -118,14 +115,7 @@ export class Router {
       if (channels.length === 0) return refusal(400, `ERR wrong number of arguments for '${name}' command`);
       return { status: 200, headers: EVENTS, body: request.subscribe(name, channels) };
     }
-    const steps = [request.refuse(args) ?? args];
-    call.sync?.willRun(steps);
-    if (format === "resp2") {
-      const bytes = await request.runRaw(steps);
-      return octets(bytes[0] === RESP_ERROR ? 400 : 200, bytes);
-    }
-    const reply = (await request.run(steps, format === "base64"))[0]!;
-    return json(reply instanceof ReplyError ? 400 : 200, itemOf(reply, format === "base64"));
+    return run("command", [request.refuse(args) ?? args]);
   }
 
   /** The token that grants full access. */
@@ -177,8 +167,19 @@ function stepsOf(request: BackendRequest, body: Uint8Array, kind: string, emptyE
   return commands.map((args) => (args.length === 0 ? new ReplyError(emptyError) : (request.refuse(args) ?? args)));
 }
 
-function jsonList(replies: readonly Reply[], format: Format): Answer {
+async function runWhole({ request, kind, steps, format }: Job): Promise<Answer> {
   const isBase64 = format === "base64";
+  if (kind === "transaction") return jsonList(await request.transact(steps, isBase64), isBase64);
+  if (format === "resp2") {
+    const bytes = await request.runRaw(steps);
+    return octets(kind === "command" && bytes[0] === RESP_ERROR ? 400 : 200, bytes);
+  }
+  const replies = await request.run(steps, isBase64);
+  if (kind === "pipeline") return jsonList(replies, isBase64);
+  return json(replies[0] instanceof ReplyError ? 400 : 200, itemOf(replies[0]!, isBase64));
+}
+
+function jsonList(replies: readonly Reply[], isBase64: boolean): Answer {
   return json(200, `[${replies.map((reply) => itemOf(reply, isBase64)).join(",")}]`);
 }
 

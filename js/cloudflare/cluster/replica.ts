@@ -15,7 +15,9 @@ import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
+import { BatchSession } from "../../http/batch-session.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { dropTails } from "../../http/reply-tail.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
@@ -154,26 +156,30 @@ export class ReadReplica {
     // Refreshing early means that frequent reads never wait for the shard.
     if (age >= maxStale / 2) void this.#catchUp();
     if (!snapshot || age >= maxStale) return undefined;
-    const replies = this.#run([["HELLO", resp2 ? 2 : 3], ...commands])?.slice(1);
+    const replies = this.#run(commands, resp2);
     return replies && { replies, table: snapshot.table };
   }
 
   /** Returns undefined if it gave up because of the replies' size. */
-  #run(commands: readonly (readonly Arg[])[]): Uint8Array[] | undefined {
+  #run(commands: readonly (readonly Arg[])[], resp2 = false): Uint8Array[] | undefined {
     const { door } = this.#instance;
-    const session = door.open(true);
+    const session = new BatchSession(this.#instance, () => {
+      const id = door.open(true);
+      if (resp2) door.callRaw(id, ["HELLO", 2]);
+      return id;
+    });
     try {
       const replies: Uint8Array[] = [];
       let size = 0;
       for (const args of commands) {
-        if (size > MAX_BUFFERED_BYTES) return undefined;
-        const reply = door.callRaw(session, args);
+        const reply = session.call(args);
         replies.push(reply);
         size += reply.length;
+        if (size > MAX_BUFFERED_BYTES) return void dropTails(replies);
       }
       return replies;
     } finally {
-      door.end(session);
+      session.close();
     }
   }
 

@@ -1,10 +1,12 @@
 // Runs the commands of one RPC call as if in a new session.
 import { NEEDS_SESSION } from "../../client/blocking.js";
 import { skipTransaction } from "../../client/chain.js";
-import { word } from "../../client/names.js";
+import { isMarked, word } from "../../client/marks.js";
 import type { Instance } from "../../database/instance.js";
 import { ClosedError } from "../../errors/index.js";
+import { BatchSession, isDataCommand } from "../../http/batch-session.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { dropTails } from "../../http/reply-tail.js";
 import type { Arg } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { CallQueue } from "./call-queue.js";
@@ -14,6 +16,10 @@ export type Commands = readonly (readonly Arg[])[];
 export interface BatchOptions {
   readonly database?: number;
   readonly resp2?: boolean;
+  /** Replies up to this size have no tail. */
+  readonly maxWholeBytes?: number | undefined;
+  /** The caller rewrites the replies that list keys, so they must be whole. */
+  readonly filtersKeys?: boolean;
   /** If it accepts a reply, the remaining commands are not run and get no reply. */
   readonly stopsAt?: ((reply: Uint8Array) => boolean) | undefined;
 }
@@ -30,25 +36,20 @@ export interface BatchResult {
 interface Batch {
   readonly commands: Commands;
   readonly options: BatchOptions;
-  readonly session: number;
+  readonly session: BatchSession;
   isReusable: boolean;
   /** The position of the next command. */
   next: number;
   unblock?: () => void;
 }
 
-/** Bounds the cache of command names, which callers choose. */
-const MAX_NAMES = 256;
-
 const RESP_ERROR = 0x2d;
 
 export class BatchRunner {
   readonly #instance: Instance;
   readonly #queue: CallQueue;
-  /** By command name, whether it only works on data and so leaves no state in its session. */
-  readonly #isStateless = new Map<string, boolean>();
   /** A session without any state. Opening and closing one costs about as much as a GET. */
-  #spare: number | undefined;
+  #spare: BatchSession | undefined;
 
   constructor(instance: Instance, queue: CallQueue) {
     this.#instance = instance;
@@ -58,30 +59,27 @@ export class BatchRunner {
   /** Runs commands in order, with no other command in between, until their replies are large. Small ones share a buffer. */
   run(commands: Commands, options: BatchOptions): BatchResult {
     const isReusable = !options.database && !options.resp2 && commands.every(this.#leavesNoState);
-    const session = this.#takeSession(isReusable);
+    const session = this.#takeSession(isReusable, options);
     return this.#runPart({ commands, options, session, isReusable, next: 0 }, MAX_BUFFERED_BYTES);
   }
 
   #runPart(batch: Batch, maxBytes: number): BatchResult {
     const instance = this.#instance;
-    const { door } = instance;
     const { commands, options, session } = batch;
     const first = batch.next;
     const replies: Uint8Array[] = [];
     let size = 0;
-    let hasWritten = false;
+    session.hasWritten = false;
     let isPaused = false;
     try {
       if (first > 0) this.#checkResumable(session);
       instance.work(() => {
-        if (first === 0) this.#configure(session, options);
         while (batch.next < commands.length) {
           isPaused = size > maxBytes;
           if (isPaused) return;
           const args = commands[batch.next++]!;
-          let reply = door.callRaw(session, args, true);
-          if (reply.length === 0) reply = replyAfterStorage(instance, session);
-          hasWritten ||= door.owes(session);
+          const isFiltered = options.filtersKeys && isMarked(args, "allKeys");
+          const reply = session.call(args, isFiltered ? Infinity : options.maxWholeBytes);
           if (reply.length === 0) {
             batch.isReusable = false;
             replies.push(encode(`-${NEEDS_SESSION}\r\n`));
@@ -97,30 +95,34 @@ export class BatchRunner {
         }
       });
     } catch (error) {
+      dropTails(replies);
       this.#finish(batch);
       throw error;
     }
     if (first === 0) this.#queue.produced(size);
+    const { hasWritten } = session;
     if (isPaused) return { replies, hasWritten, rest: this.#pause(batch) };
     this.#finish(batch);
     return { replies, hasWritten };
   }
 
-  #configure(session: number, { database = 0, resp2 }: BatchOptions): void {
+  #open(database = 0, resp2 = false): number {
     const { door } = this.#instance;
+    const session = door.open(true);
     if (resp2) {
       // RESP2 callers may be Upstash's libraries, whose scripts have this flag.
       door.rarely((engine) => engine.allow_key_locking(session));
       door.callRaw(session, ["HELLO", 2]);
     }
     if (database !== 0) door.callRaw(session, ["SELECT", database]);
+    return session;
   }
 
   /** During a pause, the application may have rolled the storage back, or a client may have sent CLIENT KILL. */
-  #checkResumable(session: number): void {
-    const { closed, door, persistence } = this.#instance;
+  #checkResumable(session: BatchSession): void {
+    const { closed, persistence } = this.#instance;
     persistence?.store.verify?.();
-    if (closed || door.isToClose(session)) throw new ClosedError("the batch's session");
+    if (closed || session.isKilled) throw new ClosedError("the batch's session");
   }
 
   #pause(batch: Batch): NonNullable<BatchResult["rest"]> {
@@ -131,38 +133,20 @@ export class BatchRunner {
   #finish({ session, isReusable, unblock }: Batch): void {
     unblock?.();
     if (isReusable && this.#spare === undefined) this.#spare = session;
-    else this.#instance.door.end(session);
+    else session.close();
   }
 
   /** Other commands get a new session, and the spare one is closed so that CLIENT LIST and INFO do not count it. */
-  #takeSession(mayReuse: boolean): number {
-    const { door } = this.#instance;
+  #takeSession(mayReuse: boolean, { database, resp2 }: BatchOptions): BatchSession {
     const spare = this.#spare;
     this.#spare = undefined;
     if (spare !== undefined) {
       // CLIENT KILL on another connection may have hit it.
-      if (mayReuse && !door.isToClose(spare)) return spare;
-      door.end(spare);
+      if (mayReuse && !spare.isKilled) return spare;
+      spare.close();
     }
-    return door.open(true);
+    return new BatchSession(this.#instance, () => this.#open(database, resp2));
   }
 
-  readonly #leavesNoState = (args: readonly Arg[]): boolean => {
-    const name = args[0];
-    if (typeof name !== "string") return false;
-    let isStateless = this.#isStateless.get(name);
-    if (isStateless === undefined) {
-      isStateless = this.#instance.door.rarely((engine) => engine.find(name.toLowerCase())) >= 0;
-      if (this.#isStateless.size < MAX_NAMES && name.length <= 32) this.#isStateless.set(name, isStateless);
-    }
-    return isStateless;
-  };
-}
-
-/** A command such as SAVE waits only for the storage, which is synchronous. The result is empty for any other wait. */
-function replyAfterStorage({ door, persistence }: Instance, session: number): Uint8Array {
-  persistence?.pump();
-  const reply = door.output(session, 1 << 30).slice();
-  door.sent(session, reply.length);
-  return reply;
+  readonly #leavesNoState = (args: readonly Arg[]): boolean => isDataCommand(this.#instance.door, args);
 }

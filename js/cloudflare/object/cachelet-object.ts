@@ -15,7 +15,7 @@ import { type Part, ReplyStreams } from "../../http/reply-streams.js";
 import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
-import { streamedPipeline } from "../../http/streamed-pipeline.js";
+import { streamedAnswer } from "../../http/streamed-answer.js";
 import { offeredProtocols, plainProtocol } from "../../http/subprotocol.js";
 import { SYNC_HEADER } from "../../http/sync-header.js";
 import { refusedUpgrade } from "../../http/websocket.js";
@@ -36,7 +36,7 @@ import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
 import { runInParts } from "./parts.js";
-import { asBytes, asBytesOrStream, asRpcReplies, asValue, type RpcReply } from "./replies.js";
+import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
 import { scopedBudget, ScopedSockets } from "./scoped-sockets.js";
 import { Settings } from "./settings.js";
@@ -290,7 +290,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           instance.onSchedule = () => {};
           return instance;
         },
-        run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
+        run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt, filtersKeys: true }),
         queue: this.#queue,
         ringBy: (at) => this.#alarms.ensureBy(at),
       },
@@ -342,7 +342,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   async call(...args: Arg[]): Promise<RpcReply> {
     const check = this.#member?.checkTable();
     if (check) await check;
-    return asValue((await this.#queue.inTurn(() => this.#run([args], {}))).replies);
+    return asValue((await this.#queue.inTurn(() => this.#run([args], { maxWholeBytes: MAX_RESULT_BYTES }))).replies);
   }
 
   /**
@@ -360,7 +360,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const check = this.#member?.checkTable();
     if (check) await check;
     const queue = this.#queue;
-    const result = queue.inTurn(() => this.#run(commands, { database }));
+    const maxWholeBytes = streams ? undefined : MAX_RESULT_BYTES;
+    const result = queue.inTurn(() => this.#run(commands, { database, maxWholeBytes }));
     const part = result instanceof Promise ? await result : result;
     if (!streams) return asBytes(part);
     return version < 2 ? asBytesOrStream(part, queue.streams) : asRpcReplies(part, queue.streams);
@@ -440,7 +441,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       header,
       body: (most) => bodyOf(request, most),
       sync: restSync(new SyncState(header(SYNC_HEADER))),
-      pipeline: (...pipeline) => streamedPipeline(...pipeline, this.#restStreams),
+      run: (job) => streamedAnswer(job, db.instance, this.#restStreams),
     });
     if (db.instance.closed) this.ctx.abort("the engine stopped");
     return new Response(body, { status, headers });

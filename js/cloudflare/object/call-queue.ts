@@ -1,7 +1,8 @@
 // Keeps RPC calls in order, and their replies within memory, while a batch with large replies runs in parts.
 //
 // A client sends its next batch without waiting for the previous one, and the object cannot tell its callers apart. All
-// calls therefore wait until an unfinished batch has run its last command.
+// calls therefore wait until an unfinished batch has run its last command. They also wait while a huge reply is in the
+// engine, where it takes the memory that their own replies may need.
 import { later, soon } from "../../engine/timers.js";
 import type { Awaitable } from "../../http/backend.js";
 import { CHUNK_BYTES, MAX_BUFFERED_BYTES, ReplyStreams } from "../../http/reply-streams.js";
@@ -61,7 +62,7 @@ export class CallQueue {
   }
 
   get #isBlocked(): boolean {
-    return this.#blockers > 0 || this.streams.count >= MAX_STREAMS;
+    return this.#blockers > 0 || this.streams.count >= MAX_STREAMS || this.streams.hasTail;
   }
 
   #advance(): void {

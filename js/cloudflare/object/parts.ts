@@ -3,6 +3,7 @@ import { isStateful } from "../../client/core/traits.js";
 import type { Instance } from "../../database/instance.js";
 import type { Awaitable } from "../../http/backend.js";
 import type { Part, Remainder } from "../../http/reply-streams.js";
+import { dropTails, hasTail } from "../../http/reply-tail.js";
 import type { Following } from "../object-replica.js";
 import type { BatchOptions, BatchResult, BatchRunner, Commands } from "./batch.js";
 
@@ -23,17 +24,19 @@ export function runInParts(host: PartHost, commands: Commands, options: BatchOpt
   const canForward = (): boolean => !commands.slice(0, answered).some(isStateful);
 
   async function forward(): Promise<Part> {
-    return { replies: [await following!.run(commands.slice(answered), options.database ?? 0)] };
+    return { replies: await following!.run(commands.slice(answered), options.database ?? 0) };
   }
 
   function release({ replies, hasWritten, rest }: BatchResult): Awaitable<Part> {
-    if (following && replies.some((reply) => following.isRefused(reply)) && canForward()) {
+    if (following && replies.some((reply) => !hasTail(reply) && following.isRefused(reply)) && canForward()) {
+      dropTails(replies);
       rest?.drop();
       return forward();
     }
     answered += replies.length;
     const part = { replies, rest: rest && remainderOf(rest) };
     const fail = (error: unknown): never => {
+      dropTails(replies);
       rest?.drop();
       throw error;
     };

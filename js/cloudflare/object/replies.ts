@@ -1,6 +1,7 @@
 // Converts RESP replies to values that Workers RPC can return.
 import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES, type Part, type ReplyStreams, sizeOf } from "../../http/reply-streams.js";
+import { dropTails } from "../../http/reply-tail.js";
 import { isBytes } from "../../resp/bytes.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";
 import { readText } from "../../resp/text.js";
@@ -16,7 +17,7 @@ type Nested<T> = Scalar | T[] | { [key: string]: T };
 export type RpcReply = Nested<Nested<Nested<Nested<Scalar>>>>;
 
 /** An RPC result holds 32 MiB, including its framing. */
-const MAX_RESULT_BYTES = 30 << 20;
+export const MAX_RESULT_BYTES = 30 << 20;
 
 /** For longer replies, converting to a string and back costs more than it saves. */
 const MAX_STRING_BYTES = 4 << 10;
@@ -34,12 +35,19 @@ function checkResultSize(size: number): void {
   );
 }
 
+/** For a batch that ran with a `maxWholeBytes` of {@link MAX_RESULT_BYTES}, so that a reply with a tail is never sent. */
+function measureAndDropTails(replies: readonly Uint8Array[]): number {
+  const size = sizeOf(replies);
+  dropTails(replies);
+  return size;
+}
+
 /** Runs a batch to its end. Returns its replies as bytes, and throws if they are too large. */
 export async function asBytes({ replies, rest }: Part): Promise<Uint8Array> {
-  let size = sizeOf(replies);
+  let size = measureAndDropTails(replies);
   while (rest) {
     const part = await rest.run(MAX_BUFFERED_BYTES);
-    size += sizeOf(part.replies);
+    size += measureAndDropTails(part.replies);
     replies = size <= MAX_RESULT_BYTES ? replies.concat(part.replies) : [];
     rest = part.rest;
   }
@@ -65,7 +73,7 @@ export function asRpcReplies(part: Part, streams: ReplyStreams): RpcReplies {
 
 /** Decodes the reply of one command, and throws it if it is an error. */
 export function asValue(replies: readonly Uint8Array[]): RpcReply {
-  checkResultSize(sizeOf(replies));
+  checkResultSize(measureAndDropTails(replies));
   const reply = new Decoder().reset(join(replies)).read();
   if (reply instanceof ReplyError) throw reply;
   return serializable(reply) as RpcReply;
