@@ -47,7 +47,7 @@ const scenarios = {
 };
 `;
 
-const production = { plan: "free", except: { memory: "local workerd runs all shards in one isolate" } };
+const production = { plan: "free" };
 const run = scenarioRunner("object-call-depth", source, { CACHE: "Cache" }, { production });
 
 const SHORT = [

@@ -26,6 +26,11 @@ export class Cache extends CacheletObject {
   }
 }
 
+/** Three of these fit in an isolate. */
+export class Small extends Cache {
+  memoryLimit = "32mb";
+}
+
 export class Evicting extends CacheletObject {
   config = { maxmemory: "4mb", "maxmemory-policy": "allkeys-lru" };
 }
@@ -46,10 +51,10 @@ async function eraseMap(env, name) {
 
 const scenarios = {
   async tooSmall(env) {
-    const cache = cluster(env.CACHE, { name: "small", shards: 3 });
-    const map = () => env.CACHE.getByName("small:map");
-    // 60 MB: two shards' keys fit in the default maxmemory of 48 MB, and those of three do not.
-    const keys = names(1_200);
+    const cache = cluster(env.SMALL, { name: "small", shards: 3 });
+    const map = () => env.SMALL.getByName("small:map");
+    // 20 MB: two shards' keys fit in the maxmemory of 16 MB, and those of three do not.
+    const keys = names(400);
     await fill(cache, keys);
     const layout = ({ shards }) => shards.map(({ shard, slots, keys }) => [shard, slots, keys]);
     const before = layout(await cache.status());
@@ -153,8 +158,7 @@ const scenarios = {
 };
 `;
 
-const production = { except: { memory: "it fills several shards, and local workerd runs all in one isolate" } };
-const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTING: "Evicting" }, { production });
+const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", SMALL: "Small", EVICTING: "Evicting" });
 
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));

@@ -11,12 +11,7 @@ const bundle = await bundleWorker('export * from "./worker.mjs"; export { defaul
   ignoreAnnotations: true,
   wasm: readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm"))),
 });
-const worker = startWorker(bundle, {
-  durableObjects: { CACHE: "Cache", WAITER: "Waiter" },
-  production: {
-    except: { memory: "each scenario creates its own objects, and local workerd puts all in one isolate" },
-  },
-});
+const worker = startWorker(bundle, { durableObjects: { CACHE: "Cache", WAITER: "Waiter" } });
 
 async function ask(path, argument = null) {
   const response = await fetch(new URL(path, await worker.ready), { method: "POST", body: JSON.stringify(argument) });
