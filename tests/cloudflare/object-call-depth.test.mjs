@@ -47,7 +47,8 @@ const scenarios = {
 };
 `;
 
-const production = { plan: "free" };
+const except = runsAllCases ? { memory: "local workerd keeps the JavaScript of hundreds of shards in one heap" } : {};
+const production = { plan: "free", except };
 const run = scenarioRunner("object-call-depth", source, { CACHE: "Cache" }, { production });
 
 const SHORT = [
