@@ -26,6 +26,11 @@ export class Plain extends Metered {
   }
 }
 
+/** Leaves room in the isolate for the very large strings that `fill()` creates. */
+export class Small extends Plain {
+  memoryLimit = "32mb";
+}
+
 export class Lru extends Plain {
   config = { "maxmemory-policy": "allkeys-lru" };
 }

@@ -14,7 +14,7 @@ after(() => server.close().then(() => master.close()));
 
 const { act, connect } = await startMeteredWorker(
   "expiry-scenarios.mjs",
-  ["Plain", "Lru", "Unbounded", "Eager", "Replica"],
+  ["Plain", "Small", "Lru", "Unbounded", "Eager", "Replica"],
   { MASTER: `redis://127.0.0.1:${server.resp[0].port}` },
 );
 
@@ -35,7 +35,7 @@ for (const [where, binding, others] of [
 for (const [what, binding, count, bytes, nextBytes, wakes] of [
   ["at maxmemory, after waking", "Plain", 1e6, 10_000, 10_000, true],
   ["at maxmemory, for large values", "Plain", 1e6, 10_000, MB, false],
-  ["if they are very large", "Plain", 2, 20 * MB, 15 * MB, true],
+  ["if they are very large", "Small", 2, 6.5 * MB, 5 * MB, true],
   ["before a live key is evicted", "Lru", 4_500, 10_000, 10_000, true],
   ["at memoryLimit", "Unbounded", 1e6, 10_000, 10_000, false],
   ["at memoryLimit, for a large request", "Unbounded", 1e6, 1_000, 2 * MB, false],
