@@ -4,7 +4,7 @@ use super::Engine;
 use crate::persist::Reason;
 
 /// Milliseconds from the start of one sweep to the next. A Durable Object uses a timer for less than a second.
-const SWEEP_INTERVAL_MS: i64 = 900;
+pub(super) const SWEEP_INTERVAL_MS: i64 = 900;
 
 /// Milliseconds until a sweep that has failed is tried again.
 const SWEEP_RETRY_MS: i64 = 60_000;

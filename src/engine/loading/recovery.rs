@@ -6,6 +6,7 @@
 //! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::value_sweep::SWEEP_INTERVAL_MS;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::{CompactableHeap, Usage};
@@ -45,6 +46,10 @@ impl Engine {
         self.set_clock(now_us);
         let report = recovery.finish(&mut self.persist, &mut self.keyspace);
         self.memory.count_unloaded(&self.persist);
+        if self.memory.unloaded > 0 {
+            // A sweep loads all keys, and the request that has opened the database must not wait for that.
+            self.loading.next_sweep = self.keyspace.now() + SWEEP_INTERVAL_MS;
+        }
         self.effects.continue_from(self.persist.log.last());
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         self.metrics.reset_all(&mut self.keyspace, &mut self.acl, &mut self.replication);

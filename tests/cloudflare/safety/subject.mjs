@@ -132,11 +132,8 @@ export class Subject {
     for (const index of range(wakes)) {
       await this.restart();
       takeCounts();
-      // After the request, a timer may or may not have begun the checkpoint that is due for earlier writes.
-      bytes += await this.inside((db) => {
-        db.get(prefix + index);
-        return takeCounts().bytesRead;
-      });
+      await this.inside((db) => void db.get(prefix + index));
+      bytes += takeCounts().bytesRead;
     }
     return Math.round(bytes / wakes);
   }
