@@ -438,6 +438,19 @@ test("flushed, orphaned and wiped values leave the store without a request", asy
   assert.equal(place.wake().get("a"), text(2));
 });
 
+test("a sweep that is due waits for the request that opens the database", () => {
+  const place = filled();
+  place.db.call("SAVE");
+  place.db.call("SELECT", 1);
+  place.db.set("flushed", text(0));
+  place.db.flushdb();
+  place.wake();
+  place.pass(0);
+  assert.deepEqual([place.info("aof_rewrites"), place.rows.size], [0, KEYS + 1]);
+  place.pass();
+  assert.equal(place.rows.size, KEYS);
+});
+
 test("an existing store can turn it on, and off again if the data fits", () => {
   const [place, off] = [new Place({ memoryLimit: 64 * MB }), { config: { maxstorage: 0 } }];
   place.wake(off);
