@@ -71,7 +71,7 @@ const CASES = {
   ],
 };
 
-/** These learn much of their need only after room was made for their arguments. See docs/memory.md. */
+/** These learn much of their need only after room was made for their arguments. See docs/memory-reference.md. */
 const STEPWISE = /^(?:JSON.MSET|HSETEX k KEEPTTL|Z[A-Z]+STORE|GEOPOS|XREADGROUP|XCLAIM|XNACK) /;
 
 const BATCH = 200;

@@ -384,7 +384,7 @@ export class World {
     const resultItems =
       sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
       Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems);
-    // docs/memory.md counts 60 to 100 bytes to sort an element, and a list that large needs slack to find a place.
+    // docs/memory-reference.md counts 60 to 100 bytes to sort an element. Such a list needs slack to find a place.
     // A script's value takes about 90 bytes, and its nested arrays are values too.
     const isScript = /^(?:eval|fcall)/.test(request.form);
     const itemWeight = isScript || request.names.some((name) => name.startsWith("sort")) ? 2 : 1;
