@@ -2,7 +2,7 @@
 // tests/projects/open-next.test.mjs uses OpenNext itself.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createOverrides } from "../../dist/cloudflare/open-next/overrides.js";
-import { BUILD_START_GLOBAL } from "../../dist/cloudflare/open-next/runtime.js";
+import { BUILD_FETCHES_GLOBAL, BUILD_START_GLOBAL } from "../../dist/cloudflare/open-next/runtime.js";
 import { Site } from "../../dist/cloudflare/open-next/site.js";
 import { open } from "../../dist/platform/node.js";
 
@@ -41,7 +41,8 @@ export class Deployment {
   }
 
   /** Deploys a build that has just prerendered `pages`. A build of release 0.2.0 has no `beganAt`. */
-  deploy(pages, { id = `build-${++lastId}`, beganAt } = {}) {
+  deploy(pages, { id = `build-${++lastId}`, beganAt, fetched } = {}) {
+    globalThis[BUILD_FETCHES_GLOBAL] = fetched && new Set(fetched);
     globalThis[BUILD_START_GLOBAL] = beganAt;
     process.env.OPEN_NEXT_BUILD_ID = id;
     globalThis["__BUILD_TIMESTAMP_MS__"] = advance(1);

@@ -152,6 +152,17 @@ test("a deploy keeps fetched data and revalidations made during the build, and o
   assert.equal(await request().show("/during"), "miss");
 });
 
+test("a deploy replaces only the data that its build has fetched again", async (t) => {
+  const site = await Deployment.start(t);
+  for (const key of ["fetched", "other"]) await site.isolate()().render(key, { html: "old" }, "fetch");
+  site.deploy({}, { fetched: ["fetched"] });
+  const request = site.isolate(CACHED);
+  assert.equal(await request().show("other", "fetch"), "old");
+  assert.equal(await request().show("fetched", "fetch"), "miss");
+  await request().render("fetched", { html: "new" }, "fetch");
+  assert.equal(await request().show("fetched", "fetch"), "new");
+});
+
 test("build output honors exactly the revalidations since its build began, however long it took", async (t) => {
   for (const duration of [1000, DAY]) {
     const site = await Deployment.start(t);

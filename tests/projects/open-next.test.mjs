@@ -93,6 +93,7 @@ export const getStaticProps = () => ({ props: { text: read() } });
 export default ({ text }) => <p>{text}</p>;`,
   "app/isr/page.js": `${LOAD} export default async () => <p>{await load("isr", { next: { revalidate: 2 } })}</p>;`,
   "app/fetch/page.js": dynamicPage(`const read = () => tagged("fetch");`),
+  "app/built/page.js": dynamicPage(`const read = () => tagged("built");`),
   "app/function/page.js": dynamicPage(
     `const read = unstable_cache(() => load("function"), [], { tags: ["function"] });`,
   ),
@@ -193,6 +194,8 @@ for (const { name, maxStale, data, files } of DEPLOYS) {
       for (const path of ["/posts/built", "/posts/a é", "/old/other", "/file"]) await assertCurrent(path);
       assert.deepEqual(reads, before);
     });
+
+    await t.test("data that the build fetched is never older than the build", () => assertCurrent("/built"));
 
     await t.test("responses that the build fetched are not deployed", () => {
       const fetched = filesBelow(join(folder, ".next/cache/fetch-cache"));

@@ -2,10 +2,10 @@
 // and so calls openNextCache(), before it starts Next.js.
 import type * as FileSystem from "node:fs";
 import { warnOnce } from "../../errors/options.js";
-import { BUILD_START_GLOBAL } from "./runtime.js";
+import { BUILD_FETCHES_GLOBAL, BUILD_START_GLOBAL, shortKey } from "./runtime.js";
 
-/** Next.js would prerender from the responses of earlier builds, which may have been revalidated since. */
-const EARLIER_RESPONSES = ".next/cache/fetch-cache";
+/** Next.js keeps responses here, by key. It would prerender from those of earlier builds, which may be outdated. */
+const FETCH_CACHE = ".next/cache/fetch-cache";
 
 /** OpenNext would deploy these responses, with their headers, as static assets. The cache never reads them. */
 const BUNDLED_RESPONSES = ".open-next/cache/__fetch";
@@ -24,7 +24,7 @@ export function attachToBuild(): void {
   const fs = process.getBuiltinModule?.("node:fs");
   if (!fs) return warnUnfinished("needs Node.js 20.16 or later to finish the build");
   const startedAt = Date.now();
-  fs.rmSync(EARLIER_RESPONSES, { recursive: true, force: true });
+  fs.rmSync(FETCH_CACHE, { recursive: true, force: true });
   process.once("exit", (code) => {
     if (code === 0) finishBuild(fs, startedAt);
   });
@@ -37,11 +37,13 @@ function finishBuild(fs: typeof FileSystem, startedAt: number): void {
   fs.rmSync(BUNDLED_RESPONSES, { recursive: true, force: true });
   const beganAt = Math.floor(Math.min(startedAt, modifiedAt(FIRST_NEXT_OUTPUT) ?? Infinity));
   fs.appendFileSync(INIT_MODULE, `\nglobalThis.${BUILD_START_GLOBAL} = ${beganAt};\n`);
+  const fetched = fs.existsSync(FETCH_CACHE) ? fs.readdirSync(FETCH_CACHE).map(shortKey) : [];
+  fs.appendFileSync(INIT_MODULE, `globalThis.${BUILD_FETCHES_GLOBAL} = new Set(${JSON.stringify(fetched)});\n`);
 }
 
 function warnUnfinished(problem: string): void {
   warnOnce(
-    `openNextCache() ${problem}. Delete ${BUNDLED_RESPONSES} before you deploy, and ${EARLIER_RESPONSES} before the ` +
+    `openNextCache() ${problem}. Delete ${BUNDLED_RESPONSES} before you deploy, and ${FETCH_CACHE} before the ` +
       "next build. Pages that were revalidated in the hour before the build will render again",
   );
 }

@@ -9,7 +9,7 @@ import type { Answers, Dated } from "./answers.js";
 import type { Connection } from "./connection.js";
 import { fallbackPage, outagePage } from "./fallbacks.js";
 import type { Answer, Lookup } from "./protocol.js";
-import { buildId, buildStart, buildTime, isRegeneration, readOutput } from "./runtime.js";
+import { buildId, buildStart, buildTime, isOlderThanBuild, isRegeneration, readOutput } from "./runtime.js";
 import type { CacheResult, CacheType, TagWrite } from "./types.js";
 
 /** The fields of OpenNext's values that Cachelet uses. */
@@ -179,7 +179,9 @@ export class RequestCache {
   async #lookup(key: string, type: CacheType): Promise<Lookup> {
     const name = nameOf(key, type);
     const found = await this.#connection.call("lookup", { key: name, withChanges: type === "fetch" });
-    // The build's fetched data is not used. It may come from the cache of an earlier build, so its age is unknown.
+    // With such data, a prerendered page would go back in time when it regenerates.
+    if (type === "fetch" && found.entry && isOlderThanBuild(key, found.entry.lastModified))
+      return { position: found.position, dueAt: 0 };
     if (found.body || type !== "cache") return found;
     const output = await readOutput(key);
     if (!output) return found;

@@ -41,6 +41,17 @@ export const BUILD_START_GLOBAL = "__CACHELET_BUILD_START_MS__";
 /** When the build began, if build.ts could record it. */
 export const buildStart = (): number | undefined => Reflect.get(globalThis, BUILD_START_GLOBAL);
 
+export const BUILD_FETCHES_GLOBAL = "__CACHELET_BUILD_FETCHES__";
+
+/** Shortens the key of fetched data, which is a hash. A collision only causes one more fetch. */
+export const shortKey = (key: string): string => key.slice(0, 8);
+
+/** Whether the build has fetched newer data for this key than the data that was stored at `storedAt`. */
+export function isOlderThanBuild(key: string, storedAt: number): boolean {
+  const fetched: Set<string> | undefined = Reflect.get(globalThis, BUILD_FETCHES_GLOBAL);
+  return storedAt < buildTime() && fetched?.has(shortKey(key)) === true;
+}
+
 /** When prerendering ended. */
 export const buildTime = (): number => Reflect.get(globalThis, "__BUILD_TIMESTAMP_MS__") ?? 0;
 
