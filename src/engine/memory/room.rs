@@ -55,7 +55,7 @@ pub(super) fn registers(command: Command) -> bool {
 }
 
 /// Whether a command adds function libraries.
-pub(super) fn loads_library(command: Command) -> bool {
+fn loads_library(command: Command) -> bool {
     command.spec.group == "scripting" && command.spec.has(flags::DENYOOM)
 }
 
