@@ -415,12 +415,17 @@ export class Door {
     return Object.assign(new Decoder(), { binary }).reset(bytes).read();
   }
 
-  /** Runs one command for a session and copies its reply as RESP; empty when the session waits. With `mayShare`, small replies share a buffer. */
-  callRaw(session: number, args: readonly Arg[], mayShare = false): Uint8Array {
+  /**
+   * Runs one command for a session and copies its reply as RESP; empty when the session waits. With `mayShare`, small replies
+   * share a buffer. `replace` gets the reply's length first, and can return other bytes instead of the copy.
+   */
+  callRaw(session: number, args: readonly Arg[], mayShare = false, replace?: (length: number) => Uint8Array | undefined): Uint8Array {
     const refusal = this.write(session, args, 0);
     if (refusal) return encode(`-${refusal.message}\r\n`);
     return this.guard((exports) => {
       const length = exports.door_call(this.address, session, args.length, this.now());
+      const replacement = replace?.(length);
+      if (replacement) return replacement;
       this.view();
       const at = exports.door_reply(this.address) >>> 0;
       // V8 keeps arrays of up to 64 bytes on its heap, which is cheaper still.
@@ -547,11 +552,6 @@ export class Door {
       const at = exports.door_output_at(this.address, session) >>> 0;
       return this.slab.copy(this.bytes, at, length);
     });
-  }
-
-  /** @internal The length of a session's unsent output. */
-  unsent(session: number): number {
-    return this.guard((exports) => exports.door_output(this.address, session) >>> 0);
   }
 
   /** Records that `count` bytes of a session's output were taken. Returns true if that resumed its stalled commands. */

@@ -47,6 +47,17 @@ impl Engine {
         (fits || !internal).then(|| self.insert_session(internal, fits))
     }
 
+    /// Moves a reply to the output of a new in-process session, from which the host can take it in parts. There it counts
+    /// as working space, and compaction can move it. Returns `None` if there is no memory for the session.
+    pub fn hold_reply(&mut self, reply: &mut Vec<u8>) -> Option<SessionId> {
+        self.memory.host_buffers += reply.capacity();
+        let id = self.try_open(true)?;
+        self.memory.host_buffers -= reply.capacity();
+        self.sessions.get_mut(id)?.out = std::mem::take(reply);
+        self.sessions.note_buffers(id);
+        Some(id)
+    }
+
     fn insert_session(&mut self, internal: bool, fits: bool) -> SessionId {
         let (id, session) = self.sessions.insert(internal, fits, self.keyspace.now());
         self.acl.assign_initial_user(session);

@@ -256,6 +256,13 @@ impl Door {
         self.inner.engine.is_eviction_paused()
     }
 
+    /// Moves the reply of [`door_call`] to a new session, so that it outlives the next call. The host closes that session.
+    pub fn hold_reply(&mut self) -> Option<SessionId> {
+        let id = self.inner.engine.hold_reply(&mut self.inner.reply)?;
+        self.inner.reply = new_reply_buffer();
+        Some(id)
+    }
+
     /// Exempts a session from ACL checks, because the host has authenticated it.
     pub fn trust(&mut self, session: SessionId) {
         self.inner.engine.sessions.trust(session);

@@ -86,6 +86,10 @@ bounded("a transaction runs once", async () => {
   assertSame(await post("multi-exec", [["INCR", "n"], mget()]), JSON.stringify([{ result: 3 }, item()]));
 });
 
+bounded("a reply after WATCH", async () =>
+  assertSame(await post("rpc", [["WATCH", "value"], mget()]), `+OK\r\n${resp()}`),
+);
+
 bounded("JSON may be six times as long as its value", async () => {
   await post("rpc", [["SETRANGE", "zeros", 6e6, "é"]]);
   assertSame(await post("", ["GETDEL", "zeros"]), JSON.stringify({ result: `${"\0".repeat(6e6)}é` }));
@@ -105,7 +109,7 @@ test("a batch keeps its database after a huge reply", async () => {
 test("a cancelled reply leaves the engine", async () => {
   await post("cancel", [mget(), mget(), ["INCR", "cancelled"]]);
   await until(async () => (await post("rpc", [["GET", "cancelled"]])) === "$1\r\n1\r\n");
-  assert.doesNotMatch(await post("rpc", [["CLIENT", "LIST"]]), /cmd=mget/);
+  assert.doesNotMatch(await post("rpc", [["CLIENT", "LIST"]]), /omem=[1-9]/);
 });
 
 test("a write during a pause is refused, and does not run afterwards", async () => {

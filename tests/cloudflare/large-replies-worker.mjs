@@ -30,16 +30,17 @@ export class Cache extends CacheletObject {
     this.#isWatched = true;
     const { door } = this.db.instance;
     let reads = 0;
-    const receive = door.receive.bind(door);
-    door.receive = (session, input) => {
-      const [, , name, , key] = new TextDecoder().decode(input).split("\r\n");
-      if (key === "restart" && !this.constructor.hasRestarted) {
-        this.constructor.hasRestarted = true;
-        this.ctx.abort("restart");
-      }
-      if (name === "GET" && ++reads % SAMPLE_EVERY === 0) peakBytes = Math.max(peakBytes, production.liveBytes());
-      receive(session, input);
-    };
+    for (const method of ["call", "callRaw"]) {
+      const original = door[method].bind(door);
+      door[method] = (session, args, ...rest) => {
+        if (args[1] === "restart" && !this.constructor.hasRestarted) {
+          this.constructor.hasRestarted = true;
+          this.ctx.abort("restart");
+        }
+        if (args[0] === "GET" && ++reads % SAMPLE_EVERY === 0) peakBytes = Math.max(peakBytes, production.liveBytes());
+        return original(session, args, ...rest);
+      };
+    }
   }
 }
 

@@ -2,14 +2,17 @@
 import { NEEDS_SESSION } from "../../client/blocking.js";
 import { skipTransaction } from "../../client/chain.js";
 import { isMarked, word } from "../../client/marks.js";
+import { commandName } from "../../client/names.js";
 import type { Instance } from "../../database/instance.js";
 import { ClosedError } from "../../errors/index.js";
-import { BatchSession, isDataCommand } from "../../http/batch-session.js";
+import { BatchSession } from "../../http/batch-session.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
 import { dropTails } from "../../http/reply-tail.js";
 import type { Arg } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { CallQueue } from "./call-queue.js";
+
+const dataCommands = new Set<string>();
 
 export type Commands = readonly (readonly Arg[])[];
 
@@ -148,5 +151,12 @@ export class BatchRunner {
     return new BatchSession(this.#instance, () => this.#open(database, resp2));
   }
 
-  readonly #leavesNoState = (args: readonly Arg[]): boolean => isDataCommand(this.#instance.door, args);
+  /** Whether a command only works on data. */
+  readonly #leavesNoState = (args: readonly Arg[]): boolean => {
+    const name = commandName(args);
+    if (dataCommands.has(name)) return true;
+    if (this.#instance.door.rarely((engine) => engine.find(name)) < 0) return false;
+    dataCommands.add(name);
+    return true;
+  };
 }
