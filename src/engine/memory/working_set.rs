@@ -88,14 +88,16 @@ impl WorkingSet {
                 None => continue,
             };
             if member.is_some() {
-                self.members[at] = member;
-                self.members[..=at].rotate_right(1);
+                self.members.copy_within(..at, 1);
+                self.members[0] = member;
             }
         }
+        self.bytes = 0;
         for slot in &mut self.members {
-            *slot = slot.and_then(|member| member.measured(space, max_bytes));
+            let Some(member) = slot else { continue };
+            *slot = member.measured(space, max_bytes);
+            self.bytes += slot.map_or(0, |member| member.bytes);
         }
-        self.bytes = self.members.iter().flatten().map(|member| member.bytes).sum();
         self.shrink_to(max_bytes);
     }
 
