@@ -30,9 +30,10 @@ use js_sys::{Array, Function, Uint8Array};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
-// A wasm instance has only one engine.
+// A wasm instance has only one engine. A boxed callback would be a block that compaction cannot move.
 thread_local! {
     static FILES: RefCell<Option<Function>> = const { RefCell::new(None) };
+    static SETTINGS: RefCell<Option<Function>> = const { RefCell::new(None) };
     static LOG: RefCell<Option<Function>> = const { RefCell::new(None) };
 }
 
@@ -53,7 +54,9 @@ impl Door {
     /// Sets the callback that stores what commands change in parameters and users. It takes an array with the kind, name,
     /// value and previous value of each change, and returns a string if it failed. It must not call the engine.
     pub fn set_settings_store(&mut self, store: Function) {
-        self.inner.engine.config.set_settings_store(Box::new(move |changes| {
+        SETTINGS.set(Some(store));
+        self.inner.engine.config.set_settings_store(Box::new(|changes| {
+            let Some(store) = SETTINGS.with_borrow(Option::clone) else { return Ok(()) };
             let list = Array::new();
             for change in changes {
                 for field in [change.kind.name(), &change.name, &change.value, &change.previous] {
