@@ -12,7 +12,8 @@ use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
 use crate::memory::{Mover, Relocate};
 use crate::rdb::file::FileReader;
-use crate::rdb::{Damage, Kind};
+use crate::rdb::{Damage, Kind, StoredError};
+use std::ops::Range;
 
 /// The length of the EOF mark that follows a snapshot of unknown length.
 const MARK: usize = 40;
@@ -102,13 +103,33 @@ impl Engine {
             // Data takes more space in memory than in a snapshot, so the old data would be dropped in vain.
             let room = self.memory.usage().map(|usage| usage.limit as u64 + self.keyspace.stored.limit());
             let is_too_large = loading.length.zip(room).is_some_and(|(length, room)| length > room);
-            let can_retry = damage.kind == Kind::NoMemory
-                && !is_too_large
-                && (self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, false));
+            let can_retry =
+                damage.kind == Kind::NoMemory && !is_too_large && self.make_room_to_load(needed, &mut compactions);
             if !can_retry {
                 return Err(self.replication.loading()?.explain(&damage));
             }
         }
+    }
+
+    /// Moves the snapshot's large values to the store. Their encoder needs memory, which is found as in a step of loading.
+    fn store_loaded_values(&mut self) -> Result<(), String> {
+        let mut compactions = 0..MAX_COMPACTIONS;
+        loop {
+            let staged = &mut self.replication.loading()?.space;
+            let Err(error) = self.memory.offload_staged(&mut self.keyspace, staged) else { return Ok(()) };
+            let can_retry = match error {
+                StoredError::NoMemory(needed) => self.make_room_to_load(needed, &mut compactions),
+                _ => false,
+            };
+            if !can_retry {
+                return Err(format!("Cannot store a value of the master's snapshot: {}", error.reason()));
+            }
+        }
+    }
+
+    /// Drops the old data, or else spends one of the `compactions` on `needed` bytes. Returns whether that has helped.
+    fn make_room_to_load(&mut self, needed: usize, compactions: &mut Range<usize>) -> bool {
+        self.drop_old_data() || compactions.next().is_some() && self.provide_piece(needed, false)
     }
 
     /// Frees the data that the snapshot will replace. Returns false if there was none.
@@ -161,13 +182,11 @@ impl Engine {
             let is_last = loading.length == Some(loading.read);
             self.load_step(|loading| loading.reader.push(&input[..own]))?;
             let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
-            let loading = self.replication.loading()?;
-            loading.space.changes = Changes::default();
-            self.memory
-                .offload_staged(&mut self.keyspace, &mut loading.space)
-                .map_err(|error| format!("Cannot store a value of the master's snapshot: {}", error.reason()))?;
+            self.replication.loading()?.space.changes = Changes::default();
+            self.store_loaded_values()?;
             let Some(behind) = behind else { return Ok(rest) };
             rest = [&behind, &input[own..]].concat();
+            let loading = self.replication.loading()?;
             loading.mark = Some(if loading.length.is_some() { 0 } else { MARK });
             // This replica must be able to open its own store again within the same memory limit.
             while self.persist.store().is_some() && !self.memory.leaves_margin(&self.replication.loading()?.space) {
