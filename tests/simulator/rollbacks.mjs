@@ -61,12 +61,13 @@ export const PROBE_NAMES = Object.keys(PROBES);
 async function expectAbort(world, probes) {
   const { disk } = world.subject;
   const { rowsWritten } = disk;
-  // No limit refuses a flush.
-  for (const name of [...probes, "flush"]) {
+  // No limit refuses a flush, but it writes nothing if there are no keys.
+  const write = (await world.model.targets()).length > 0 ? "flush" : "small write";
+  for (const name of [...probes, write]) {
     if (await aborts(disk, () => disk.event(world.simulation, () => PROBES[name](world)))) return;
     if (disk.rowsWritten > rowsWritten) throw new Failure("a write is committed after a rollback", `Probe: ${name}`);
   }
-  throw new Failure("no restart after a rollback", "FLUSHALL was acknowledged");
+  throw new Failure("no restart after a rollback", `The ${write} was acknowledged`);
 }
 
 /** Checks that each key has its `old` value or the model's, and deletes the former kind on all sides. */
