@@ -103,6 +103,11 @@ impl LogBuffer {
         grow_buffer(&mut self.units, more)
     }
 
+    /// Frees the space that [`LogBuffer::reserve`] has reserved.
+    pub fn release_room(&mut self) {
+        self.units.shrink_to_fit();
+    }
+
     /// The allocation that [`LogBuffer::reserve`] would make, or 0.
     pub fn growth(&self, bytes: usize) -> usize {
         buffer_growth(&self.units, self.with_overhead(bytes))

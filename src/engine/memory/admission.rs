@@ -3,7 +3,7 @@
 //! A large write that lacks memory is validated first, by a dry run of its handler. Until then it has only temporary needs.
 
 use super::oversized::refusal;
-use super::room::{is_large, registers, LARGE, LISTED};
+use super::room::{is_large, loads_library, registers, LARGE, LISTED};
 use super::rule::Cause;
 use super::shortage::Eviction;
 use super::supply::Supply;
@@ -77,6 +77,10 @@ impl Engine {
         let db = self.database_of(id);
         let mut need = Need::default();
         self.add_command(&mut need, id, command, args, usage.is_tight());
+        if loads_library(command) && need.largest_element > usage.limit / 5 {
+            // Eviction cannot free libraries or the room for their copies, so they would use up the working space.
+            return self.secure(&need, Eviction::NONE);
+        }
         let old_value = (args.size() > LARGE).then(|| use_of_old_value(spec, args)).flatten();
         let returns_old_value = matches!(old_value, Some(OldValue::Returned));
         if returns_old_value {

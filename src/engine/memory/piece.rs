@@ -31,6 +31,9 @@ const LONG_STRETCH: usize = 256 << 10;
 /// The number of windows that are tried, since a window can contain a block that cannot move.
 const MAX_WINDOWS: usize = 10;
 
+/// A walk over a heap of up to this size is so quick that any window is worth trying before more is evicted.
+const SMALL_HEAP: usize = 16 << 20;
+
 /// After this many windows, those with a block as large as one that found no hole are skipped.
 const TRIES_WITH_ANY_BLOCKS: usize = 6;
 
@@ -182,7 +185,7 @@ impl Memory {
         let Some(mut map) = Map::new(ground, self.ungrown()) else { return false };
         map.pin(self.pinned.clone());
         map.pin(addresses(&self.idle_request));
-        let is_hasty = effort == Effort::ClearWindows && bytes < usage.heap / SHARE / 2;
+        let is_hasty = effort == Effort::ClearWindows && usage.heap > SMALL_HEAP && bytes < usage.heap / SHARE / 2;
         for attempt in 0..MAX_WINDOWS {
             if attempt == 1 {
                 // Finding out what cannot move takes a walk of its own, which is not needed if the first window works.

@@ -55,7 +55,7 @@ pub(super) fn registers(command: Command) -> bool {
 }
 
 /// Whether a command adds function libraries.
-fn loads_library(command: Command) -> bool {
+pub(super) fn loads_library(command: Command) -> bool {
     command.spec.group == "scripting" && command.spec.has(flags::DENYOOM)
 }
 

@@ -4,6 +4,7 @@
 use super::eviction::{Choice, BULK_BYTES, MAX_BULK};
 use super::offload::Search;
 use super::piece::{relies_on_reserve, Effort, UNWIELDY};
+use super::room::LARGE;
 use super::rule::Cause;
 use super::state::{GARBAGE_BATCH, MAX_SPILL};
 use crate::engine::table::Command;
@@ -72,8 +73,13 @@ impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
     pub(in crate::engine) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
-        let log = self.persist.log.buffer.as_ref();
-        if need.effect_bytes > 0 && log.is_some_and(|log| log.growth(need.effect_bytes) > 0) {
+        if self
+            .persist
+            .log
+            .buffer
+            .as_ref()
+            .is_some_and(|log| need.effect_bytes > 0 && log.growth(need.effect_bytes) > 0)
+        {
             // A new buffer is smaller than a copy of the full one.
             self.persist.end_frame();
             self.persist.discard_unestablished_log();
@@ -85,12 +91,20 @@ impl Engine {
             return false;
         }
         let cause = eviction.cause.filter(|_| self.may_evict_now());
+        if need.effect_bytes > LARGE && cause.is_some() && !self.effects.is_in_unit() && self.memory.surplus(need) == 0
+        {
+            // The deletions would take some of the room that these buffers have, which would then have to grow after all.
+            self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
+            self.replication.release_room_in_stream();
+        }
         let all = self.supply().with_buffers(need);
         self.memory.last_missed = all.total();
         if self.evicts() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
         let is_large = all.total() > self.memory.hard_limit() / UNWIELDY;
+        // The largest element can also be replaced by other data of its size. A large eviction is worth a measurement.
+        self.memory.may_have_shrunk |= is_large;
         // The idle buffer divides the heap. Finding a new place for it is slow, so it stays if a small eviction will do.
         let has_idle_buffer = !self.memory.idle_request.is_empty();
         if has_idle_buffer && (is_large || cause.is_none_or(|cause| self.allowance(cause).bytes < all.total())) {

@@ -245,6 +245,11 @@ impl Replication {
         self.writer.as_ref().filter(|_| IS_SUPPORTED).map_or(0, |writer| writer.len())
     }
 
+    /// Frees the space that [`Replication::is_room_in_stream`] has reserved.
+    pub(super) fn release_room_in_stream(&mut self) {
+        self.writer().into_iter().for_each(|writer| writer.release_room());
+    }
+
     /// The allocation that [`Replication::is_room_in_stream`] would make, or 0.
     pub(super) fn stream_growth(&self, bytes: usize) -> usize {
         self.writer.as_ref().filter(|_| IS_SUPPORTED).map_or(0, |writer| writer.growth(bytes))

@@ -41,6 +41,11 @@ impl StreamWriter {
         grow_buffer(&mut self.bytes, bytes.saturating_add(FRAMING_BYTES))
     }
 
+    /// Frees the space that [`StreamWriter::reserve`] has reserved.
+    pub(super) fn release_room(&mut self) {
+        self.bytes.shrink_to_fit();
+    }
+
     /// The allocation that [`StreamWriter::reserve`] would make, or 0.
     pub(super) fn growth(&self, bytes: usize) -> usize {
         buffer_growth(&self.bytes, bytes.saturating_add(FRAMING_BYTES))
