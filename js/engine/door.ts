@@ -8,45 +8,16 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
 import { oversizedReply } from "../errors/oversized.js";
 import {
-  CODE_ASCII,
-  CODE_INTEGER,
-  CODE_NULL,
-  CODE_OK,
-  CODE_WAITS,
-  REPLIES_FREE,
-  STORE_APPENDS,
-  STORE_EVENTUAL,
-  STORE_HOLDS_OUTPUT,
-  STORE_IN_BROWSER,
-  STORE_LOGS,
-  STORE_SYNCHRONOUS,
-  TICK_END,
-  TICK_NEVER,
-  WORD_BASE,
-  WORD_COPIED,
-  WORD_DATABASE,
-  WORD_EPOCH,
-  WORD_INTEGER,
-  WORD_LENGTH,
-  WORD_TEXT,
-  WORD_VERSION,
+  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, REPLIES_FREE,
+  STORE_APPENDS, STORE_EVENTUAL, STORE_HOLDS_OUTPUT, STORE_IN_BROWSER, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
+  WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
 import { Slab } from "./slab.js";
 import { RequestSink, type StoreRequest } from "./store-request.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import type { Store } from "../storage/adapter.js";
-import {
-  countBytes,
-  encode,
-  LONG,
-  readAscii,
-  roomFor,
-  type TextCodec,
-  writeNumber,
-  writeText,
-  WRITTEN,
-} from "../resp/text.js";
+import { countBytes, encode, LONG, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
 /** What an engine is made with. */
@@ -89,8 +60,7 @@ export const SMALL_REQUEST = 12 << 10;
 const SHORT = SMALL_REQUEST / 9;
 
 /** Whether an argument may go the short way. */
-export const isShort = (given: unknown): given is Short =>
-  typeof given === "string" ? given.length <= SHORT : typeof given === "number";
+export const isShort = (given: unknown): given is Short => (typeof given === "string" ? given.length <= SHORT : typeof given === "number");
 
 const tooLarge = (bytes: number) => new RangeError(`out of memory for a request of ${bytes} bytes`);
 
@@ -148,8 +118,7 @@ export class Door {
 
   constructor(module: WebAssembly.Module, options: EngineOptions = {}) {
     const memoryLimit = Number(toBytes("memoryLimit", options.memoryLimit ?? 0));
-    if (memoryLimit >= 1 && memoryLimit < MIN_MEMORY_LIMIT)
-      throw new RangeError(`memoryLimit must be at least 1 MB, got ${memoryLimit} bytes`);
+    if (memoryLimit >= 1 && memoryLimit < MIN_MEMORY_LIMIT) throw new RangeError(`memoryLimit must be at least 1 MB, got ${memoryLimit} bytes`);
     const glue = createGlue();
     this.clock = new Clock(options.now);
     this.clock.onReading = (now, isShared) => this.copies.see(now, isShared);
@@ -170,14 +139,7 @@ export class Door {
     } catch {
       // Workers have no chance at module scope: there it is drawn, as the time is, at the first command.
     }
-    this.engine = new glue.Door(
-      seed?.[0] ?? 0,
-      seed?.[1] ?? 0,
-      this.now(),
-      Number(options.databases ?? 16),
-      memoryLimit,
-      Boolean(options.sentinel),
-    );
+    this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), Number(options.databases ?? 16), memoryLimit, Boolean(options.sentinel));
     if (options.scriptSteps !== undefined) this.engine.set_script_steps(options.scriptSteps);
     this.address = this.engine.address();
     this.shared = this.exports.door_words(this.address) >>> 2;
@@ -302,8 +264,7 @@ export class Door {
   private put(span: number, at: number, arg: Arg): number {
     const { bytes, words } = this;
     let end: number;
-    if (typeof arg === "string")
-      end = arg.length <= WRITTEN ? writeText(bytes, at, arg) : this.writeText(bytes, at, arg);
+    if (typeof arg === "string") end = arg.length <= WRITTEN ? writeText(bytes, at, arg) : this.writeText(bytes, at, arg);
     else if (typeof arg !== "object") end = writeNumber(bytes, at, arg);
     else {
       // Not `length`: an earlier form of this crashed Node 20, whose V8 read the length of what was no array.
@@ -321,14 +282,7 @@ export class Door {
     let most = 0;
     for (let i = first; i < count; i++) {
       const arg = args[i]!;
-      most +=
-        typeof arg === "string"
-          ? roomFor(arg)
-          : typeof arg === "number"
-            ? 24
-            : isBytes(arg)
-              ? arg.byteLength
-              : String(arg).length;
+      most += typeof arg === "string" ? roomFor(arg) : typeof arg === "number" ? 24 : isBytes(arg) ? arg.byteLength : String(arg).length;
     }
     if (most > 3 * LONG) most -= unusedRoom(args, first);
     if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) {
@@ -375,17 +329,7 @@ export class Door {
    * Runs the command at `index` with the first `count` of the arguments `a` to `d`. If there are four, `c` must be a keyword.
    * Returns a code or the reply's length, for {@link reply}. `reads` marks a GET whose result the caller would cache.
    */
-  run(
-    session: number,
-    index: number,
-    now: number,
-    count: number,
-    a: Short,
-    b: Short,
-    c: Short,
-    reads = false,
-    d = 0,
-  ): number {
+  run(session: number, index: number, now: number, count: number, a: Short, b: Short, c: Short, reads = false, d = 0): number {
     if (this.bytes.length === 0 || this.requestSize === 0) this.reserve(0, 0);
     const span = this.spans + 2;
     if (count > 0) {
@@ -421,8 +365,7 @@ export class Door {
     const reply = this.reply(this.run(session, index, now, 1, key, 0, 0, true), false);
     this.view();
     const version = this.words[this.shared + WORD_VERSION]!;
-    if (version !== 0)
-      this.copies.keep(reader, this.words[this.shared + WORD_DATABASE]!, key, version >>> 2, reply as string);
+    if (version !== 0) this.copies.keep(reader, this.words[this.shared + WORD_DATABASE]!, key, version >>> 2, reply as string);
     return reply;
   }
 
@@ -432,10 +375,8 @@ export class Door {
       case CODE_WAITS:
         this.copies.stop();
         return undefined;
-      case CODE_OK:
-        return "OK";
-      case CODE_NULL:
-        return null;
+      case CODE_OK: return "OK";
+      case CODE_NULL: return null;
     }
     if (this.bytes.length === 0) this.view();
     const { words, shared } = this;
@@ -478,12 +419,7 @@ export class Door {
    * Runs one command for a session and copies its reply as RESP; empty when the session waits. With `mayShare`, small replies
    * share a buffer. `replace` gets the reply's length first, and can return other bytes instead of the copy.
    */
-  callRaw(
-    session: number,
-    args: readonly Arg[],
-    mayShare = false,
-    replace?: (length: number) => Uint8Array | undefined,
-  ): Uint8Array {
+  callRaw(session: number, args: readonly Arg[], mayShare = false, replace?: (length: number) => Uint8Array | undefined): Uint8Array {
     const refusal = this.write(session, args, 0);
     if (refusal) return encode(`-${refusal.message}\r\n`);
     return this.guard((exports) => {
@@ -533,8 +469,7 @@ export class Door {
       const length = exports.door_file(this.address, step, least, this.now());
       this.view();
       if (length === NO_ROOM) throw new RangeError("out of memory for the next chunk of the file");
-      if (length === NO_ROOM - 1)
-        throw new RangeError("a large key was written during its export, and its previous value could not be kept");
+      if (length === NO_ROOM - 1) throw new RangeError("a large key was written during its export, and its previous value could not be kept");
       const at = exports.door_reply(this.address) >>> 0;
       if (length < 0) throw new RangeError(new TextDecoder().decode(this.bytes.slice(at, at + NO_ROOM - 1 - length)));
       return this.bytes.slice(at, at + length);
@@ -665,22 +600,11 @@ export class Door {
   }
 
   /** Begins to read a keyspace back from a store in which these objects are. */
-  beginRecovery(
-    store: Pick<Store, "limits" | "appends" | "logs" | "eventual" | "hold"> & { synchronous?: boolean },
-    listed: readonly string[],
-    salvage: boolean,
-    evict = false,
-    inBrowser = false,
-  ): void {
+  beginRecovery(store: Pick<Store, "limits" | "appends" | "logs" | "eventual" | "hold"> & { synchronous?: boolean }, listed: readonly string[], salvage: boolean, evict = false, inBrowser = false): void {
     this.beforeRecovery?.();
     const { object, operations, bytes } = store.limits;
-    const flags =
-      (store.appends ? STORE_APPENDS : 0) |
-      (store.logs ? STORE_LOGS : 0) |
-      (store.eventual ? STORE_EVENTUAL : 0) |
-      (store.synchronous ? STORE_SYNCHRONOUS : 0) |
-      (store.hold ? STORE_HOLDS_OUTPUT : 0) |
-      (inBrowser ? STORE_IN_BROWSER : 0);
+    const flags = (store.appends ? STORE_APPENDS : 0) | (store.logs ? STORE_LOGS : 0) | (store.eventual ? STORE_EVENTUAL : 0) | (store.synchronous ? STORE_SYNCHRONOUS : 0)
+      | (store.hold ? STORE_HOLDS_OUTPUT : 0) | (inBrowser ? STORE_IN_BROWSER : 0);
     this.guard(() => this.engine?.begin_recovery(object, operations, bytes, flags, listed.join("\n"), salvage, evict));
   }
 
@@ -786,3 +710,4 @@ export interface Stats {
   /** Bytes in use, including an estimate for keys that have not been loaded. */
   usedMemory: number;
 }
+
