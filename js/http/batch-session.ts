@@ -11,23 +11,22 @@ export class BatchSession {
   /** Set when a command makes a change that must be durable before it is acknowledged. */
   hasWritten = false;
   readonly #instance: Instance;
-  readonly #open: () => number;
-  #id: number | undefined;
+  readonly #id: number;
 
-  /** @param open opens and configures an internal session of the engine, before the first command */
-  constructor(instance: Instance, open: () => number) {
+  /** Takes over an internal session of the engine. */
+  constructor(instance: Instance, id: number) {
     this.#instance = instance;
-    this.#open = open;
+    this.#id = id;
   }
 
   get isKilled(): boolean {
-    return this.#id !== undefined && this.#instance.door.isToClose(this.#id);
+    return this.#instance.door.isToClose(this.#id);
   }
 
   /** Returns a command's reply, which is empty if it blocks. Beyond `maxWholeBytes`, it has a tail. */
   call(args: readonly Arg[], maxWholeBytes = MAX_BUFFERED_BYTES): Uint8Array {
     const { door, persistence } = this.#instance;
-    const id = (this.#id ??= this.#open());
+    const id = this.#id;
     let reply = door.callRaw(id, args, true, (size) => (size > maxWholeBytes ? holdReply(door, size) : undefined));
     if (reply.length === 0) {
       // A command such as SAVE waits only for the storage, which is synchronous.
@@ -39,8 +38,7 @@ export class BatchSession {
   }
 
   close(): void {
-    if (this.#id !== undefined) this.#instance.door.end(this.#id);
-    this.#id = undefined;
+    this.#instance.door.end(this.#id);
   }
 }
 

@@ -93,7 +93,8 @@ export function streamedAnswer(job: Job, instance: Instance, streams: ReplyStrea
   }
 
   function run(maxBytes: number): Awaitable<Part> {
-    const session = new BatchSession(instance, () => request.openSession!());
+    if (instance.closed) throw new ClosedError();
+    const session = new BatchSession(instance, request.openSession!());
     const body = new BodyPart();
     const fail = (error: unknown): never => {
       dropTails(body.flush());

@@ -15,9 +15,7 @@ import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
-import { BatchSession } from "../../http/batch-session.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
-import { dropTails } from "../../http/reply-tail.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
@@ -163,23 +161,19 @@ export class ReadReplica {
   /** Returns undefined if it gave up because of the replies' size. */
   #run(commands: readonly (readonly Arg[])[], resp2 = false): Uint8Array[] | undefined {
     const { door } = this.#instance;
-    const session = new BatchSession(this.#instance, () => {
-      const id = door.open(true);
-      if (resp2) door.callRaw(id, ["HELLO", 2]);
-      return id;
-    });
+    const session = door.open(true);
+    let size = 0;
+    const skipIfTooLarge = (length: number) => ((size += length) > MAX_BUFFERED_BYTES ? new Uint8Array() : undefined);
     try {
+      if (resp2) door.callRaw(session, ["HELLO", 2]);
       const replies: Uint8Array[] = [];
-      let size = 0;
       for (const args of commands) {
-        const reply = session.call(args);
-        replies.push(reply);
-        size += reply.length;
-        if (size > MAX_BUFFERED_BYTES) return void dropTails(replies);
+        replies.push(door.callRaw(session, args, true, skipIfTooLarge));
+        if (size > MAX_BUFFERED_BYTES) return undefined;
       }
       return replies;
     } finally {
-      session.close();
+      door.end(session);
     }
   }
 

@@ -148,7 +148,7 @@ export class BatchRunner {
       if (mayReuse && !spare.isKilled) return spare;
       spare.close();
     }
-    return new BatchSession(this.#instance, () => this.#open(database, resp2));
+    return new BatchSession(this.#instance, this.#open(database, resp2));
   }
 
   /** Whether a command only works on data. */
