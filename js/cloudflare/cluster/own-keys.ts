@@ -3,12 +3,19 @@
 import { word } from "../../client/marks.js";
 import { keySlot } from "../../client/scatter.js";
 import type { Arg } from "../../engine/types.js";
+import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { dropTails, hasTail } from "../../http/reply-tail.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";
-import { encodeReply } from "../../resp/encode-reply.js";
 import { encode } from "../../resp/text.js";
 import type { Shard } from "./shard.js";
 import type { EngineSlots } from "./slots.js";
 import { ownerOf, ownersOf, rangesOf } from "./table.js";
+
+const ARRAY = 0x2a;
+const LF = 0x0a;
+
+/** A list begins with its length, so it cannot be filtered while it is streamed. */
+const TOO_MANY_KEYS = `-ERR a shard cannot list more than ${MAX_BUFFERED_BYTES >> 20} MB of keys at once while slots are moving. Use SCAN with a small COUNT\r\n`;
 
 /** Decodes one reply, with strings as bytes. */
 export function decoded(reply: Uint8Array): Reply {
@@ -35,10 +42,36 @@ export function withOwnKeys(args: readonly Arg[], reply: Uint8Array, shard: Shar
     return key instanceof Uint8Array && ownerOf(table, keySlot(key)) !== index ? encode("$-1\r\n") : reply;
   }
   if (name !== "keys" && name !== "scan") return reply;
+  if (hasTail(reply)) {
+    dropTails([reply]);
+    return encode(TOO_MANY_KEYS);
+  }
   const owners = ownersOf(table);
-  const width = name === "scan" && scansWithTypes(args) ? 2 : 1;
-  const keep = (items: Reply) =>
-    (items as Uint8Array[]).filter((_, i, all) => owners[keySlot(all[i - (i % width)]!)] === index);
-  const found = decoded(reply) as Reply[];
-  return concat(encodeReply(name === "keys" ? keep(found) : [found[0]!, keep(found[1]!)]));
+  // SCAN's list follows its cursor, which has only digits.
+  const listAt = name === "scan" ? reply.indexOf(ARRAY, 1) : 0;
+  return filterKeys(reply, listAt, name === "scan" && scansWithTypes(args), (key) => owners[keySlot(key)] === index);
+}
+
+/** Filters the list that ends a reply, in place. Decoded all at once, short keys would take many times their size. */
+function filterKeys(
+  reply: Uint8Array,
+  listAt: number,
+  hasTypes: boolean,
+  keeps: (key: Uint8Array) => boolean,
+): Uint8Array {
+  const start = reply.indexOf(LF, listAt) + 1;
+  const decoder = new Decoder().reset(reply, start);
+  decoder.binary = true;
+  let end = start;
+  let count = 0;
+  while (decoder.at < reply.length) {
+    const itemAt = decoder.at;
+    const key = decoder.read() as Uint8Array;
+    if (hasTypes) decoder.read();
+    if (!keeps(key)) continue;
+    reply.copyWithin(end, itemAt, decoder.at);
+    end += decoder.at - itemAt;
+    count += hasTypes ? 2 : 1;
+  }
+  return concat([reply.subarray(0, listAt), encode(`*${count}\r\n`), reply.subarray(start, end)]);
 }

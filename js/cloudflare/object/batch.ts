@@ -1,7 +1,7 @@
 // Runs the commands of one RPC call as if in a new session.
 import { NEEDS_SESSION } from "../../client/blocking.js";
 import { skipTransaction } from "../../client/chain.js";
-import { isMarked, word } from "../../client/marks.js";
+import { word } from "../../client/marks.js";
 import { commandName } from "../../client/names.js";
 import type { Instance } from "../../database/instance.js";
 import { ClosedError } from "../../errors/index.js";
@@ -21,8 +21,6 @@ export interface BatchOptions {
   readonly resp2?: boolean;
   /** Replies up to this size have no tail. */
   readonly maxWholeBytes?: number | undefined;
-  /** The caller rewrites the replies that list keys, so they must be whole. */
-  readonly filtersKeys?: boolean;
   /** If it accepts a reply, the remaining commands are not run and get no reply. */
   readonly stopsAt?: ((reply: Uint8Array) => boolean) | undefined;
 }
@@ -81,8 +79,7 @@ export class BatchRunner {
           isPaused = size > maxBytes;
           if (isPaused) return;
           const args = commands[batch.next++]!;
-          const isFiltered = options.filtersKeys && isMarked(args, "allKeys");
-          const reply = session.call(args, isFiltered ? Infinity : options.maxWholeBytes);
+          const reply = session.call(args, options.maxWholeBytes);
           if (reply.length === 0) {
             batch.isReusable = false;
             replies.push(encode(`-${NEEDS_SESSION}\r\n`));

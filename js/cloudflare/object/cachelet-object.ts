@@ -290,7 +290,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           instance.onSchedule = () => {};
           return instance;
         },
-        run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt, filtersKeys: true }),
+        run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
         queue: this.#queue,
         ringBy: (at) => this.#alarms.ensureBy(at),
       },
