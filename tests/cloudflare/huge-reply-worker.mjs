@@ -1,6 +1,6 @@
 // The object and the callers of huge-reply.test.mjs. They run in separate isolates.
 /* global production */
-import { CacheletObject } from "cachelet/durable-object";
+import { CacheletObject, cluster } from "cachelet/durable-object";
 
 /** Measuring collects all garbage, which is slow. */
 const SAMPLE_BYTES = 16 << 20;
@@ -67,6 +67,16 @@ const callers = {
   whole: (stub, commands) => stub.execute(commands).catch(String),
   value: (stub, [args]) => stub.call(...args).then(JSON.stringify, String),
   cancel: async (stub, commands) => (await stub.execute(commands, 0, true)).cancel(),
+  /** Returns the number of keys that KEYS and SCAN find, and the shard's peak. */
+  async keys(_stub, [count, length], env) {
+    const db = cluster(env.SHARDS, { shards: 1, name: "keys" });
+    for (let at = 0; at < count; at += 100)
+      await Promise.all(Array.from({ length: 100 }, (_, more) => db.set(String(at + more).padEnd(length), 1)));
+    const shard = env.SHARDS.getByName("keys:0");
+    await shard.peak();
+    const found = [(await db.keys("*")).length, (await db.call("SCAN", 0, "COUNT", 1e6))[1].length];
+    return JSON.stringify({ found, ...(await shard.peak()) });
+  },
   session: (stub, commands) => converse(commands, (onData) => stub.attach(onData, () => {})),
   socket: (stub, commands) =>
     converse(commands, async (onData) => {
@@ -82,6 +92,6 @@ export default {
   async fetch(request, env) {
     const stub = env.CACHE.getByName("main");
     const caller = callers[new URL(request.url).pathname.slice(1)];
-    return caller ? new Response(await caller(stub, await request.json())) : stub.fetch(request);
+    return caller ? new Response(await caller(stub, await request.json(), env)) : stub.fetch(request);
   },
 };

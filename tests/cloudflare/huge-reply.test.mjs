@@ -48,8 +48,11 @@ const item = (count = COUNT, value = VALUE) => ({ result: Array(count).fill(valu
 
 before(async () => {
   const bundle = await bundleWorker(readFileSync(join(import.meta.dirname, "huge-reply-worker.mjs"), "utf8"));
-  const durableObjects = { CACHE: { className: "Cache", scriptName: "object" } };
-  worker = startWorker(bundle, { workers: ["caller", "object"].map((name) => ({ name, durableObjects })) });
+  const durableObjects = {
+    CACHE: { className: "Cache", scriptName: "object" },
+    SHARDS: { className: "Cache", scriptName: "shards" },
+  };
+  worker = startWorker(bundle, { workers: ["caller", "object", "shards"].map((name) => ({ name, durableObjects })) });
   await post("rpc", [["SET", "value", VALUE]]);
   const push = "for i = 1, 20 do redis.call('RPUSH', 'list', redis.call('GET', 'value')) end";
   for (let length = 0; length < COUNT; length += 20) await post("rpc", [["EVAL", push, 0]]);
@@ -99,6 +102,13 @@ bounded("a caller without streams gets a whole reply, or an error", async () => 
   assertSame(await post("whole", [mget(90), ["PING"]]), `${resp(90)}+PONG\r\n`);
   assertSame(await post("value", [mget(90)]), JSON.stringify(item(90).result));
   for (const path of ["whole", "value"]) assert.match(await post(path, [mget()]), /exceeds the RPC limit/);
+});
+
+test("KEYS and SCAN by a cluster's client", async (t) => {
+  const { found, outside } = JSON.parse(await post("keys", [2_500, 10_000]));
+  t.diagnostic(`${(outside / MB).toFixed(0)} MB beside the engine`);
+  assert.deepEqual(found, [2_500, 2_500]);
+  assert.ok(outside > 0 && outside < 20 * MB, `${outside / MB} MB`);
 });
 
 test("a batch keeps its database after a huge reply", async () => {
