@@ -11,17 +11,18 @@ import {
   ReplicaExecutor,
 } from "../client/replica.js";
 import type { Cachelet } from "../client/client.js";
-import { isMarked } from "../client/marks.js";
 import { executors } from "../client/portable.js";
 import { SessionExecutor } from "../client/core/executor.js";
 import { Pool } from "../client/core/pool.js";
 import { hello, serverEndpoint, tcpChannel } from "../client/core/tcp.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
-import { type Arg, Decoder, encodeCommand } from "../resp/codec.js";
+import { type Arg, concat, Decoder, encodeCommand } from "../resp/codec.js";
 import { afterFirstFrame } from "../resp/frames.js";
 import type { RedisUrl } from "../resp/url.js";
-import { encodeReply } from "../resp/encode-reply.js";
 import { warnOnce } from "../errors/options.js";
+import { CHUNK_BYTES, type Part } from "../http/reply-streams.js";
+import type { CallQueue } from "./object/call-queue.js";
+import { Forwarder } from "./object/forwarder.js";
 import type { SettingsTable } from "./object/settings-table.js";
 
 /**
@@ -70,8 +71,8 @@ export class Following {
   readonly #master: RedisUrl | undefined;
   readonly #pollIntervalMs: number;
   #arrivals!: ReplicationWaiter;
-  #executor: ReplicaExecutor | undefined;
-  #newExecutor!: () => ReplicaExecutor;
+  #forwarder: Forwarder | undefined;
+  #caughtUp!: () => Promise<unknown>;
   #instance!: Instance;
 
   /** Replicates the master at `address`, and polls it every `seconds`. */
@@ -92,7 +93,7 @@ export class Following {
    * Starts replication. If the object has a master to poll and no stored data, this waits for the first
    * synchronization.
    */
-  async begin(db: Cachelet, table: SettingsTable): Promise<void> {
+  async begin(db: Cachelet, table: SettingsTable, queue: CallQueue): Promise<void> {
     const { instance } = db;
     const master = this.#master;
     this.#instance = instance;
@@ -100,10 +101,14 @@ export class Following {
     const hasFailed = persistBackoff(instance, this.#arrivals, table);
     if (!master) return;
     // Idle connections would keep the object awake.
-    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), closesIdle: true });
-    this.#newExecutor = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
-    executors.set(instance, this.#newExecutor);
-    this.#executor = this.#newExecutor();
+    const endpoint = { ...serverEndpoint(instance.dial!, master, {}), closesIdle: true };
+    const pool = new Pool(endpoint);
+    const arrivals = this.#arrivals;
+    const newExecutor = () => new ReplicaExecutor(instance, new SessionExecutor(pool), arrivals);
+    executors.set(instance, newExecutor);
+    const executor = newExecutor();
+    this.#caughtUp = () => executor.pass([], true);
+    this.#forwarder = new Forwarder({ instance, arrivals, queue, caughtUp: this.#caughtUp }, endpoint, master);
     // After a failure, the next attempt may be minutes away. Until then, reads fail with MASTERDOWN.
     if (!db.recovered?.found && !hasFailed) await this.#arrivals.first(master, db);
   }
@@ -120,28 +125,17 @@ export class Following {
 
   /** Whether these commands must be forwarded to the master. */
   passes(commands: readonly (readonly Arg[])[]): boolean {
-    return this.#executor !== undefined && mustRunOnMaster(commands);
+    return this.#forwarder !== undefined && mustRunOnMaster(commands);
   }
 
   /** Whether a reply is an error that only a replica returns, so that the master would accept the command. */
   isRefused(reply: Uint8Array): boolean {
-    return this.#executor !== undefined && reply[0] === ERROR && isRefused(new Decoder().reset(reply).read());
+    return this.#forwarder !== undefined && reply[0] === ERROR && isRefused(new Decoder().reset(reply).read());
   }
 
-  /**
-   * Runs commands on the master. Returns their RESP3 replies once their effects have been replicated to this object.
-   * The pieces are not joined, which would copy every value.
-   */
-  async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array[]> {
-    // Commands that leave state on a connection get their own connection.
-    const isAlone = commands.some((args) => isMarked(args, "state") || /^select$/i.test(String(args[0])));
-    const executor = isAlone ? this.#newExecutor() : this.#executor!;
-    executor.database = database;
-    try {
-      return (await executor.pass(commands, true)).flatMap((reply) => encodeReply(reply));
-    } finally {
-      if (isAlone) void executor.close();
-    }
+  /** Runs commands on the master. Returns their RESP3 replies once their effects have been replicated to this object. */
+  run(commands: readonly (readonly Arg[])[], database: number): Promise<Part> {
+    return this.#forwarder!.run(commands, database);
   }
 
   /**
@@ -149,24 +143,33 @@ export class Following {
    * writes.
    */
   attach(transport: Transport): Connection | undefined {
-    const executor = this.#executor;
-    if (!executor) return undefined;
+    if (!this.#forwarder) return undefined;
     let passed = Promise.resolve();
+    const waiting: Uint8Array[] = [];
+    let waitingBytes = 0;
     const close = () => void passed.then(() => transport.close());
+    const flush = () => {
+      const bytes = concat(waiting.splice(0));
+      waitingBytes = 0;
+      return this.#caughtUp().then(
+        () => void transport.write(bytes),
+        () => transport.close(),
+      );
+    };
     const pass = (bytes: Uint8Array) => {
-      passed = passed.then(() => executor.pass([], true)).then(() => void transport.write(bytes), close);
+      waitingBytes += bytes.length;
+      if (waiting.push(bytes) === 1) passed = passed.then(flush);
     };
     const accepts = (type: number) => {
       if (type === ERROR) close();
       return type !== ERROR;
     };
     const master = this.#master!;
-    const channel = tcpChannel(
-      this.#instance.dial!,
-      master,
-      { active() {}, lost: close },
-      afterFirstFrame(pass, accepts),
-    );
+    const receive = afterFirstFrame(pass, accepts);
+    const channel = tcpChannel(this.#instance.dial!, master, { active() {}, lost: close }, (bytes) => {
+      receive(bytes);
+      return waitingBytes > CHUNK_BYTES ? passed : undefined;
+    });
     channel.send(encodeCommand(hello(master)));
     return { receive: (bytes) => channel.send(bytes.slice()), drained() {}, close: () => channel.close(false) };
   }

@@ -22,12 +22,12 @@ const WRITE_SIZE = 256 << 10;
 /** How long the server has to close its side after the client has closed its own. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** Opens a channel to a server. Bytes that are sent before it is connected wait. */
+/** Opens a channel to a server. Bytes that are sent before it is connected wait. A promise from `onData` pauses reading. */
 export function tcpChannel(
   dial: Dial,
   url: RedisUrl,
   events: Pick<ConnectionEvents, "active" | "lost">,
-  onData: (bytes: Uint8Array) => void,
+  onData: (bytes: Uint8Array) => Promise<void> | void,
 ): Channel {
   const dialing = new AbortController();
   let isEnded = false;
@@ -49,7 +49,10 @@ export function tcpChannel(
   };
   const read = async () => {
     const { reader } = await streams;
-    for (let part = await reader.read(); !part.done; part = await reader.read()) onData(part.value);
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      const pause = onData(part.value);
+      if (pause) await pause;
+    }
     throw new Error("the server closed the connection");
   };
   read().catch(lost);

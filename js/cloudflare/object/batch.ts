@@ -46,6 +46,12 @@ interface Batch {
 
 const RESP_ERROR = 0x2d;
 
+/** The replies to the last `count` commands of a batch, of which the first would block. */
+export const refusedToBlock = (count: number): Uint8Array[] =>
+  Array.from({ length: count }, (_, at) =>
+    encode(at === 0 ? `-${NEEDS_SESSION}\r\n` : "-ERR not run: an earlier command would block\r\n"),
+  );
+
 export class BatchRunner {
   readonly #instance: Instance;
   readonly #queue: CallQueue;
@@ -82,9 +88,7 @@ export class BatchRunner {
           const reply = session.call(args, options.maxWholeBytes);
           if (reply.length === 0) {
             batch.isReusable = false;
-            replies.push(encode(`-${NEEDS_SESSION}\r\n`));
-            while (first + replies.length < commands.length)
-              replies.push(encode("-ERR not run: an earlier command would block\r\n"));
+            for (const refusal of refusedToBlock(commands.length - batch.next + 1)) replies.push(refusal);
             return;
           }
           replies.push(reply);

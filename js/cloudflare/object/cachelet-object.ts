@@ -136,7 +136,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       await this.#alarms.load();
       try {
         this.#open();
-        await this.#following?.begin(this.db, this.#table);
+        await this.#following?.begin(this.db, this.#table, this.#queue);
       } catch (error) {
         throw asStartFailure(error);
       }
@@ -342,7 +342,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   async call(...args: Arg[]): Promise<RpcReply> {
     const check = this.#member?.checkTable();
     if (check) await check;
-    return asValue((await this.#queue.inTurn(() => this.#run([args], { maxWholeBytes: MAX_RESULT_BYTES }))).replies);
+    const part = await this.#queue.inTurn(() => this.#run([args], { maxWholeBytes: MAX_RESULT_BYTES }));
+    return asValue(part.rest ? [await asBytes(part)] : part.replies);
   }
 
   /**

@@ -23,9 +23,7 @@ export function runInParts(host: PartHost, commands: Commands, options: BatchOpt
   /** The master would lack the state that an earlier part has left in the session, such as its database. */
   const canForward = (): boolean => !commands.slice(0, answered).some(isStateful);
 
-  async function forward(): Promise<Part> {
-    return { replies: await following!.run(commands.slice(answered), options.database ?? 0) };
-  }
+  const forward = (): Promise<Part> => following!.run(commands.slice(answered), options.database ?? 0);
 
   function release({ replies, hasWritten, rest }: BatchResult): Awaitable<Part> {
     if (following && replies.some((reply) => !hasTail(reply) && following.isRefused(reply)) && canForward()) {
