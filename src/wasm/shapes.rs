@@ -11,6 +11,13 @@ pub(super) fn to_js(shape: &impl Serialize) -> JsValue {
     serde_wasm_bindgen::to_value(shape).unwrap_or_default()
 }
 
+/// serde-wasm-bindgen caches field names in a table that compaction cannot move. This fills it before stored data is loaded,
+/// or it would end up behind that data and divide the heap.
+pub(super) fn cache_field_names() {
+    to_js(&Recovered { cut: Some(Cut::default()), ..Recovered::default() });
+    to_js(&Figures::default());
+}
+
 /// Bytes, which become a `Uint8Array`.
 pub(super) struct Bytes<'a>(pub &'a [u8]);
 
@@ -29,7 +36,7 @@ pub(super) struct Directive<'a> {
 }
 
 /// Statistics: `Figures` of js/engine/door.ts.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Figures {
     pub keys: f64,
@@ -49,7 +56,7 @@ pub(super) struct Effect<W> {
 }
 
 /// The result of a recovery: `Recovered` of js/engine/recovered.ts.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Recovered {
     found: bool,
@@ -62,7 +69,7 @@ pub(super) struct Recovered {
     lost: Vec<String>,
 }
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Cut {
     object: String,
     offset: f64,

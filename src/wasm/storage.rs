@@ -4,7 +4,7 @@
 //! `end_recovery`. From then on it takes one request at a time from `next_request`, performs it, and reports the
 //! result. The other calls cover loading on demand, waiting for durability, and shutdown.
 
-use super::shapes::{to_js, Recovered};
+use super::shapes::{cache_field_names, to_js, Recovered};
 use super::{allocator, at, micros, Door};
 use crate::catalog::numbers::{action, erase, operation, replies, store as flag};
 use crate::engine::SessionId;
@@ -121,6 +121,7 @@ impl Door {
         salvage: bool,
         evict: bool,
     ) {
+        cache_field_names();
         // A frame's length is a `u32`, so no piece may come near that size.
         let size = |number: f64| (number as usize).min(1 << 30);
         let store = Store {

@@ -5,13 +5,19 @@ import { openSync } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
 import { MB } from "./support/values.mjs";
 
-test("storing settings in a half-full database leaves the heap in one piece", (t) => {
-  const db = openSync({ memoryLimit: 16 * MB, storage: memory(), config: { appendonly: "no", save: "" }, seed: 1 });
-  t.after(() => db.close());
-  for (let index = 0; index < 7000; index++) db.set(`page:${index}`, "x".repeat(1000));
-  // These take the small holes.
-  for (let index = 0; index < 10_000; index++) db.set(`${index}`, "");
-  db.instance.door.rarely((engine) => engine.set_settings_store(() => {}));
-  db.flushall();
-  assert.equal(db.setrange("large", 10 * MB - 1, "x"), 10 * MB);
-});
+const STEPS = {
+  "reading statistics": (instance) => instance.stats(),
+  "storing settings": ({ door }) => door.rarely((engine) => engine.set_settings_store(() => {})),
+};
+
+for (const [name, step] of Object.entries(STEPS))
+  test(`${name} in a half-full database leaves the heap in one piece`, (t) => {
+    const db = openSync({ memoryLimit: 16 * MB, storage: memory(), config: { appendonly: "no", save: "" }, seed: 1 });
+    t.after(() => db.close());
+    for (let index = 0; index < 7000; index++) db.set(`page:${index}`, "x".repeat(1000));
+    // These take the small holes.
+    for (let index = 0; index < 10_000; index++) db.set(`${index}`, "");
+    step(db.instance);
+    db.flushall();
+    assert.equal(db.setrange("large", 10 * MB - 1, "x"), 10 * MB);
+  });
