@@ -16,8 +16,13 @@ impl Engine {
     /// The approximate memory of all sessions, their registrations and the users, without buffers. O(1).
     pub(super) fn client_bytes(&self) -> usize {
         let sessions = self.sessions.open_count() * (size_of::<Session>() + size_of::<Parser>());
-        let names = self.waits.count() + self.waits.keys() + self.tracking.counts().2;
-        sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
+        let waits = REGISTRATION * (self.waits.count() + self.waits.keys());
+        sessions
+            + waits
+            + self.tracking.prefix_bytes
+            + self.subscriptions.bytes()
+            + self.watches.bytes()
+            + self.acl.bytes()
     }
 
     /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.

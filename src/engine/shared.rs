@@ -46,7 +46,10 @@ pub struct Shared {
 impl Relocate for Shared {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.sessions);
-        self.snapshot.iter_mut().for_each(|(_, writer)| mover.boxed(writer));
+        if let Some((_, writer)) = &mut self.snapshot {
+            mover.boxed(writer);
+            writer.relocate(mover);
+        }
     }
 }
 
@@ -96,6 +99,11 @@ impl SavedSession {
 }
 
 impl Shared {
+    /// The buffers of the snapshot that is being written.
+    pub(super) fn snapshot_bytes(&self) -> usize {
+        self.snapshot.as_ref().map_or(0, |(_, writer)| writer.heap_bytes())
+    }
+
     /// Makes this engine one of several that share a log. They are created with the same seed, so that a SCAN cursor is
     /// valid in all of them. `own_seed` is for what must differ: random choices, and the cursors of sorted sets.
     /// Effects are recorded only in a draft, so the caller must then turn [`Engine::record_effects`] off.

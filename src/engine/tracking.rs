@@ -11,7 +11,7 @@
 //! every client, which is always safe.
 
 use super::memory::Memory;
-use super::session::{ClientRef, Sessions, Tracks};
+use super::session::{registration_bytes, ClientRef, Sessions, Tracks};
 use super::table::Command;
 use super::{Call, Engine, EngineHandler, Session, SessionId};
 use crate::bytes::number::parse_i64;
@@ -118,6 +118,8 @@ pub(crate) struct TrackingTable {
     /// A read or a change was not recorded. All keys are invalidated once the current input has been answered.
     has_overflowed: bool,
     prefixes: OrderedMap<Box<[u8]>, Prefix>,
+    /// The approximate memory of the prefixes, here and in the sessions.
+    pub(super) prefix_bytes: usize,
     /// Whether any prefix has changes to broadcast.
     changed: bool,
     /// The number of consecutive times that the table was over its limit. Eviction effort grows with it.
@@ -139,6 +141,7 @@ impl TrackingTable {
             max_bytes: usize::MAX,
             has_overflowed: false,
             prefixes: OrderedMap::new(),
+            prefix_bytes: 0,
             changed: false,
             found_full: 0,
             rng: Rng::new(seed),
@@ -179,7 +182,7 @@ impl TrackingTable {
     }
 
     /// The approximate memory of the table.
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         self.name_bytes + KEY_BYTES * self.keys.len() + size_of::<ClientRef>() * self.holders
     }
 
@@ -203,6 +206,7 @@ impl TrackingTable {
         let Some(tracks) = session.tracks.take() else { return };
         let holder = ClientRef { session: id, client: session.client_id };
         for prefix in tracks.prefixes.iter() {
+            self.prefix_bytes -= registration_bytes(prefix);
             if let Some(state) = self.prefixes.get_mut(prefix) {
                 state.holders.remove(&holder);
                 if state.holders.is_empty() {
@@ -537,7 +541,9 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
     if given.bcast {
         let all: [&[u8]; 1] = [b""];
         for prefix in if prefixes.is_empty() { &all } else { prefixes } {
-            given.prefixes.insert((*prefix).into());
+            if given.prefixes.insert((*prefix).into()) {
+                engine.tracking.prefix_bytes += registration_bytes(prefix);
+            }
             engine.tracking.prefixes.or_default((*prefix).into()).holders.insert(holder);
         }
     }

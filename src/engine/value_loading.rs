@@ -209,7 +209,9 @@ impl Engine {
     pub(super) fn load_value(&mut self, key: Handle, is_bulk: bool, eviction: Eviction) -> Result<(), Unloadable> {
         while let Some(reference) = unloaded_at(&self.keyspace, key) {
             let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
+            let mut loaded = 0usize;
             let value = loop {
+                let before = self.memory.data_bytes();
                 let needed = match resume(&self.keyspace, &mut loader) {
                     Ok(value) => break value,
                     Err(StoredError::NoMemory(needed)) => needed,
@@ -218,7 +220,8 @@ impl Engine {
                 attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
                 self.memory.retry_store();
                 std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
-                self.memory.partly_loaded = if loader.position() > 0 { reference.memory() } else { 0 };
+                loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
+                self.memory.partly_loaded = loaded;
                 let has_room = attempts.1 <= MAX_ATTEMPTS
                     && self.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
                 std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);

@@ -32,6 +32,8 @@ pub(super) struct Export {
     found: Vec<Box<[u8]>>,
     /// Keys that were written after they were sent.
     written: Dict<Box<[u8]>>,
+    /// Their approximate memory.
+    written_bytes: usize,
     /// The key that is being sent, until it is complete or is written.
     current: Option<Box<[u8]>>,
     /// The keys of the last batch, and whether it began with [`Next::Emptied`]. They are resent if the batch is lost.
@@ -42,12 +44,18 @@ pub(super) struct Export {
     is_lost: bool,
 }
 
+/// The memory for recording that a key was written.
+fn record_bytes(key: &[u8]) -> usize {
+    allocated(key.len()) + 4 * size_of::<Box<[u8]>>()
+}
+
 impl Export {
     /// Starts over. The target must delete all keys that it has received.
     pub(super) fn restart(&mut self) {
         (self.walk, self.is_emptied) = ((0, 0), true);
         (self.found, self.current) = (Vec::new(), None);
         self.written.clear();
+        self.written_bytes = 0;
         self.sent = Default::default();
     }
 
@@ -58,14 +66,19 @@ impl Export {
             return;
         }
         // The allocator's reserve covers a few recorded keys, so a node that is full can still export.
-        let size = allocated(key.len()) + 4 * size_of::<Box<[u8]>>();
+        let size = record_bytes(key);
         let is_few = size.saturating_mul(self.written.len() + 1) <= RESERVE / 8;
         if !is_few && !is_room_for(size + promised() + RESERVE / 2) {
             self.restart();
             self.is_lost = true;
             return;
         }
-        self.written.insert(key.into());
+        self.add_written(key.into());
+    }
+
+    fn add_written(&mut self, key: Box<[u8]>) {
+        self.written_bytes += record_bytes(&key);
+        self.written_bytes -= self.written.insert(key).map_or(0, |old| record_bytes(&old));
     }
 }
 
@@ -94,6 +107,7 @@ impl Keyspace {
             walk: (0, 0),
             found: Vec::new(),
             written: Dict::new(self.seed),
+            written_bytes: 0,
             current: None,
             sent: Default::default(),
             is_emptied: true,
@@ -117,13 +131,18 @@ impl Keyspace {
         self.export(id).map(|export| &export.slots)
     }
 
+    /// The memory of the keys that migrations must send again.
+    pub fn export_bytes(&self) -> usize {
+        self.tracker.exports.iter().map(|export| export.written_bytes).sum()
+    }
+
     /// Records whether the last batch arrived. If not, its keys are sent again.
     pub fn end_batch(&mut self, id: ExportId, has_arrived: bool) {
         let Some(export) = self.export(id) else { return };
         let (keys, was_emptied) = std::mem::take(&mut export.sent);
         if !has_arrived {
             export.is_emptied |= was_emptied;
-            keys.into_iter().chain(export.current.take()).for_each(|key| drop(export.written.insert(key)));
+            keys.into_iter().chain(export.current.take()).for_each(|key| export.add_written(key));
         }
     }
 
@@ -152,10 +171,12 @@ impl Keyspace {
             let (segment, at) = export.walk;
             let key = match export.found.pop() {
                 Some(key) => {
-                    export.written.remove(&key);
+                    export.written_bytes -= export.written.remove(&key).map_or(0, |key| record_bytes(&key));
                     Some(key)
                 }
-                None if segment == SEGMENTS => export.written.pop_any(),
+                None if segment == SEGMENTS => {
+                    export.written.pop_any().inspect(|key| export.written_bytes -= record_bytes(key))
+                }
                 None => None,
             };
             if let Some(key) = key {

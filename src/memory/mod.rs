@@ -12,6 +12,7 @@ mod large_blocks;
 mod largest;
 mod need;
 mod probe;
+mod recent_log;
 
 pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
@@ -25,10 +26,10 @@ pub use need::{
     note_validated, take_shortage, take_validated, waive_margin, Need, UNCHECKED,
 };
 pub use probe::Probe;
+pub(crate) use recent_log::RecentLog;
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
-use std::collections::VecDeque;
 use std::ops::Range;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -209,17 +210,6 @@ pub fn push_sparing<T>(items: &mut Vec<T>, item: T) -> Option<()> {
     }
     items.push(item);
     Some(())
-}
-
-/// Adds an entry to the front of a diagnostic log of at most `limit` entries. If memory is short, the log shrinks to
-/// its newest entries instead of growing.
-pub fn push_recent<T>(log: &mut VecDeque<T>, entry: T, limit: usize) {
-    const MIN_ENTRIES: usize = 8;
-    if log.len() >= MIN_ENTRIES && !(sparing(|| log.try_reserve(1)).is_ok() && can_reserve(RESERVE)) {
-        log.truncate(log.len() - 2);
-    }
-    log.push_front(entry);
-    log.truncate(limit);
 }
 
 /// A copy of `bytes`, if there is memory for it without the reserve.

@@ -7,7 +7,7 @@ import { encode } from "../js/oracle/transcript.mjs";
 import { Failure } from "./failure.mjs";
 
 const latin1 = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-const requestBytes = (commands) => Buffer.from(commands.map(encode).join(""), "latin1");
+export const requestBytes = (commands) => Buffer.from(commands.map(encode).join(""), "latin1");
 const plain = (frame) => (frame.items ? frame.items.map(plain) : frame.type === "_" ? null : frame.body);
 
 /** A reply, which is parsed only on demand. */

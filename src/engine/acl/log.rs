@@ -1,8 +1,8 @@
 //! ACL LOG: recent denials, newest first. A denial that repeats within a minute increments the count of its entry.
 
 use super::check::Reason;
+use crate::memory::RecentLog;
 use crate::resp::Reply;
-use std::collections::VecDeque;
 
 /// The number of recent entries that are searched for an identical denial.
 const GROUPING_ENTRIES: usize = 10;
@@ -27,14 +27,14 @@ struct Entry {
 
 /// A bounded list of denials, newest first.
 pub(crate) struct Log {
-    entries: VecDeque<Entry>,
+    entries: RecentLog<Entry>,
     next: i64,
     max_len: usize,
 }
 
 impl Default for Log {
     fn default() -> Self {
-        Log { entries: VecDeque::new(), next: 0, max_len: 128 }
+        Log { entries: RecentLog::new(), next: 0, max_len: 128 }
     }
 }
 
@@ -73,11 +73,16 @@ impl Log {
                 Entry { count: 1, reason, context, object, username, client, id, created: now, updated: now }
             }
         };
-        crate::memory::push_recent(&mut self.entries, entry, self.max_len);
+        let bytes = entry.object.len() + entry.username.len() + entry.client.capacity();
+        self.entries.push(entry, bytes, self.max_len);
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.entries.heap_bytes()
     }
 
     pub(crate) fn clear(&mut self) {
-        self.entries.clear();
+        self.entries.truncate(0);
     }
 
     /// Replies with the newest `count` entries.
@@ -121,11 +126,10 @@ impl Log {
 
 impl crate::memory::Relocate for Log {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        mover.deque(&mut self.entries);
-        for entry in &mut self.entries {
+        self.entries.relocate_with(mover, |entry, mover| {
             mover.bytes(&mut entry.object);
             mover.bytes(&mut entry.username);
             mover.string(&mut entry.client);
-        }
+        });
     }
 }

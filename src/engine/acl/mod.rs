@@ -215,6 +215,11 @@ impl Acl {
         self.all_channels = all_channels;
     }
 
+    /// The memory of the log of denials.
+    pub(super) fn log_bytes(&self) -> usize {
+        self.log.heap_bytes()
+    }
+
     /// Sets `acllog-max-len`.
     pub(crate) fn set_log_limit(&mut self, entries: usize) {
         self.log.set_max_len(entries);

@@ -1,5 +1,6 @@
 //! Divides the memory in use into data, fixed memory and working space. The allocator knows only the total, so data is
-//! the rest after every other owner has been subtracted. Any new buffer that can grow large must be listed here.
+//! the rest after every other owner has been subtracted. Any new buffer that can grow large must be listed here,
+//! and get a case in `tests/memory/working-space.test.mjs`.
 
 use super::rule::{Cause, Levels, SLACK_SHARE};
 use crate::engine::Engine;
@@ -20,7 +21,9 @@ impl Engine {
         let journal = persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + keyspace.eviction.log.heap_bytes() + keyspace.changes.eviction_bytes;
         let copies = self.effects.bytes() + keyspace.tracker.held() + self.replication.follower_bytes(sessions);
-        let clients = self.client_bytes();
+        let background = keyspace.export_bytes() + keyspace.stored.reclaim_bytes() + self.shared.snapshot_bytes();
+        let diagnostics = self.metrics.slowlog_bytes() + self.acl.log_bytes();
+        let clients = self.client_bytes() + self.tracking.bytes() + diagnostics;
         let buffers = [
             memory.buffers_in_use() + sessions.buffer_bytes(),
             persist.buffer_bytes(),
@@ -29,15 +32,15 @@ impl Engine {
         ];
         // After a write, buffers of an ordinary size count, so that `used_memory` stays within the limit as in Redis.
         let has_written = memory.settled_changes != Some(persist.changes);
-        let mut working = records + copies + clients + memory.loaded_bytes(keyspace);
+        let mut working = records + copies + background + clients + memory.loaded_bytes(keyspace);
         let mut ordinary = clients;
         for bytes in buffers {
             working += bytes;
             ordinary += if has_written && bytes <= ORDINARY_BUFFERS { bytes } else { 0 };
         }
-        // They displace data, so they must stay within the slack.
+        // They displace data, so they get half of the slack. The rest covers sampling and rounding.
         let slack = memory.limit.saturating_sub(memory.startup + self.replication.backlog_bytes()) / SLACK_SHARE;
-        (working, ordinary.min(ORDINARY_BUFFERS).min(slack))
+        (working, ordinary.min(ORDINARY_BUFFERS).min(slack / 2))
     }
 
     /// The bytes that do not count towards `maxmemory`.

@@ -73,13 +73,8 @@ impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
     pub(in crate::engine) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
-        if self
-            .persist
-            .log
-            .buffer
-            .as_ref()
-            .is_some_and(|log| need.effect_bytes > 0 && log.growth(need.effect_bytes) > 0)
-        {
+        let log = self.persist.log.buffer.as_ref();
+        if need.effect_bytes > 0 && log.is_some_and(|log| log.growth(need.effect_bytes) > 0) {
             // A new buffer is smaller than a copy of the full one.
             self.persist.end_frame();
             self.persist.discard_unestablished_log();

@@ -15,8 +15,8 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::monitor::REDACTED;
 use crate::engine::session::{address, Session};
 use crate::engine::{Call, Command, Engine, EngineHandler};
+use crate::memory::{allocated, RecentLog};
 use crate::resp::{Args, Fault};
-use std::collections::VecDeque;
 
 crate::commands! {
     /// The SLOWLOG commands.
@@ -109,7 +109,7 @@ pub(super) struct Slowlog {
     limit: usize,
     next: i64,
     /// Newest first.
-    entries: VecDeque<Entry>,
+    entries: RecentLog<Entry>,
     /// A pipeline is running, so the end time of a timed command, `ended`, is reused as the next start time. Reading
     /// the clock takes as long as a fast command.
     in_pipeline: bool,
@@ -145,7 +145,7 @@ impl Batch {
 
 impl Default for Slowlog {
     fn default() -> Self {
-        let (timed, entries) = (Timed::Off, VecDeque::new());
+        let (timed, entries) = (Timed::Off, RecentLog::new());
         let batch = Batch::default();
         Slowlog {
             stopwatch: None,
@@ -183,6 +183,11 @@ impl Metrics {
     pub(crate) fn set_slowlog_threshold(&mut self, micros: i64) {
         self.slowlog.threshold = micros;
         self.choose_timed();
+    }
+
+    /// The memory of the slow log.
+    pub(crate) fn slowlog_bytes(&self) -> usize {
+        self.slowlog.entries.heap_bytes()
     }
 
     /// Sets `slowlog-max-len`.
@@ -307,8 +312,10 @@ impl Metrics {
         let name = crate::memory::copy_sparing(&session.name).unwrap_or_default();
         let time = now.div_euclid(1000);
         let log = &mut self.slowlog;
+        let arg_bytes: usize = kept.iter().map(|arg| size_of::<Vec<u8>>() + allocated(arg.capacity())).sum();
+        let bytes = arg_bytes + allocated(address.len()) + name.len();
         let entry = Entry { id: log.next, time, micros, args: kept, address, name };
-        crate::memory::push_recent(&mut log.entries, entry, log.limit);
+        log.entries.push(entry, bytes, log.limit);
         log.next += 1;
     }
 }
@@ -346,20 +353,19 @@ fn len(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn reset(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.metrics.slowlog.entries.clear();
+    engine.metrics.slowlog.entries.truncate(0);
     call.reply().ok();
     Ok(Outcome::Done)
 }
 
 impl crate::memory::Relocate for Slowlog {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        for entry in &mut self.entries {
+        self.entries.relocate_with(mover, |entry, mover| {
             entry.args.iter_mut().for_each(|arg| mover.vector(arg));
             mover.vector(&mut entry.args);
             mover.string(&mut entry.address);
             mover.vector(&mut entry.name);
-        }
-        mover.deque(&mut self.entries);
+        });
         mover.vector(&mut self.batch.counts);
         mover.vector(&mut self.batch.commands);
     }

@@ -250,7 +250,7 @@ impl Replication {
     pub(in crate::engine) fn follower_bytes(&self, sessions: &Sessions) -> usize {
         let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
         let waiting = sessions.map(|session| {
-            session.out.capacity() + session.follower.as_ref().map_or(0, |follower| follower.waiting.capacity())
+            session.out.capacity() + session.follower.as_ref().map_or(0, |follower| follower.heap_bytes())
         });
         waiting.sum::<usize>() + self.writer.as_ref().map_or(0, |writer| writer.capacity())
     }

@@ -146,6 +146,13 @@ impl Cache {
         (self.scripts.len(), self.scripts.iter().map(|(_, cached)| cached.size).sum())
     }
 
+    /// The approximate memory of the cache outside the Lua heap. O(1).
+    pub fn heap_bytes(&self) -> usize {
+        // A name has two reference counts, and the pages of the map are about two thirds full.
+        let name = crate::memory::allocated(size_of::<(Key, [usize; 2])>());
+        self.scripts.len() * (name + size_of::<(Key, CachedScript)>() * 3 / 2) + self.recent.bytes()
+    }
+
     /// Returns the script with this source, and compiles it unless it is cached. For `is_request`, see [`shebang`].
     pub fn load(
         &mut self,

@@ -235,7 +235,9 @@ impl Scripts {
 
     /// The memory of the scripts' values, including garbage.
     pub(super) fn heap_bytes(&self) -> usize {
-        self.interpreter.as_ref().map_or(self.taken_bytes, |scripts| scripts.machine.used())
+        self.interpreter
+            .as_ref()
+            .map_or(self.taken_bytes, |scripts| scripts.machine.used() + scripts.cache.heap_bytes())
     }
 
     /// The hashes of the keys that the running script needs.

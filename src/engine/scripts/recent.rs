@@ -18,6 +18,11 @@ pub(super) struct RecentBodies {
 }
 
 impl RecentBodies {
+    /// The total size of the bodies.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The hash of `body`, if it is remembered.
     pub fn find(&self, body: &[u8]) -> Option<&[u8; 40]> {
         self.entries.iter().find(|(known, _)| same(known, body)).map(|(_, sha)| sha)

@@ -2,6 +2,7 @@
 //! synchronization, the snapshot that it is being sent, and the offsets that it has acknowledged.
 
 use crate::keyspace::Cut;
+use crate::memory::{Mover, Relocate};
 use crate::rdb::file::FileWriter;
 
 /// The stage of a replica's synchronization.
@@ -54,6 +55,22 @@ impl Follower {
     /// Bytes of the stream that are buffered for the replica, in addition to its session's output.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.len()
+    }
+
+    /// The memory of its snapshot's buffers, and of the stream that waits for the end of that snapshot.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.waiting.capacity() + self.snapshot.as_ref().map_or(0, |snapshot| snapshot.writer.heap_bytes())
+    }
+}
+
+impl Relocate for Box<Follower> {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.boxed(self);
+        mover.vector(&mut self.waiting);
+        if let Some(snapshot) = &mut self.snapshot {
+            mover.boxed(&mut snapshot.writer);
+            snapshot.writer.relocate(mover);
+        }
     }
 }
 

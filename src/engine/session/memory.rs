@@ -21,6 +21,10 @@ pub(crate) struct HostBuffer {
 }
 
 impl Session {
+    fn name_bytes(&self) -> usize {
+        self.name.len() + self.library.0.len() + self.library.1.len()
+    }
+
     /// Bytes that the session holds in the engine.
     pub(crate) fn bytes(&self) -> usize {
         let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
@@ -28,15 +32,17 @@ impl Session {
         let prefixes = self.tracks.iter().flat_map(|tracks| tracks.prefixes.iter());
         let registered =
             self.watched_bytes + self.subscribed_bytes + prefixes.map(|name| registration_bytes(name)).sum::<usize>();
-        let names = self.name.len() + self.library.0.len() + self.library.1.len();
+        let names = self.name_bytes();
         size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued + registered + names
     }
 
-    /// The memory of its input, output and transaction. The output of a replica is accounted for by replication.
+    /// The memory of its input, output, names and waiting commands. Replication accounts for a replica's output.
     pub(super) fn buffer_bytes(&self) -> usize {
         let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
         let input = self.pending.capacity() + self.parser.as_ref().map_or(0, |parser| parser.heap_bytes());
-        input + queued + if self.follower.is_some() { 0 } else { self.out.capacity() }
+        // The keys of a blocked command are also in its `Wait`, and in the index of `Waits`.
+        let blocked = self.blocked.as_ref().map_or(0, |blocked| 3 * blocked.args.size());
+        input + queued + blocked + self.name_bytes() + if self.follower.is_some() { 0 } else { self.out.capacity() }
     }
 
     /// Bytes that the client costs, including output that waits in the host or for the end of a full synchronization.

@@ -524,7 +524,7 @@ impl crate::memory::Relocate for Sessions {
                 parser.relocate(mover);
             }
             if cfg!(feature = "replication") {
-                session.follower.iter_mut().for_each(|follower| mover.boxed(follower));
+                session.follower.iter_mut().for_each(|follower| follower.relocate(mover));
                 session.link.iter_mut().for_each(|link| mover.boxed(link));
             }
             mover.vector(&mut session.watched);

@@ -61,6 +61,12 @@ fn stored_bytes(database: &Database) -> u64 {
 }
 
 impl StoredValues {
+    /// The memory of the lists of values that wait to be deleted from the store.
+    pub fn reclaim_bytes(&self) -> usize {
+        let ids = self.reclaim.sweep.as_ref().map_or(0, |sweep| sweep.spared.capacity() + sweep.dead.capacity());
+        ids * size_of::<u64>() + self.reclaim.released.capacity() * size_of::<Reference>()
+    }
+
     /// Makes a sweep due. One that is running starts over, because its result could not be trusted.
     pub fn request_sweep(&mut self) {
         self.reclaim.sweep = None;

@@ -101,7 +101,19 @@ impl KeyHeaders {
     }
 }
 
+impl crate::memory::Relocate for FileWriter {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.writer.relocate(mover);
+        self.head.iter_mut().for_each(|head| mover.vector(head));
+    }
+}
+
 impl FileWriter {
+    /// The memory that it holds between pieces, which is mostly the compressor's table.
+    pub fn heap_bytes(&self) -> usize {
+        self.writer.heap_bytes() + self.head.as_ref().map_or(0, Vec::capacity)
+    }
+
     /// A writer for replicas. The file includes expired keys, and names the database in which the replication stream
     /// continues.
     pub fn for_replicas(stream_database: i64) -> Self {
