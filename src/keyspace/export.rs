@@ -13,7 +13,7 @@
 use super::key_copies::try_copy;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::{key_slot, SlotSet};
-use crate::memory::{allocated, is_room_for, promised, RESERVE};
+use crate::memory::{allocated, is_room_for, promised, Mover, Relocate, RESERVE};
 use crate::structures::dict::Dict;
 
 /// The number of keys that one step of the scan visits.
@@ -79,6 +79,17 @@ impl Export {
     fn add_written(&mut self, key: Box<[u8]>) {
         self.written_bytes += record_bytes(&key);
         self.written_bytes -= self.written.insert(key).map_or(0, |old| record_bytes(&old));
+    }
+}
+
+impl Relocate for Export {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.boxed(&mut self.slots.0);
+        mover.names(&mut self.found);
+        mover.names(&mut self.sent.0);
+        self.current.iter_mut().for_each(|key| mover.bytes(key));
+        self.written.for_each_mut(&mut |key| mover.bytes(key));
+        self.written.relocate_tables(mover);
     }
 }
 

@@ -86,6 +86,18 @@ impl Reading {
     }
 }
 
+impl crate::memory::Relocate for Readings {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.all);
+        for reading in &mut self.all {
+            if let Source::Saved(parts) = &mut reading.source {
+                mover.deque(parts);
+                parts.iter_mut().for_each(|part| mover.vector(&mut part.bytes));
+            }
+        }
+    }
+}
+
 impl Readings {
     /// Whether the current value of a key is being read.
     pub(super) fn is_reading(&self, db: usize, key: &[u8], now: i64) -> bool {

@@ -351,6 +351,11 @@ impl Tracker {
 impl Relocate for Tracker {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.flags);
+        self.readings.relocate(mover);
+        if cfg!(feature = "cluster") {
+            mover.vector(&mut self.exports);
+            self.exports.iter_mut().for_each(|export| export.relocate(mover));
+        }
         if let Some(meter) = self.meter.as_mut().filter(|_| cfg!(feature = "on-demand")) {
             meter.relocate(mover);
         }

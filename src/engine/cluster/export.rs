@@ -68,6 +68,19 @@ pub(super) struct Handover {
     pub(super) imports: Vec<(u32, SlotSet, u32)>,
 }
 
+impl crate::memory::Relocate for ClusterNode {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        if !cfg!(feature = "cluster") {
+            return;
+        }
+        let Handover { held, dropped, exports, imports, .. } = &mut self.handover;
+        mover.vector(exports);
+        mover.vector(imports);
+        let imported = imports.iter_mut().map(|(_, slots, _)| slots);
+        imported.chain(held).chain(dropped).for_each(|slots| mover.boxed(&mut slots.0));
+    }
+}
+
 struct Export {
     id: ExportId,
     /// The number of batches produced so far.

@@ -25,7 +25,7 @@ impl Engine {
 
     pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 12] = [
+        let others: [&mut dyn Relocate; 13] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
@@ -38,6 +38,7 @@ impl Engine {
             &mut self.acl,
             &mut self.loading,
             &mut self.shared,
+            &mut self.cluster,
         ];
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }

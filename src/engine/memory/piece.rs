@@ -59,7 +59,7 @@ const GROWTH_OVERHEAD: usize = 4096;
 /// The parts of the engine whose allocations can move.
 pub(super) struct Owners<'e> {
     pub(super) keyspace: &'e mut Keyspace,
-    pub(super) others: [&'e mut dyn Relocate; 12],
+    pub(super) others: [&'e mut dyn Relocate; 13],
 }
 
 impl Relocate for Owners<'_> {
