@@ -503,10 +503,10 @@ export class World {
     await this.redis?.delete(victims);
   }
 
-  /** Checks and mirrors the evictions that no request caused. Returns their number. */
-  async absorbEvictions(label) {
+  /** Checks and mirrors the evictions that no request caused, beyond the `known` ones. Returns their number. */
+  async absorbEvictions(label, known = 0) {
     const { used } = this;
-    const { victims } = await this.#observe();
+    const { victims } = await this.#observe(known);
     return this.#absorb(label, used, victims);
   }
 
@@ -547,8 +547,10 @@ export class World {
     if (all) for (const [id] of await this.model.contents()) targets.push(targetOf(id));
     const started = this.simulation.now;
     await askAll(this.subject.control, [...deletions(targets), ...(all ? [["FLUSHALL"]] : [])]);
+    // As for any request, evictions are judged by the data before it.
+    const known = await this.#absorb("DEL", this.used, this.subject.takeEvicted());
     await this.#forget(targets);
-    await this.absorbEvictions("DEL");
+    await this.absorbEvictions("DEL", known);
     if (this.simulation.now !== started) await this.expiry.settle();
   }
 
