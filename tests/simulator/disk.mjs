@@ -102,6 +102,15 @@ export class Disk {
     this.#reset(this.remains ?? this.#survivors());
     // What a killed process has written can still be lost with the power.
     if (!losesPower && !hasHappened && !this.#hasRows) [this.#durable, this.#pending] = [durable, pending];
+    for (const operation of this.#pending) operation.isInherited = true;
+  }
+
+  /** Makes the writes of a killed process durable. files() does that as it opens, so durable() covers them. */
+  flushInherited() {
+    while (this.#pending[0]?.isInherited) {
+      const { name, result } = this.#pending.shift();
+      setObject(this.#durable, name, result);
+    }
   }
 
   /** Ends the transaction of a disk with rows, as the end of an event does in a Durable Object. */

@@ -84,6 +84,11 @@ export class Expiry {
     this.#due = this.#due.concat([...this.#reclaimed.values()]);
   }
 
+  /** Removes expired fields from an independent copy. As in Redis, a hash exists until its last one is reclaimed. */
+  reclaimIn(copy) {
+    return reclaim(copy, [...this.#reclaimed.values()]);
+  }
+
   /** Whether a request can meet expired data that has not been reclaimed. */
   affects(request) {
     return this.#due.some(({ key, fields }) => request.usesOtherKeys || (fields && request.keyNames.includes(key)));

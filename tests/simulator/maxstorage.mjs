@@ -103,7 +103,10 @@ async function recover(world, started, compare) {
 /** Makes everything so far durable, and schedules a crash. */
 async function scheduleCrash(world, operations, losesPower, isRelaxed) {
   const { subject, simulation } = world;
-  if (isRelaxed) await simulation.finish("durable()", subject.db.durable());
+  if (isRelaxed) {
+    subject.disk.flushInherited?.();
+    await simulation.finish("durable()", subject.db.durable());
+  }
   await world.expiry.settle();
   await world.absorbEvictions("background work");
   await simulation.turn();
@@ -271,6 +274,7 @@ export const MAXSTORAGE_STEPS = {
     db.instance.close();
     db = await simulation.open(options);
     await world.expiry.settle();
+    await world.expiry.reclaimIn(new EngineConnection(db));
     await world.compare("without maxstorage", { contents: (how) => contentsOf(new EngineConnection(db), how) });
     db.instance.close();
   },
