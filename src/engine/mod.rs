@@ -93,6 +93,7 @@ mod value_sweep;
 mod table;
 mod tick;
 mod tracking;
+mod read_replies;
 mod transactions;
 mod transport;
 

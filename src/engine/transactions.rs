@@ -5,12 +5,15 @@
 
 use super::call::OnWait;
 use super::memory::has_room_for_reply;
+use super::read_replies::ReadReplies;
 use super::session::{registration_bytes, Session, Sessions, Transaction};
+use super::table::{Command, Run};
 use super::{Call, Engine, EngineHandler, SessionId};
+use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::memory::{is_room_for, Mover, Relocate};
-use crate::resp::{Fault, Span};
+use crate::resp::{lost, Args, Fault, Span, REPLY_SLACK};
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::paged_map::PagedMap;
 
@@ -131,23 +134,24 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         call.reply().null_array();
         return Ok(Outcome::Done);
     }
+    let start = call.out.len();
     call.reply().array(running);
     engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
     engine.memory.queue_in_use = transaction.heap_bytes();
     engine.sessions.note_buffers(call.session);
     let output = engine.memory.output_in_use;
+    let mut reads = ReadReplies::default();
+    let mut is_incomplete = false;
     // Each command is freed once it has run, which makes up for values that exceed their estimates.
     for (command, args) in transaction.queue {
-        engine.memory.output_in_use = call.out.capacity();
-        if !has_room_for_reply(call.out) {
-            engine.grow_output(call.out);
-        }
-        let checked =
-            engine.acl.check_queued(&mut engine.sessions, call.session, command, args.args(), engine.keyspace.now());
-        match checked.and_then(|()| engine.check_room(call.session, command, args.args())) {
-            Ok(()) => _ = engine.run_inside(call.session, command, args.args(), call.out, OnWait::Refuse),
-            Err(fault) => engine.refuse(call.session, &fault, call.out),
+        engine.run_queued(call.session, command, args.args(), call.out, &mut reads);
+        // If not even an error has fitted, the later replies would be taken for those of other commands.
+        is_incomplete |= lost();
+        if is_incomplete {
+            reads = ReadReplies::default();
+            call.out.truncate(start);
+            call.out.shrink_to(start + REPLY_SLACK);
         }
         engine.memory.queue_in_use -= args.size() + args.args().len() * size_of::<Span>();
     }
@@ -157,7 +161,49 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     if let Some(session) = engine.sessions.get_mut(call.session) {
         session.transaction = None;
     }
+    if is_incomplete {
+        return Err(Fault::Text("OOM the transaction has run, but its replies do not fit in memory"));
+    }
     Ok(Outcome::Done)
+}
+
+impl Engine {
+    /// Runs one command of a transaction. If a write lacks the memory that earlier replies hold, they give way.
+    fn run_queued(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>, reads: &mut ReadReplies) {
+        let mut has_trimmed = false;
+        loop {
+            self.memory.output_in_use = out.capacity();
+            if !has_room_for_reply(out) && !self.grow_output(out) && !reads.is_empty() {
+                reads.give_up_some(out);
+                continue;
+            }
+            let start = out.len();
+            let changes = self.persist.changes;
+            let permitted = self.acl.check_queued(&mut self.sessions, id, command, args, self.keyspace.now());
+            let admitted = permitted.and_then(|()| self.check_room(id, command, args));
+            match &admitted {
+                Ok(()) => _ = self.run_inside(id, command, args, out, OnWait::Refuse),
+                Err(fault) => self.refuse(id, fault, out),
+            }
+            let is_data = matches!(command.run, Run::Data(_));
+            let is_unchanged = self.persist.changes == changes;
+            if command.spec.has(flags::READONLY) || command.spec.runs_script() && admitted.is_ok() && is_unchanged {
+                return reads.note(start..out.len());
+            }
+            let may_repeat = !reads.is_empty() && (admitted.is_err() || is_data && is_unchanged);
+            let is_refused = out.get(start..start + 4) == Some(b"-OOM");
+            if !(may_repeat && is_refused && self.memory.is_crowded_by(out.capacity())) {
+                return;
+            }
+            lost();
+            out.truncate(start);
+            // Unused capacity goes first.
+            if std::mem::replace(&mut has_trimmed, true) {
+                reads.give_up_some(out);
+            }
+            out.shrink_to(out.len() + REPLY_SLACK);
+        }
+    }
 }
 
 /// A key name that at least one session watches, in any database.

@@ -99,13 +99,14 @@ impl Engine {
         }
     }
 
-    /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
+    /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost. Returns
+    /// whether it succeeded.
     #[cold]
-    pub(in crate::engine) fn grow_output(&mut self, out: &mut Vec<u8>) {
+    pub(in crate::engine) fn grow_output(&mut self, out: &mut Vec<u8>) -> bool {
         let more = OUTPUT_STEP;
-        _ = self.provide(Need::default().piece(out.len() + more + RESERVE / 2), Eviction::TEMPORARY)
+        self.provide(Need::default().piece(out.len() + more + RESERVE / 2), Eviction::TEMPORARY)
             && grow_buffer(out, more)
-            || reserve_urgently(out, more);
+            || reserve_urgently(out, more)
     }
 
     /// Makes room for a buffer of `bytes` that receives a request of `size` bytes. Returns whether it fits.

@@ -162,6 +162,12 @@ impl Memory {
         self.usage().map_or(0, |usage| usage.free())
     }
 
+    /// Whether a buffer of `bytes` may be the reason why the last need did not fit.
+    pub(in crate::engine) fn is_crowded_by(&self, bytes: usize) -> bool {
+        bytes > self.free_bytes().saturating_sub(self.last_missed)
+            && self.last_missed <= self.free_bytes().saturating_add(bytes)
+    }
+
     /// `memoryLimit` in bytes.
     pub(in crate::engine) fn hard_limit(&self) -> usize {
         self.usage().map_or(usize::MAX, |usage| usage.limit)
