@@ -40,6 +40,7 @@ impl Engine {
     /// Runs a client's input, and buffers the part that cannot run yet.
     #[inline(always)]
     pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
+        self.make_room_for_input();
         let Some(session) = self.sessions.get(id) else { return };
         if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
             let taken = self.process(id, input, usize::MAX);

@@ -151,7 +151,13 @@ impl Engine {
         let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
         let before = last_id(self);
         // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
-        let loaded = self.load_values(db, command, args)?;
+        let mut loaded = self.load_values(db, command, args);
+        if loaded.is_err() && command.needs.any && args.size() > RESERVE && !self.effects.is_in_unit() {
+            // The buffer for loading can use that room, which is reserved again below.
+            self.release_room_for_effects();
+            loaded = self.load_values(db, command, args);
+        }
+        let loaded = loaded?;
         if command.needs.keeps {
             self.check_growth(db, command.spec, args, 0)?;
         }

@@ -483,6 +483,11 @@ const WAITING_BYTES: usize = 2 << 10;
 const REACH: usize = 64 << 10;
 
 impl<'m> Mover<'m> {
+    /// Whether the heap has a hole for the buffer that merging holes takes.
+    pub fn can_start() -> bool {
+        can_allocate_block(WAITING_BYTES)
+    }
+
     /// Moves all blocks out of `window`. Nothing is allocated there until the mover is dropped.
     pub fn new(ground: &'m dyn CompactableHeap, window: Range<usize>) -> Self {
         ground.fence(window.clone());

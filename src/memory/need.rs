@@ -188,6 +188,11 @@ impl Need {
     pub fn fits(&self) -> bool {
         self.total() <= UNCHECKED || self.probe(0, &mut |_| false) || self.fits_in_small_holes()
     }
+
+    /// Whether its memory outlasts the command, as data or a client's state does, so that it must leave some free.
+    pub fn is_lasting(&self) -> bool {
+        self.stored > 0 || self.spare > 0
+    }
 }
 
 thread_local! {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
-import { ask, EngineConnection, infoOf } from "../simulator/wire.mjs";
+import { ask, EngineConnection, infoOf, requestBytes } from "../simulator/wire.mjs";
 import { MB, range } from "./support/values.mjs";
 
 const nameOf = (index) => `session:${String(index).padStart(24, "0")}`;
@@ -90,3 +90,32 @@ test("a message evicts keys instead of disconnecting its subscribers", async (t)
   for (const subscriber of subscribers) assert.equal(subscriber.take()[0].value[2].length, 50_000);
   assert.ok(db.dbsize() > 0.7 * size, `${db.dbsize()} of ${size} keys are left`);
 });
+
+/** Evicting these keys leaves holes that are too small for a session. */
+const SMALL_KEYS = { valueBytes: 100 };
+
+test("in-process clients of a cache of small keys open until their share is used", async (t) => {
+  const { db } = await fullCache(t, SMALL_KEYS);
+  const clients = [];
+  assert.throws(() => range(100_000, () => clients.push(db.client())), RangeError);
+  assert.ok(clients.length > 4000, `${clients.length} clients have opened`);
+  assert.equal(clients.at(-1).set("last", "1"), "OK");
+});
+
+for (const [command, expected] of [
+  [["PING"], /^\+PONG/],
+  [["ECHO", "x".repeat(200)], /^\$200/],
+  [["BLPOP", "x".repeat(200), "0"], /^$|^-OOM/],
+]) {
+  test(`thousands of connections to a cache of small keys can send ${command[0]}`, async (t) => {
+    const { db } = await fullCache(t, SMALL_KEYS);
+    let reply;
+    const transport = { write: (bytes) => Boolean((reply = Buffer.from(bytes).toString())), close() {} };
+    for (const connection of range(4000, () => db.instance.connect(transport))) {
+      reply = "";
+      connection.receive(requestBytes([command]));
+      assert.match(reply, expected);
+    }
+    assert.equal(db.set("last", "1"), "OK");
+  });
+}

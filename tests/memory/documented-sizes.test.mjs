@@ -148,3 +148,15 @@ for (const setup of Object.keys(SETUPS))
         await assertReturns(cache, ["FCALL", `f${at}`, 0], `:${at}`, form);
       }
     });
+
+test("with maxstorage, a field of 1/8 replaces a stored one of the same size", async (t) => {
+  const config = { maxmemory: LIMIT, maxstorage: "1gb" };
+  const cache = await Cache.open(t, { memoryLimit: 2 * LIMIT, config, storage: STORES.memory() });
+  await cache.fill((at) => ["SET", `session:${at}`, text(at, 800)], 400);
+  for (const round of range(3)) {
+    const value = text(round, (2 * LIMIT - MB) / 8);
+    await cache.run(["HSET", "large", "field", value]);
+    await assertReturns(cache, HGET, value);
+    await cache.load(200, () => ["SET", "small", round]);
+  }
+});

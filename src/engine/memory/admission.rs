@@ -271,15 +271,15 @@ impl Engine {
     fn reserve(&mut self, need: &Need, usage: Usage) -> bool {
         self.memory.watch_largest_element(usage);
         // Once the allocator has given up its reserve, nothing may grow until it is back.
-        let fits = !(usage.exhausted && need.stored > 0) && self.supply().has(need);
+        let fits = !(usage.exhausted && need.is_lasting()) && self.supply().has(need);
         promise(if fits { need.total() } else { 0 });
         fits
     }
 
     /// The same, after freeing memory if necessary.
     fn secure(&mut self, need: &Need, eviction: Eviction) -> Result<(), Fault> {
-        if self.memory.is_exhausted() && need.stored > 0 {
-            self.provide(Need::default().piece(RESERVE + RESERVE / 4), eviction);
+        if need.is_lasting() {
+            self.restore_reserve(eviction);
         }
         // The effects of eviction can take some of what it has freed.
         let mut attempts = 0..3;

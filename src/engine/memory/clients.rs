@@ -3,7 +3,7 @@
 use super::shortage::Eviction;
 use super::state::{Memory, SHORT_REPLY};
 use crate::engine::{Engine, Sessions};
-use crate::memory::{Need, Usage, RESERVE, UNCHECKED};
+use crate::memory::{can_allocate_block, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::Fault;
 
 /// In a full cache, the state of clients may take this part of the memory limit. More would leave no working space for writes.
@@ -52,10 +52,27 @@ impl Engine {
         (0..3).for_each(|_| _ = need.piece(self.sessions.growth()));
         // The host needs sessions of its own after network clients have taken all that they can.
         need.spare = if internal { RESERVE / 2 } else { RESERVE.min(usage.limit / 32).max(RESERVE / 2) };
-        let is_share_used = self.is_client_share_used(usage);
-        // Outside a command, an eviction would be missing from a shared log, or interrupt a script.
-        let may_evict = !is_share_used && !self.shared.is_enabled() && !self.scripts.is_running();
-        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::TEMPORARY } else { Eviction::NONE })
+        let eviction = if self.is_client_share_used(usage) { Eviction::NONE } else { self.eviction_between_commands() };
+        // The free memory may be in holes that are too small for a session, which then takes from the reserve.
+        let has_reserve = self.restore_reserve(eviction) || internal && can_allocate_block(need.spare);
+        has_reserve && (self.supply().has(&need) || self.provide(&need, eviction))
+    }
+
+    /// Makes room for the small buffers that a session allocates without a check. Those of many sessions add up.
+    #[inline]
+    pub(in crate::engine) fn make_room_for_input(&mut self) {
+        if self.sessions.open_count() >= MIN_CLIENTS && self.memory.is_exhausted() {
+            self.restore_reserve(self.eviction_between_commands());
+        }
+    }
+
+    /// Outside a command, an eviction would be missing from a shared log, or interrupt a script.
+    fn eviction_between_commands(&self) -> Eviction<'static> {
+        if self.shared.is_enabled() || self.scripts.is_running() {
+            Eviction::NONE
+        } else {
+            Eviction::TEMPORARY
+        }
     }
 
     /// Makes room for a message of `bytes` in the outputs of `count` clients.

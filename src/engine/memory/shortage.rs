@@ -10,7 +10,7 @@ use super::state::{GARBAGE_BATCH, MAX_SPILL};
 use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
-use crate::memory::{push_sparing, Need, RESERVE, UNCHECKED};
+use crate::memory::{push_sparing, Mover, Need, RESERVE, UNCHECKED};
 use crate::resp::Args;
 use std::ops::Range;
 
@@ -89,8 +89,7 @@ impl Engine {
         if need.effect_bytes > LARGE && cause.is_some() && !self.effects.is_in_unit() && self.memory.surplus(need) == 0
         {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
-            self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
-            self.replication.release_room_in_stream();
+            self.release_room_for_effects();
         }
         let all = self.supply().with_buffers(need);
         self.memory.last_missed = all.total();
@@ -114,6 +113,20 @@ impl Engine {
         };
         self.keyspace.spare(Vec::new());
         fits
+    }
+
+    /// Frees the room that admission has reserved in the log and in the replication stream.
+    pub(in crate::engine) fn release_room_for_effects(&mut self) {
+        self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
+        self.replication.release_room_in_stream();
+    }
+
+    /// Gives the allocator its reserve back, if that is used up. Returns whether it has the reserve.
+    pub(super) fn restore_reserve(&mut self, eviction: Eviction) -> bool {
+        if self.memory.is_exhausted() {
+            self.provide(Need::default().piece(RESERVE + RESERVE / 4), eviction);
+        }
+        !self.memory.is_exhausted()
     }
 
     /// Restarts the snapshots if their copies, which cannot move, are in the way of a need. Returns whether it did.
@@ -193,6 +206,10 @@ impl Engine {
             self.keyspace.free_some(MAX_BULK * GARBAGE_BATCH);
         }
         self.with_owners(|memory, owners| {
+            if memory.free_bytes() > RESERVE && !Mover::can_start() {
+                // All holes are tiny. Once the reserve is back, the rest of this piece is a hole to work with.
+                memory.compact_with_reserve(RESERVE + UNCHECKED, owners);
+            }
             let was_exhausted = memory.is_exhausted();
             // Reading the usage refills the allocator's reserve, which can take the place that was just cleared.
             memory.compact_for(need, owners, effort)
