@@ -105,12 +105,10 @@ impl Engine {
             self.memory.idle_request = Vec::new();
         }
         eviction.apply(&mut self.keyspace, self.scripts.keys_in_use());
-        let fits = self.make_fit(need, cause, eviction.replaced) || {
-            let has_freed = self.keyspace.trim_strings()
-                || self.loading.is_recovering() && self.keyspace.pack_sorted_sets()
-                || self.restart_snapshots_for(&all, eviction);
-            has_freed && self.make_fit(need, None, None)
-        };
+        let fits = self.make_fit(need, cause, eviction.replaced)
+            || self.keyspace.trim_strings() && self.make_fit(need, None, None)
+            || self.loading.is_recovering() && self.keyspace.pack_sorted_sets() && self.make_fit(need, None, None)
+            || self.restart_snapshots_for(&all, eviction) && self.make_fit(need, None, None);
         self.keyspace.spare(Vec::new());
         fits
     }
