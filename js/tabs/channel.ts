@@ -1,4 +1,5 @@
 // Opens BroadcastChannels.
+import { unavailable } from "./unavailable.js";
 
 interface Global {
   Deno?: unknown;
@@ -17,5 +18,9 @@ export function openChannel(name: string): BroadcastChannel {
   const threads = Deno && !placeholder ? process?.getBuiltinModule?.("node:worker_threads") : undefined;
   if (threads && "unref" in threads.BroadcastChannel.prototype)
     (placeholder = new threads.BroadcastChannel("cachelet-tabs")).unref!();
-  return new BroadcastChannel(name);
+  try {
+    return new BroadcastChannel(name);
+  } catch (error) {
+    throw unavailable("BroadcastChannel", error);
+  }
 }

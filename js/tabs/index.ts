@@ -73,7 +73,8 @@ export type Shared = AsyncClient & {
  * `everysec` what the last moments acknowledged may go with the tab that led.
  *
  * Rejects with a `StorageTakenError` when the store is open elsewhere without being shared, and with a `StorageError` where there
- * are no Web Locks: on pages that did not come over HTTPS. It also rejects with a `StorageError` during server rendering.
+ * are no Web Locks: on pages that did not come over HTTPS, are sandboxed, or may not store site data.
+ * It also rejects with a `StorageError` during server rendering.
  */
 export async function openShared(name: string, options: SharedOptions): Promise<Shared> {
   const { takeOver: _, ...known } = OPEN_OPTIONS;

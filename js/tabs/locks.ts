@@ -1,5 +1,7 @@
 // One tab's view of the Web Locks that protocol.ts describes, except for the queue in which it waits to lead.
+import { withTimeout } from "../storage/internal/stalls.js";
 import { type Names, PROBE } from "./protocol.js";
+import { unavailable } from "./unavailable.js";
 
 /** A query fails only in a page that is being unloaded. */
 const query = (): Promise<LockManagerSnapshot> => navigator.locks.query().catch(() => ({}));
@@ -15,12 +17,20 @@ export class Locks {
   }
 
   /** Takes the lock that shows that this tab is there. Also resolves if {@link leave} comes first. */
-  arrive(): Promise<void> {
-    const { signal } = (this.#presence = new AbortController());
+  async arrive(): Promise<void> {
+    const presence = (this.#presence = new AbortController());
+    const { signal } = presence;
     const left = new Promise((resolve) => signal.addEventListener("abort", resolve));
-    return new Promise((held) => {
-      navigator.locks.request(this.#names.member(this.#id), { signal }, () => (held(), left)).catch(() => held());
+    const granted = new Promise<void>((held, refused) => {
+      navigator.locks.request(this.#names.member(this.#id), { signal }, () => (held(), left)).catch(refused);
     });
+    try {
+      await withTimeout("respond to the lock request", granted);
+    } catch (error) {
+      if (signal.aborted) return;
+      presence.abort();
+      throw unavailable("Web Locks", error);
+    }
   }
 
   leave(): void {

@@ -125,7 +125,16 @@ export class Member implements LinkOwner, ReignOwner {
     this.#early = undefined;
     this.heard();
     this.#say({ say: "who" });
-    await this.locks.arrive();
+    while (this.#channel === channel) {
+      try {
+        await this.locks.arrive();
+        break;
+      } catch (error) {
+        // This rejects openShared(). A page that has returned keeps trying, and its commands reject meanwhile.
+        this.#fail(error);
+        await delay(SILENCE);
+      }
+    }
     if (this.#channel !== channel) return;
     this.#isHome = true;
     this.#stand();

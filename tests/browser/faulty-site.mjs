@@ -1,0 +1,136 @@
+// A site whose engine download can fail or stall, and tabs on it. Each tab has the package's exports as `lib`.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { after } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { brotliDecompressSync } from "node:zlib";
+import { build } from "esbuild";
+import { launch } from "../js/chromium.mjs";
+import { installed } from "../js/package.mjs";
+import { until } from "../support/wait.mjs";
+
+const LIBRARY = `
+export { open } from "cachelet/slim";
+export { openShared } from "cachelet/slim/tabs";
+export { indexedDB } from "cachelet/storage/indexeddb";
+export { openSessions } from "cachelet/session";
+export { connect, signOut } from "cachelet/remote";
+export * from "cachelet/live";
+export * from "cachelet/react";
+export { createElement, StrictMode } from "react";
+export { createRoot } from "react-dom/client";
+`;
+
+const folder = installed();
+const { outputFiles, metafile } = await build({
+  stdin: { contents: LIBRARY, resolveDir: folder },
+  absWorkingDir: folder,
+  outdir: "app",
+  bundle: true,
+  splitting: true,
+  metafile: true,
+  write: false,
+  format: "esm",
+  conditions: ["browser"],
+  define: { "globalThis.CACHELET_INLINE": "false" },
+  logLevel: "error",
+});
+const released = (file) =>
+  brotliDecompressSync(readFileSync(new URL(`../released/builds/${file}.br`, import.meta.url)));
+const wasm = readFileSync(join(folder, "node_modules/cachelet/dist/wasm/slim.wasm"));
+const files = new Map([
+  ...outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents]),
+  ["/app/0.2.0.js", released("d66b8d7.tabs.js")],
+  ["/wasm/d66b8d7.wasm", released("d66b8d7.wasm")],
+]);
+const isLazy = (url) => url !== "/app/stdin.js" && metafile.outputs[url.slice(1)]?.entryPoint;
+
+const WASM_HEADERS = { "content-type": "application/wasm", "cache-control": "max-age=3600" };
+const ENGINES = {
+  healthy: (response) => response.writeHead(200, { ...WASM_HEADERS, "cache-control": "no-store" }).end(wasm),
+  missing: (response) => response.writeHead(404).end(),
+  silent() {},
+  stalled: (response) => response.writeHead(200, WASM_HEADERS).write(wasm.subarray(0, 50_000)),
+};
+
+const browser = await launch();
+after(() => browser.close());
+
+/** Runs in a page. */
+async function setUp() {
+  const [{ now }, { setTimeout }] = [Date, window];
+  // Moving only this clock is what a page sees of its device's sleep.
+  window.clockOffset = 0;
+  Date.now = () => now() + window.clockOffset;
+  // A test can shorten the long timeouts without disturbing the election of a leader.
+  window.speed = 1;
+  window.setTimeout = (work, ms) => setTimeout(work, ms > 2_000 ? ms / window.speed : ms);
+  const lib = (window.lib = await import("/app/stdin.js"));
+  window.outcome = (promise) => promise.catch(String);
+  window.join = async ({ openShared, indexedDB } = lib) =>
+    void (window.db = await openShared("app", { storage: indexedDB("app", { durability: "relaxed" }) }));
+  window.start = async (release) => {
+    await window.join(release && (await import(`/app/${release}.js`)));
+    window.sessions = await lib.openSessions(window.db);
+    window.sessions.subscribe(({ session }) => (window.session = session));
+  };
+}
+
+/** Runs in a page. Returns all records of all IndexedDB databases as one string. */
+export async function readStored() {
+  const result = (request) =>
+    new Promise((resolve) => request.addEventListener("success", () => resolve(request.result)));
+  const records = [];
+  for (const { name } of await indexedDB.databases()) {
+    const db = await result(indexedDB.open(name));
+    for (const store of db.objectStoreNames)
+      records.push(await result(db.transaction(store).objectStore(store).getAll()));
+    db.close();
+  }
+  return JSON.stringify(records, (_, value) => {
+    if (ArrayBuffer.isView(value)) return new TextDecoder().decode(value);
+    return value instanceof Map ? [...value] : value;
+  });
+}
+
+/** Waits until `read` returns the expected value in a tab. */
+export async function becomes(tab, read, expected) {
+  const matches = async () => isDeepStrictEqual(await tab.evaluate(read), expected);
+  await until(matches).catch(async () => assert.deepEqual(await tab.evaluate(read), expected));
+}
+
+/** Set `site.engine` to a key of ENGINES. An uncaught error in any tab fails the test. */
+export async function startSite(t) {
+  const site = { engine: "healthy", hasLazyChunks: true, downloads: 0, open };
+  const server = createServer(({ url }, response) => {
+    const send = (type, body) => response.writeHead(200, { "content-type": type }).end(body);
+    response.setHeader("access-control-allow-origin", "*");
+    if (url === "/sandboxed") response.setHeader("content-security-policy", "sandbox allow-scripts");
+    if (url === "/wasm/slim.wasm") {
+      site.downloads++;
+      ENGINES[site.engine](response);
+    } else if (isLazy(url) && !site.hasLazyChunks) response.writeHead(404).end();
+    else if (files.has(url)) send(url.endsWith(".js") ? "text/javascript" : "application/wasm", files.get(url));
+    else send("text/html", '<!doctype html><link rel="icon" href="data:,"><main></main>');
+  });
+  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const context = await browser.newContext();
+  const uncaught = [];
+  context.on("weberror", (event) => uncaught.push(String(event.error())));
+  t.after(async () => {
+    await context.close();
+    server.closeAllConnections();
+    server.close();
+    assert.deepEqual(uncaught, []);
+  });
+  async function open(work, path = "/") {
+    const tab = await context.newPage();
+    await tab.goto(`http://127.0.0.1:${server.address().port}${path}`);
+    await tab.evaluate(setUp);
+    if (work) await tab.evaluate(work);
+    return tab;
+  }
+  return site;
+}
