@@ -11,6 +11,11 @@ const MAGIC = "\0asm";
 /** Matches source code in which no bundler has rewritten the path of an engine. */
 const ORIGINAL_PATH = /["'`]\.\.\/wasm\//;
 
+/** A download has stalled after this many ticks without data. Unlike a clock, ticks omit the time that a page is frozen. */
+const STALL_TICKS = 4;
+const RETRY_STALL_TICKS = 24;
+const TICK_MS = 2_500;
+
 let compiling: Promise<WebAssembly.Module> | undefined;
 
 /** The engine, once it has loaded. */
@@ -102,10 +107,36 @@ async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
   return WebAssembly.compile(embedded.engineBytes());
 }
 
-async function loadFile(source: string | URL): Promise<WebAssembly.Module> {
-  const response = await fetch(source).catch((cause: unknown) => {
+/**
+ * Repeats a stalled download once. That bypasses the HTTP cache, in which Chromium makes a request wait for another
+ * tab's download of the same file.
+ */
+async function loadFile(source: string | URL, cache?: "reload"): Promise<WebAssembly.Module> {
+  const stall = new AbortController();
+  let idleTicks = 0;
+  const ticking = setInterval(() => ++idleTicks > (cache ? RETRY_STALL_TICKS : STALL_TICKS) && stall.abort(), TICK_MS);
+  const fail = (cause: unknown): never => {
     throw new TypeError(`cannot load the WebAssembly file from ${source} (${String(cause)})`, { cause });
-  });
+  };
+  const watch = async (response: Response) => {
+    // A clone leaves the original response to the compiler, which needs it for its code cache.
+    const reader = response.clone().body!.getReader();
+    while (!(await reader.read()).done) idleTicks = 0;
+  };
+  const stop = () => clearInterval(ticking);
+  try {
+    const response = await fetch(source, { signal: stall.signal, ...(cache && { cache }) }).catch(fail);
+    watch(response).then(stop, stop);
+    return await compile(source, response);
+  } catch (error) {
+    if (!stall.signal.aborted) throw error;
+    return cache ? fail("stalled") : loadFile(source, "reload");
+  } finally {
+    stop();
+  }
+}
+
+async function compile(source: string | URL, response: Response): Promise<WebAssembly.Module> {
   // compileStreaming requires the media type, which simple file servers do not always send.
   if (response.ok && response.headers.get("content-type")?.startsWith("application/wasm"))
     return WebAssembly.compileStreaming(response);

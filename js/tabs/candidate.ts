@@ -1,16 +1,37 @@
 // A tab as a candidate for leader: its engine, its attempts to open the store, and their outcome.
+import { backoff } from "../client/core/retry.js";
 import type { Instance } from "../database/instance.js";
 import { StorageTakenError } from "../errors/index.js";
 import { isSlim } from "./build.js";
 import { type LeaderOptions, openAsLeader, type Term } from "./leader.js";
 import type { Locks } from "./locks.js";
+import { SILENCE } from "./protocol.js";
 import type { Reign } from "./reign.js";
+import { delay } from "./timers.js";
 
 /** A tab that lost the lead while it was opening the store may still take the store, and gives it back at once. */
 const TAKEN_RETRIES = 2;
 
-/** `isPassed` means that other tabs get to try before the error is reported. */
-export type Opened = { instance: Instance } | { error: unknown; isPassed: boolean };
+/** How long a leader may wait for its engine before another tab gets to try. */
+const ENGINE_TIMEOUT_MS = 2_000;
+
+/** Commands fail until the next download, so this stays short. Jitter can double it. */
+const MAX_BACKOFF_MS = 8_000;
+
+export interface Failure {
+  readonly error: unknown;
+  /** Whether other tabs get to try before the error is reported. */
+  readonly isPassed: boolean;
+  /** Whether the engine has failed to load, so that this tab cannot replace a leader before {@link retry}. */
+  readonly lacksEngine: boolean;
+  /** Resolves when this tab should queue for leadership again. */
+  readonly retry: Promise<unknown>;
+}
+
+export type Opened = { instance: Instance } | Failure;
+
+/** Ends an attempt to lead, while its download continues. The application never sees it. */
+class SlowEngineError extends Error {}
 
 export class Candidate {
   readonly loadEngine: () => Promise<WebAssembly.Module>;
@@ -21,6 +42,8 @@ export class Candidate {
   #hasPassed = false;
   /** Whether the last attempt failed. Serving reads early would then only hide the error again. */
   #hasFailed = false;
+  /** The attempts in a row in which the engine failed to load. */
+  #engineFailures = 0;
 
   /** `isKnownSlim` saves loading an engine only to find that it is the slim one. */
   constructor(loadEngine: () => Promise<WebAssembly.Module>, options: LeaderOptions, isKnownSlim: boolean) {
@@ -51,8 +74,23 @@ export class Candidate {
     this.#hasPassed = false;
   }
 
+  /** Settles like `loading`, unless the reign ends first or other tabs have waited too long. */
+  async #awaitEngine(loading: Promise<WebAssembly.Module>, reign: Reign, locks: Locks): Promise<WebAssembly.Module> {
+    const deadline = performance.now() + ENGINE_TIMEOUT_MS;
+    for (;;) {
+      const module = await Promise.race([loading, reign.released, delay(SILENCE)]);
+      if (module) return module;
+      if (reign.isOver || (performance.now() > deadline && (await locks.hasRivals()))) throw new SlowEngineError();
+    }
+  }
+
   async open(reign: Reign, locks: Locks, takeOver: boolean): Promise<Opened> {
-    const engine = this.loadEngine();
+    const loading = this.loadEngine();
+    const settled = loading.then(
+      () => (this.#engineFailures = 0),
+      () => this.#engineFailures++,
+    );
+    const engine = this.#awaitEngine(loading, reign, locks);
     engine.then((module) => (reign.isSlim = isSlim(module))).catch(() => {});
     // A tab with another engine or release may be able to open the store if this one cannot.
     let passes: Promise<boolean> | undefined;
@@ -76,6 +114,7 @@ export class Candidate {
         this.#hasFailed = this.#hasPassed = false;
         return { instance };
       } catch (error) {
+        if (error instanceof SlowEngineError) return { error, isPassed: true, lacksEngine: false, retry: settled };
         if (error instanceof StorageTakenError && !reign.isOver) {
           // The loss of the lock may be reported later than the loss of the store.
           if (!(await locks.hasLead())) reign.lost();
@@ -83,7 +122,8 @@ export class Candidate {
         }
         const isPassed = await term.mayPass();
         if (!reign.isOver) [this.#outranksSlim, this.#hasFailed, this.#hasPassed] = [false, true, isPassed];
-        return { error, isPassed };
+        const retry = delay(SILENCE + backoff(this.#engineFailures, SILENCE, MAX_BACKOFF_MS));
+        return { error, isPassed, lacksEngine: this.#engineFailures > 0, retry };
       }
     }
   }

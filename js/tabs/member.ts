@@ -6,7 +6,7 @@
 // Two tabs may believe for a moment that they lead: one that was frozen does not know better when it thaws. It makes sure before
 // it answers anything (see `tenure.ts`), and what it might still write its store refuses.
 import { ClosedError, StorageError } from "../errors/index.js";
-import type { Candidate } from "./candidate.js";
+import type { Candidate, Failure } from "./candidate.js";
 import { openChannel } from "./channel.js";
 import { Link, type LinkOwner } from "./link.js";
 import { Locks } from "./locks.js";
@@ -71,6 +71,10 @@ export class Member implements LinkOwner, ReignOwner {
   /** Whether the last leader said goodbye, and no other has been heard since. */
   #isVacant = false;
   #isSuspecting = false;
+  /** Identifies the latest search for a leader, which replaces earlier ones. */
+  #search = 0;
+  /** Set while this tab stays out of the queue, because its attempt to lead has failed. */
+  #failure: Failure | undefined;
   #count = 0;
   /** Stores that are being opened or given back. */
   readonly #unsettled = new Set<Promise<void>>();
@@ -182,7 +186,7 @@ export class Member implements LinkOwner, ReignOwner {
   #withdraw(): void {
     this.#queue?.abort();
     this.#parked?.release();
-    this.#queue = this.#parked = undefined;
+    this.#queue = this.#parked = this.#failure = undefined;
   }
 
   /** The page is back. */
@@ -349,8 +353,9 @@ export class Member implements LinkOwner, ReignOwner {
   /** Looks for a leader until there is one. */
   #seek(): void {
     this.#say({ say: "who" });
+    const search = ++this.#search;
     after(SILENCE, () => {
-      if (!this.#channel || this.#link || this.#reign) return;
+      if (search !== this.#search || !this.#channel || this.#link || this.#reign) return;
       if (performance.now() - this.#heardAt > (this.#isVacant ? SILENCE : UNRESPONSIVE_MS)) void this.#suspect();
       this.#seek();
     });
@@ -371,7 +376,10 @@ export class Member implements LinkOwner, ReignOwner {
       this.#say({ say: "who" });
       await delay(PROBE);
       if (this.#heardAt > asked || this.#reign || !this.#channel) return;
-      this.#steal();
+      if (!this.#failure?.lacksEngine) return this.#steal();
+      const { error } = this.#failure;
+      this.#unlink(undefined, true);
+      this.#fail(error);
     };
     await this.locks.asHeir(act);
     this.#isSuspecting = false;
@@ -414,6 +422,7 @@ export class Member implements LinkOwner, ReignOwner {
 
   async #rule(reign: Reign, steal: boolean): Promise<void> {
     const takeOver = steal || this.#knewOne;
+    this.#failure = undefined;
     this.#announce(reign);
     // Locks and channels keep no order between them: the last words of the one before may be on their way.
     if (this.#link) await delay(GRACE);
@@ -424,13 +433,7 @@ export class Member implements LinkOwner, ReignOwner {
       if (this.#reign !== reign) return;
       this.#end(reign, undefined);
       if (!opened.isPassed) this.#fail(opened.error);
-      // Others have their turn before it is this one's again.
-      await delay(SILENCE);
-      if (this.#channel && !this.#reign) {
-        if (!this.#link) this.#seek();
-        this.#stand();
-      }
-      return;
+      return void this.#standBack(opened);
     }
     const { instance } = opened;
     if (this.#reign !== reign) return shut(instance);
@@ -446,6 +449,17 @@ export class Member implements LinkOwner, ReignOwner {
       void this.join();
     };
     reign.begin(instance, takeOver);
+  }
+
+  /** Lets other tabs lead before this one queues again. */
+  async #standBack(failure: Failure): Promise<void> {
+    this.#failure = failure;
+    this.heard();
+    this.#seek();
+    await failure.retry;
+    if (this.#failure !== failure) return;
+    this.#failure = undefined;
+    if (this.#channel && !this.#reign) this.#stand();
   }
 
   suspended(reign: Reign, loss?: Loss): void {

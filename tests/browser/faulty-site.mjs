@@ -60,13 +60,16 @@ after(() => browser.close());
 
 /** Runs in a page. */
 async function setUp() {
-  const [{ now }, { setTimeout }] = [Date, window];
+  const { now } = Date;
   // Moving only this clock is what a page sees of its device's sleep.
   window.clockOffset = 0;
   Date.now = () => now() + window.clockOffset;
   // A test can shorten the long timeouts without disturbing the election of a leader.
   window.speed = 1;
-  window.setTimeout = (work, ms) => setTimeout(work, ms > 2_000 ? ms / window.speed : ms);
+  for (const name of ["setTimeout", "setInterval"]) {
+    const schedule = window[name];
+    window[name] = (work, ms) => schedule(work, ms > 2_000 ? ms / window.speed : ms);
+  }
   const lib = (window.lib = await import("/app/stdin.js"));
   window.outcome = (promise) => promise.catch(String);
   window.join = async ({ openShared, indexedDB } = lib) =>
