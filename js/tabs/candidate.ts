@@ -91,7 +91,12 @@ export class Candidate {
       () => this.#engineFailures++,
     );
     const engine = this.#awaitEngine(loading, reign, locks);
-    engine.then((module) => (reign.isSlim = isSlim(module))).catch(() => {});
+    engine
+      .then((module) => {
+        reign.hasEngine = true;
+        reign.isSlim = isSlim(module);
+      })
+      .catch(() => {});
     // A tab with another engine or release may be able to open the store if this one cannot.
     let passes: Promise<boolean> | undefined;
     const term: Term = {

@@ -5,10 +5,19 @@
 import type { Clears } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
 import { later, soon } from "../engine/timers.js";
-import { ClosedError, InterruptedError, StorageError } from "../errors/index.js";
+import { ClosedError, InterruptedError, StorageError, StorageTakenError } from "../errors/index.js";
+import type { Storage } from "../storage/adapter.js";
+import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
 import type { Place } from "./place.js";
-import { type Generation, type Loss, newId } from "./protocol.js";
+import { type Generation, type Loss, newId, SILENCE } from "./protocol.js";
+import { delay } from "./timers.js";
+
+/** A wipe that has found no leader in this many checks, about five seconds, erases the store itself. */
+const MAX_LEADERLESS_CHECKS = 16;
+
+/** Each tab that is opening the store can interrupt an erasure. */
+const MAX_ERASURES = 8;
 
 interface Wipe {
   /** The ID of the generation that it starts, by which this tab recognizes its success under any leader. */
@@ -18,12 +27,18 @@ interface Wipe {
   reject(error: unknown): void;
   /** Once the user has left the page, another attempt could erase a later session. */
   wasLeft?: boolean;
+  /** The only generation that it may erase. */
+  only: string | undefined;
+  /** How often this tab has tried to erase the store itself, and whether it is doing so now. */
+  erasures: number;
+  isErasing?: boolean;
 }
 
 export class Clearing implements User, Clears {
   count = 0;
   readonly listeners = new Set<() => void>();
   readonly #member: Member;
+  readonly #storage: Storage;
   readonly #onCleared: ((event: Cleared) => void) | undefined;
   /** Undefined before the first leader, and empty while no leader has named a generation. */
   #known: string | undefined;
@@ -32,22 +47,61 @@ export class Clearing implements User, Clears {
   #isClosed = false;
 
   /** It must become a user of the member before any endpoint, which would resend commands. */
-  constructor(member: Member, onCleared: ((event: Cleared) => void) | undefined) {
+  constructor(member: Member, storage: Storage, onCleared: ((event: Cleared) => void) | undefined) {
     this.#member = member;
+    this.#storage = storage;
     this.#onCleared = onCleared;
     member.users.add(this);
   }
 
   /** Calls that overlap share one wipe. */
-  wipe(): Promise<void> {
+  wipe(only?: string): Promise<void> {
     if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
     if (!this.#wipe) {
       this.#wiped = new Promise(
-        (resolve, reject) => (this.#wipe = { id: newId(), calledAt: Date.now(), resolve, reject }),
+        (resolve, reject) => (this.#wipe = { id: newId(), calledAt: Date.now(), only, erasures: 0, resolve, reject }),
       );
+      void this.#supervise(this.#wipe!);
       if (this.#member.place) this.#ask(this.#member.place, this.#wipe!);
-    }
+    } else if (only === undefined) this.#wipe.only = undefined;
     return this.#wiped!;
+  }
+
+  wipeKnown(): Promise<void> {
+    return this.wipe(this.#known);
+  }
+
+  /** Erases the store from this tab if no leader is about to. */
+  async #supervise(wipe: Wipe): Promise<void> {
+    const member = this.#member;
+    let checks = 0;
+    while (this.#wipe === wipe && !wipe.wasLeft) {
+      checks = member.place?.wipe || member.isLeader ? 0 : checks + 1;
+      const limit = member.awaitsEngine ? 0 : MAX_LEADERLESS_CHECKS;
+      if (member.isJoined && checks > limit) await this.#erase(wipe);
+      await delay(SILENCE);
+    }
+  }
+
+  async #erase(wipe: Wipe): Promise<void> {
+    if (wipe.isErasing) return;
+    wipe.isErasing = true;
+    const known = this.#known;
+    const { id, only } = wipe;
+    try {
+      const { previous, generation } = await eraseShared(this.#member, this.#storage, { id, only });
+      if (this.#known === known || this.#known === previous) this.#compare(generation);
+      // A call that has joined meanwhile also wants the later generation erased.
+      if (this.#wipe === wipe && (generation.id === id || wipe.only === only)) {
+        this.#wipe = undefined;
+        wipe.resolve();
+      }
+    } catch (error) {
+      const mayRepeat = error instanceof StorageTakenError && ++wipe.erasures < MAX_ERASURES;
+      if (this.#wipe === wipe && !mayRepeat) this.#reject(error);
+    }
+    wipe.isErasing = false;
+    if (this.#wipe === wipe && this.#member.place) this.moved(this.#member.place);
   }
 
   /** Resolves when no wipe is running. Its failure is reported to its caller. */
@@ -64,20 +118,21 @@ export class Clearing implements User, Clears {
   moved(place: Place): void {
     const { generation } = place;
     const { count } = this;
-    this.#compare(generation, place);
+    this.#compare(generation, place.most);
     const wipe = this.#wipe;
-    if (!wipe) return;
+    if (!wipe || wipe.isErasing) return;
     // Another tab's wipe serves as well if the database was still empty when this one was called.
     const isCovered = this.count > count && wipe.calledAt < (generation!.emptyUntil ?? 0);
-    if (generation && (generation.id === wipe.id || isCovered)) {
-      if (generation.error !== undefined) return this.failed(new StorageError(generation.error));
+    const isObsolete = wipe.only !== undefined && wipe.only !== this.#known;
+    if (generation && (generation.id === wipe.id || isCovered || isObsolete)) {
+      if (generation.error !== undefined) return this.#reject(new StorageError(generation.error));
       this.#wipe = undefined;
       wipe.resolve();
-    } else if (wipe.wasLeft) this.failed(new InterruptedError("wipe", new Error("the page was left")));
+    } else if (wipe.wasLeft) this.#reject(new InterruptedError("wipe", new Error("the page was left")));
     else this.#ask(place, wipe);
   }
 
-  #compare(generation: Generation | undefined, { most }: Place): void {
+  #compare(generation: Generation | undefined, most = 0): void {
     const known = this.#known;
     this.#known = generation?.id ?? known ?? "";
     if (!generation || generation.id === known) return;
@@ -96,7 +151,17 @@ export class Clearing implements User, Clears {
     if (this.#wipe && loss?.away) this.#wipe.wasLeft = true;
   }
 
+  erased({ previous, generation }: Erased): void {
+    // A notice that arrives late must not end a later generation.
+    if (previous === this.#known && !this.#member.place) this.#compare(generation);
+  }
+
   failed(error: unknown): void {
+    if (this.#wipe?.wasLeft) this.#reject(error);
+    else if (this.#wipe) void this.#erase(this.#wipe);
+  }
+
+  #reject(error: unknown): void {
     this.#wipe?.reject(error);
     this.#wipe = undefined;
   }

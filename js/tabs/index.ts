@@ -89,7 +89,7 @@ export async function openShared(name: string, options: SharedOptions): Promise<
   const loadEngine = async () => module ?? loadEngineToOpen();
   const member = new Member(name, new Candidate(loadEngine, rest, IS_SLIM_ENTRY && !module));
   const page = new Lifecycle(member);
-  const clearing = new Clearing(member, onCleared);
+  const clearing = new Clearing(member, options.storage, onCleared);
   const pool = new Pool(new TabEndpoint(member, clearing, page));
   const executor = new TabExecutor(pool, member, cache, async () => {
     await clearing.close();

@@ -8,6 +8,7 @@
 import { ClosedError, StorageError } from "../errors/index.js";
 import type { Candidate, Failure } from "./candidate.js";
 import { openChannel } from "./channel.js";
+import type { Erased } from "./eraser.js";
 import { Link, type LinkOwner } from "./link.js";
 import { Locks } from "./locks.js";
 import type { Place } from "./place.js";
@@ -37,6 +38,8 @@ export interface User {
   failed(error: unknown): void;
   /** The lost places with writes whose outcome the next leader has to tell. */
   undecided?(): string[];
+  /** A tab has wiped the store without an engine. */
+  erased?(erased: Erased): void;
 }
 
 type Lead = Extract<Notice, { say: "lead" }>;
@@ -75,6 +78,7 @@ export class Member implements LinkOwner, ReignOwner {
   #search = 0;
   /** Set while this tab stays out of the queue, because its attempt to lead has failed. */
   #failure: Failure | undefined;
+  #failedAt = 0;
   #count = 0;
   /** Stores that are being opened or given back. */
   readonly #unsettled = new Set<Promise<void>>();
@@ -91,6 +95,11 @@ export class Member implements LinkOwner, ReignOwner {
   /** Whether this tab leads. */
   get isLeader(): boolean {
     return this.#reign?.instance !== undefined;
+  }
+
+  /** Whether this tab is known to wait for its own engine, rather than for its store or for another tab. */
+  get awaitsEngine(): boolean {
+    return this.#reign ? !this.#reign.hasEngine : this.#failure?.lacksEngine === true && this.#heardAt <= this.#failedAt;
   }
 
   /** Whether it takes part: it does not while its page is frozen or hidden away for later. */
@@ -237,6 +246,9 @@ export class Member implements LinkOwner, ReignOwner {
           reign.tenure.enter(
             () => reign === this.#reign && reign.host?.join(notice.member, notice.link, notice.undecided),
           );
+        return;
+      case "erased":
+        for (const user of [...this.users]) user.erased?.(notice);
         return;
       case "yield":
         if (reign && notice.term === reign.term) reign.stepDown();
@@ -455,6 +467,7 @@ export class Member implements LinkOwner, ReignOwner {
   async #standBack(failure: Failure): Promise<void> {
     this.#failure = failure;
     this.heard();
+    this.#failedAt = this.#heardAt;
     this.#seek();
     await failure.retry;
     if (this.#failure !== failure) return;

@@ -17,7 +17,7 @@ import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
-export const VERSION = 2;
+export const VERSION = 3;
 
 /** The oldest version that can follow a leader of this one. Raise it when a message changes its meaning. */
 export const OLDEST_FOLLOWER = 0;
@@ -60,6 +60,8 @@ export type Notice =
       claim?: Claim;
       store?: string;
     }
+  /** Since version 3: a tab has replaced the generation `previous` without an engine, so no leader may follow to report it. */
+  | { say: "erased"; previous: string; generation: Generation }
   /** Since version 1: a tab with the full engine asks a slim leader to step down. */
   | { say: "yield"; term: string }
   /**

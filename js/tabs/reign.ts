@@ -40,6 +40,7 @@ export class Reign implements StoreAccess {
   instance: Instance | undefined;
   /** Set before the store is loaded. */
   outputs!: HeldOutputs;
+  hasEngine = false;
   isSlim = false;
   host: Host | undefined;
   place: LocalPlace | undefined;

@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { sampledTest } from "../memory/support/selection.mjs";
 import { until } from "../support/wait.mjs";
-import { becomes, startSite } from "./faulty-site.mjs";
+import { becomes, readStored, startSite } from "./faulty-site.mjs";
 
-const test = sampledTest(/sandboxed/, /download is stalled/);
+const test = sampledTest(/sandboxed/, /download is stalled/, /engine is missing/);
 
 test("a sandboxed page gets a StorageError, and can fall back to memory", async (t) => {
   const tab = await (await startSite(t)).open(undefined, "/sandboxed");
@@ -96,4 +96,113 @@ test("commands reject between the downloads of a missing engine, and work once i
   );
   site.engine = "healthy";
   await becomes(tab, () => outcome(db.get("cart")), "tea");
+});
+
+/** Returns a leader with Ada's session. Tabs that open later cannot load the engine. */
+async function signedInBefore(t, fault) {
+  const site = await startSite(t);
+  const leader = await site.open(() => start());
+  await leader.evaluate(async () => (await sessions.signIn("ada")).db.set("cart", "ada-cart"));
+  assert.match(await leader.evaluate(readStored), /ada-cart/);
+  site.engine = fault;
+  return { site, leader };
+}
+
+for (const fault of ["missing", "stalled"]) {
+  test(`signing out erases the data and reaches other tabs while the engine is ${fault}`, async (t) => {
+    const { site, leader } = await signedInBefore(t, fault);
+    const tabs = [await site.open(() => start()), await site.open(() => start())];
+    await leader.evaluate(() => db.close());
+    await tabs[1].evaluate(() => {
+      void outcome(session.db.set("late", "ada-cart"));
+      return session.signOut();
+    });
+    assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
+    assert.equal(await tabs[1].evaluate(() => sessions.get().endReason), "signed-out");
+    await becomes(tabs[0], () => session, null);
+    await leader.evaluate(() => start());
+    await becomes(tabs[1], () => outcome(db.exists("cart", "late")), 0);
+    assert.equal(await leader.evaluate(() => session), null);
+  });
+}
+
+test("signing out without an engine fences a leader of 0.2.0", async (t) => {
+  const { site, leader } = await signedInBefore(t, "missing");
+  await leader.evaluate(() => db.close());
+  const old = await site.open(async () => {
+    // This leader never learns that its lock was stolen, so only the store can stop it.
+    const request = navigator.locks.request.bind(navigator.locks);
+    navigator.locks.request = (...args) => request(...args).catch(() => new Promise(() => {}));
+    await join(await import("/app/0.2.0.js"));
+  });
+  const tab = await site.open(() => start());
+  await old.evaluate(async () => {
+    const locks = await navigator.locks.query();
+    navigator.locks.query = async () => locks;
+    Object.defineProperty(MessageEvent.prototype, "data", { get: () => null });
+    BroadcastChannel.prototype.postMessage = () => {};
+  });
+  await tab.evaluate(() => session.signOut());
+  await tab.close();
+  assert.match(await old.evaluate(() => outcome(db.set("late", "ada-cart"))), /^InterruptedError/);
+  assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
+  assert.deepEqual(await old.evaluate(() => db.mget("cart", "session:current")), [null, null]);
+});
+
+test("signing out does not wait for a leader of 0.2.0 that is still downloading", async (t) => {
+  const { site, leader } = await signedInBefore(t, "missing");
+  await leader.evaluate(async () => (await db.close(), join(await import("/app/0.2.0.js"))));
+  const old = await site.open(async () => {
+    const { fetch } = window;
+    const allowed = new Promise((resolve) => (window.allowFetch = resolve));
+    window.fetch = (...args) => allowed.then(() => fetch(...args));
+    await join(await import("/app/0.2.0.js"));
+  });
+  const tab = await site.open(() => start());
+  await leader.evaluate(() => db.close());
+  await tab.evaluate(() => session.signOut());
+  assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
+  await old.evaluate(() => window.allowFetch());
+  await becomes(old, () => outcome(db.exists("cart", "session:current")), 0);
+});
+
+for (const user of ["ada", "bob"]) {
+  test(`a tab that returns without an engine signs out only its own user, after ${user} signed in`, async (t) => {
+    const { site, leader } = await signedInBefore(t, "missing");
+    const tab = await site.open(() => start());
+    await tab.evaluate(() => {
+      dispatchEvent(new PageTransitionEvent("pagehide", { persisted: true }));
+      document.dispatchEvent(new Event("freeze"));
+    });
+    await leader.evaluate((name) => sessions.signIn(name).then(() => db.close()), user);
+    await tab.evaluate(() => {
+      dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true }));
+      return session.signOut();
+    });
+    await leader.evaluate(() => start());
+    for (const each of [leader, tab]) await becomes(each, () => session?.user, user === "bob" ? user : undefined);
+  });
+}
+
+test("without an engine, wipe() reports a store that fails or never opens, and can be repeated", async (t) => {
+  const { site, leader } = await signedInBefore(t, "missing");
+  const tab = await site.open(() => join());
+  await leader.evaluate(() => db.close());
+  await tab.evaluate(() => {
+    indexedDB.open = () => {
+      throw new DOMException("Access is denied", "SecurityError");
+    };
+  });
+  assert.match(await tab.evaluate(() => outcome(db.wipe())), /^StorageError/);
+  await tab.evaluate(() => {
+    window.speed = 100;
+    indexedDB.open = () => new EventTarget();
+  });
+  assert.match(await tab.evaluate(() => outcome(db.wipe())), /^StorageError/);
+  await tab.evaluate(() => {
+    window.speed = 1;
+    delete indexedDB.open;
+    return db.wipe();
+  });
+  assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
 });

@@ -74,8 +74,8 @@ async function setUp() {
   window.outcome = (promise) => promise.catch(String);
   window.join = async ({ openShared, indexedDB } = lib) =>
     void (window.db = await openShared("app", { storage: indexedDB("app", { durability: "relaxed" }) }));
-  window.start = async (release) => {
-    await window.join(release && (await import(`/app/${release}.js`)));
+  window.start = async () => {
+    await window.join();
     window.sessions = await lib.openSessions(window.db);
     window.sessions.subscribe(({ session }) => (window.session = session));
   };

@@ -76,6 +76,8 @@ export interface Clears {
   readonly count: number;
   /** Called as soon as the client learns of one. They must not throw. */
   readonly listeners: Set<() => void>;
+  /** Wipes a shared database, unless it turns out to have been cleared without this client's knowledge. */
+  wipeKnown?(): Promise<void>;
 }
 
 /** The cause of the `InterruptedError` of a write that a clearing has made obsolete. */

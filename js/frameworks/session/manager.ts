@@ -4,6 +4,7 @@
 // its Scope as soon as it learns of a new generation. Timers only make a tab look at the clock: whether a session has
 // expired is always decided by a read from the leader.
 import { createCache } from "../../cache/index.js";
+import { atMost } from "../../client/core/watchdog.js";
 import { SESSIONS } from "../../client/tracking-access.js";
 import { timer } from "../../engine/timers.js";
 import { ClosedError } from "../../errors/index.js";
@@ -28,6 +29,9 @@ const RETRY_MS = 1_000;
 
 /** A reply that took longer may have waited in a frozen tab, while another user signed in. */
 const MAX_REPLY_AGE_MS = 1_000;
+
+/** How long a sign-out waits for a command that it can do without. There may be no engine to run it. */
+const OPTIONAL_REPLY_MS = 2_000;
 
 const MAX_SIGN_IN_ATTEMPTS = 8;
 
@@ -287,15 +291,23 @@ export class SessionManager<Data> implements Sessions<Data> {
   async #signOut(current: Current<Data>, reason = "signed-out"): Promise<void> {
     if (typeof reason !== "string") throw new TypeError(`the reason must be a string, got ${typeof reason}`);
     // Another user may have signed in meanwhile. This also waits for a wipe that is running.
-    if (current !== this.#current || this.#absence) await this.#recover();
-    if (current === this.#current) await this.#erase(reason);
+    if (current !== this.#current) return this.#recover();
+    if (this.#absence) {
+      const recovering = this.#recover();
+      await atMost(
+        OPTIONAL_REPLY_MS,
+        recovering.catch(() => {}),
+      );
+      if (current !== this.#current) return recovering;
+    }
+    await this.#erase(reason, current.session.id, true);
   }
 
   /** Ends the session in this tab at once, and then in the store and all other tabs. */
-  async #erase(reason: string | undefined, id = this.#current?.session.id): Promise<void> {
+  async #erase(reason: string | undefined, id = this.#current?.session.id, sparesLaterSession = false): Promise<void> {
     this.#ended = { id, reason };
     // The wipe is requested first, because a subscriber may leave the page.
-    const wiping = this.#db.wipe();
+    const wiping = (sparesLaterSession && clearsOf(this.#db)!.wipeKnown?.()) || this.#db.wipe();
     this.#end(reason);
     try {
       await wiping;
@@ -309,7 +321,8 @@ export class SessionManager<Data> implements Sessions<Data> {
     // The reason appears only now, so that an application can take it as proof that the data is gone.
     this.#endReason = reason;
     this.#publish();
-    await this.#client.set(REASON_KEY, reason).catch(() => {});
+    const storing = this.#client.set(REASON_KEY, reason).catch(() => {});
+    await atMost(OPTIONAL_REPLY_MS, storing);
   }
 
   #end(reason: string | undefined): void {
