@@ -1,10 +1,13 @@
 // `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
+import { timeoutOption } from "../client/core/endpoint.js";
+import { afterTicks, timeoutError } from "../client/core/watchdog.js";
 import type { AsyncClient } from "../client/portable.js";
+import { ClosedError } from "../errors/index.js";
 import { checkOptions } from "../errors/options.js";
 import { isScopedToken } from "../resp/scoped-protocol.js";
 import type { RemoteOptions } from "./options.js";
 import { connectScoped } from "./scoped/index.js";
-import { SignedOutError } from "./scoped/tokens.js";
+import { explainToken, SignedOutError } from "./scoped/tokens.js";
 
 export type { ByteStream, Dial, DialOptions } from "../database/links.js";
 export * from "../client/errors.js";
@@ -35,10 +38,34 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
     maxConnections: 1,
   });
   if (options.offline) return connectScoped(url, options);
-  const token = (typeof options.token === "function" ? await options.token() : options.token) ?? undefined;
+  const token = (await firstToken(options)) ?? undefined;
   if (token !== undefined && typeof token !== "string")
     throw new TypeError("token must be a string, or a function that returns one");
   if (isScopedToken(token)) return connectScoped(url, options, token);
   if (token === undefined && options.token) throw new SignedOutError();
-  return (await import("./trusted.js")).connectTrusted(url, options, token);
+  try {
+    return await (await import("./trusted.js")).connectTrusted(url, options, token);
+  } catch (cause) {
+    // A full token can be any string, so only the server can refuse it.
+    const explanation = explainToken(token);
+    throw explanation ? new TypeError(explanation, { cause }) : cause;
+  }
+}
+
+/** Later calls of the token function are part of a connection attempt, which has the same timeout. */
+async function firstToken({ token, connectTimeout = 5_000 }: RemoteOptions): Promise<string | null | undefined> {
+  if (typeof token !== "function") return token;
+  const timeout = timeoutOption("connectTimeout", connectTimeout);
+  let cancel!: () => void;
+  const expired = new Promise<void>((resolve) => (cancel = afterTicks(timeout, resolve))).then(() => {
+    throw new ClosedError(
+      "the connection to the server",
+      timeoutError(`the token function did not finish within ${timeout} ms`),
+    );
+  });
+  try {
+    return await Promise.race([token(), expired]);
+  } finally {
+    cancel();
+  }
 }

@@ -4,13 +4,13 @@ import { AsyncClient } from "../../client/portable.js";
 import { isScopedToken } from "../../resp/scoped-protocol.js";
 import type { RemoteOptions } from "../options.js";
 import { ScopedBackend, type ScopedTraits } from "./backend.js";
-import { SignedOutError } from "./tokens.js";
+import { explainToken, SignedOutError } from "./tokens.js";
 
 /** With the `offline` option, this waits for neither a token nor the server. */
 export async function connectScoped(url: string, options: RemoteOptions, token?: string): Promise<AsyncClient> {
   if (!/^wss?:\/\//i.test(url)) throw new TypeError("a scoped token requires a ws:// or wss:// URL");
   if (typeof options.token !== "function" && !isScopedToken(options.token))
-    throw new TypeError("the offline option requires a token from createToken()");
+    throw new TypeError(explainToken(options.token) ?? "the offline option requires a token from createToken()");
   const backend = new ScopedBackend(url, options, token);
   try {
     if (options.offline) {

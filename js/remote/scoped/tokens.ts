@@ -1,4 +1,5 @@
 // Provides a client's scoped token. It calls the application's function only when the server has refused the last one.
+import { warnOnce } from "../../errors/options.js";
 import { isScopedToken, rawClaimsOf, type TokenProblem } from "../../resp/scoped-protocol.js";
 import type { RemoteOptions } from "../options.js";
 
@@ -19,6 +20,15 @@ export function ownerOf(token: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Explains a token that is really the body of another response. It quotes nothing, because that may contain secrets. */
+export function explainToken(token: unknown): string | undefined {
+  const text = typeof token === "string" ? token.trim() : "";
+  if (/^<.*>$/s.test(text)) return "the token is an HTML response. Check the URL and status of the request for it";
+  if (/^[{["].*[}\]"]$/s.test(text))
+    return "the token is a JSON response. Check its status, and pass only the token string";
+  return undefined;
 }
 
 export class Tokens {
@@ -48,7 +58,10 @@ export class Tokens {
     // Other text is usually the body of an error response. It means a sign-out only after a revocation.
     if (token === this.#refused || (!isScopedToken(token) && this.#problem === "revoked"))
       throw new SignedOutError(`its token is ${this.#problem}`);
-    if (!isScopedToken(token)) throw new TypeError("the token is not a result of createToken()");
-    return (this.current = token);
+    if (isScopedToken(token)) return (this.current = token);
+    const message = explainToken(token) ?? "the token is not a result of createToken()";
+    // Stores that have values only become stale, which would hide the reason.
+    warnOnce(message);
+    throw new TypeError(message);
   }
 }
