@@ -3,11 +3,11 @@
 /* global connectLive, follow, lib, live, outcome, session, sessions, start, states */
 import assert from "node:assert/strict";
 import { after } from "node:test";
-import { startSite } from "../browser/faulty-site.mjs";
+import { becomes, startSite } from "../browser/faulty-site.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 import { startServer, tokenFor } from "./hosts.mjs";
 
-const test = sampledTest(/token function/);
+const test = sampledTest(/token function/, /^signOut/);
 
 const host = await startServer();
 after(() => host.close());
@@ -59,4 +59,19 @@ test("connect() reports a token function that hangs, throws, or returns a page o
     tab.waitForEvent("console", (message) => message.text().includes("the token is an HTML")),
     tab.evaluate(() => connectLive({ token: () => "<html></html>", offline: true })),
   ]);
+});
+
+test("signOut() of any client ends all clients of the same connect()", async (t) => {
+  const tab = await (await newUser(t)).visit();
+  for (const index of [0, 2]) {
+    await tab.evaluate(async () => {
+      await connectLive({ offline: true });
+      window.clients = [live, live.client(), live.client().client()];
+      window.clients.forEach((client, at) => follow("cart", client, at));
+    });
+    await becomes(tab, () => Object.values(states), Array(3).fill("private"));
+    await tab.evaluate((at) => lib.signOut(window.clients[at]), index);
+    await becomes(tab, () => Object.values(states), Array(3).fill("SignedOutError"));
+    await becomes(tab, () => indexedDB.databases(), []);
+  }
 });

@@ -38,6 +38,10 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
   readonly #keys = new FollowedKeys(this);
   readonly #channels = new Channels(this);
   readonly #clears = { count: 0, listeners: new Set<() => void>() };
+  /** The backend from `connect()`, which has the offline values. It signs out together with all that derive from it. */
+  readonly #root: ScopedBackend;
+  /** In the root: the open backends from `client()`, at any depth. */
+  readonly #derived = new Set<ScopedBackend>();
   #connection: ScopedConnection | undefined;
   #owner: string | undefined;
   #signedOut: SignedOutError | undefined;
@@ -46,11 +50,13 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
     clears: this.#clears,
     signOut: async () => {
       this.end(new SignedOutError("signOut() was called"));
-      await this.offline?.destroy();
+      await this.#root.offline?.destroy();
     },
   };
 
-  constructor(url: string, options: RemoteOptions, token?: string) {
+  constructor(url: string, options: RemoteOptions, token?: string, root?: ScopedBackend) {
+    this.#root = root ?? this;
+    if (root) root.#derived.add(this);
     this.url = url;
     this.#options = options;
     this.tokens = new Tokens(options.token, token);
@@ -132,6 +138,7 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
     this.revoked();
     void this.close();
     this.#channels.end();
+    for (const backend of [this.#root, ...this.#derived]) backend.end(error);
   }
 
   async send(args: Args, binary = true): Promise<Reply> {
@@ -184,12 +191,13 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
   }
 
   client(): Backend {
-    if (this.#signedOut) throw this.#signedOut;
-    return new ScopedBackend(this.url, this.#options, this.tokens.current);
+    if (this.#root.#signedOut) throw this.#root.#signedOut;
+    return new ScopedBackend(this.url, this.#options, this.tokens.current, this.#root);
   }
 
   async close(): Promise<void> {
     for (const type of PAGE_EVENTS) globalThis.window?.removeEventListener?.(type, this.#onPageEvent);
+    this.#root.#derived.delete(this);
     this.#session.close(this.#signedOut);
     this.offline?.close();
   }
