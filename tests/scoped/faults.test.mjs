@@ -3,11 +3,12 @@
 /* global connectLive, follow, lib, live, outcome, session, sessions, start, states */
 import assert from "node:assert/strict";
 import { after } from "node:test";
-import { becomes, startSite } from "../browser/faulty-site.mjs";
+import { becomes, readStored, startSite } from "../browser/faulty-site.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
+import { until } from "../support/wait.mjs";
 import { startServer, tokenFor } from "./hosts.mjs";
 
-const test = sampledTest(/token function/, /^signOut/);
+const test = sampledTest(/token function/, /^signOut/, /connection is closed/);
 
 const host = await startServer();
 after(() => host.close());
@@ -74,4 +75,65 @@ test("signOut() of any client ends all clients of the same connect()", async (t)
     await becomes(tab, () => Object.values(states), Array(3).fill("SignedOutError"));
     await becomes(tab, () => indexedDB.databases(), []);
   }
+});
+
+const hasStored = (tab, text, expected = true) =>
+  until(
+    `${text} is ${expected ? "stored" : "erased"}`,
+    async () => (await tab.evaluate(readStored)).includes(text) === expected,
+  );
+
+/** Follows the cart until it is saved. `window.connection` is then the client's connection to IndexedDB. */
+async function saveCart(tab) {
+  await tab.evaluate(async () => {
+    const { transaction } = IDBDatabase.prototype;
+    IDBDatabase.prototype.transaction = function (names, mode) {
+      if (mode === "readwrite") window.connection = this;
+      return transaction.call(this, names, mode);
+    };
+    await connectLive({ offline: true });
+    follow("cart");
+  });
+  await becomes(tab, () => states.cart, "private");
+  await hasStored(tab, "private");
+  return tab;
+}
+
+const STORE_FAULTS = {
+  "connection is closed": () => window.connection.close(),
+  "transactions abort": () => {
+    IDBObjectStore.prototype.clear = function () {
+      this.transaction.abort();
+    };
+  },
+};
+
+for (const [name, fault] of Object.entries(STORE_FAULTS)) {
+  test(`a revocation erases the offline values if IndexedDB's ${name}`, async (t) => {
+    const { user, visit } = await newUser(t);
+    const tab = await saveCart(await visit());
+    await tab.evaluate(fault);
+    await host.revoke(user);
+    if (name === "transactions abort") await becomes(tab, () => indexedDB.databases(), []);
+    else await hasStored(tab, "private", false);
+    await tab.evaluate(async () => {
+      window.token = undefined;
+      await connectLive({ offline: true, connectTimeout: 100 });
+      follow("cart", live, "offline");
+    });
+    await becomes(tab, () => states.offline, "ClosedError");
+  });
+}
+
+test("a client reconnects to IndexedDB, but does not undo a sign-out that it has missed", async (t) => {
+  const { set, visit } = await newUser(t);
+  const [tab, other] = [await saveCart(await visit()), await visit({ isOffline: true })];
+  await tab.evaluate(() => window.connection.close());
+  await set("cart", "second");
+  await hasStored(tab, "second");
+  await tab.evaluate(() => window.connection.close());
+  await other.evaluate(() => connectLive({ offline: true }).then(() => lib.signOut(live)));
+  await set("cart", "third");
+  await becomes(tab, () => states.cart, "SignedOutError");
+  await becomes(tab, () => indexedDB.databases(), []);
 });

@@ -26,6 +26,15 @@ const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
     request.addEventListener("error", () => reject(request.error));
   });
 
+const completionOf = (transaction: IDBTransaction): Promise<unknown> =>
+  new Promise((resolve, reject) => {
+    transaction.addEventListener("complete", resolve);
+    transaction.addEventListener("abort", () => reject(transaction.error));
+  });
+
+/** `isOwn` says whether the stored values belong to this client's user. */
+type Work<T> = (store: IDBObjectStore, isOwn: boolean) => T;
+
 /** The client works without its offline copy. */
 const warn = (error: unknown): undefined => void warnOnce(`offline values are unavailable: ${String(error)}`);
 
@@ -42,45 +51,82 @@ export class OfflineStore {
   #owner: string | undefined;
   readonly #unsaved = new Map<string, Replies>();
   readonly #pendingReads = new Set<(reply: undefined) => void>();
+  readonly #onDeleted: () => void;
+  #hasOpened = false;
   #hasFailedToOpen = false;
+  #isDeleted = false;
+  #isClosed = false;
 
-  /** `onDeleted` is called when another tab signs out. */
+  /** `onDeleted` is called when another tab signs out, or the site's data turns out to have been cleared. */
   constructor(name: string, onDeleted: () => void) {
     this.#name = `cachelet-offline ${name}`;
-    this.#database = this.#open(onDeleted).catch((error: unknown) => {
-      this.#hasFailedToOpen = true;
-      return warn(error);
-    });
+    this.#onDeleted = onDeleted;
+    // The connection reports a sign-out in another tab.
+    void this.#transact("readonly", () => {});
   }
 
-  async #open(onDeleted: () => void): Promise<IDBDatabase> {
-    const request = indexedDB.open(this.#name, 1);
-    request.addEventListener("upgradeneeded", () =>
-      request.result.createObjectStore(STORE).createIndex(BY_TIME, BY_TIME),
-    );
-    const database = await resultOf(request);
-    database.addEventListener("versionchange", () => {
-      this.close();
-      onDeleted();
-    });
-    return database;
-  }
-
-  /** Runs `work` in a transaction. `isOwn` says whether the stored values belong to this client's user. */
-  async #transact<T>(
-    mode: IDBTransactionMode,
-    work: (store: IDBObjectStore, isOwn: boolean) => T,
-  ): Promise<Awaited<T> | undefined> {
+  /** Resolves with undefined if the database has been deleted. Creating it again would undo a sign-out. */
+  async #open(): Promise<IDBDatabase | undefined> {
+    let isDeleted = false;
     try {
-      const transaction = (await this.#database)?.transaction(STORE, mode);
+      const request = indexedDB.open(this.#name, 1);
+      request.addEventListener("upgradeneeded", () => {
+        isDeleted = this.#hasOpened || this.#isClosed;
+        if (isDeleted) request.transaction!.abort();
+        else request.result.createObjectStore(STORE).createIndex(BY_TIME, BY_TIME);
+      });
+      const database = await resultOf(request);
+      this.#hasOpened = true;
+      this.#hasFailedToOpen = false;
+      database.addEventListener("versionchange", () => {
+        database.close();
+        this.#deleted();
+      });
+      return database;
+    } catch (error) {
+      if (isDeleted) return void this.#deleted();
+      this.#hasFailedToOpen = !this.#hasOpened;
+      throw error;
+    }
+  }
+
+  #deleted(): void {
+    this.#isDeleted = true;
+    if (!this.#isClosed) this.#onDeleted();
+  }
+
+  /** Transactions that have been requested still run. */
+  #disconnect(): void {
+    this.#database?.then((database) => database?.close()).catch(() => {});
+    this.#database = undefined;
+  }
+
+  /** Runs `work` in a transaction. Safari closes connections without notice, so a failure is repeated on a new one. */
+  async #run<T>(mode: IDBTransactionMode, work: Work<T>, mayRepeat = true): Promise<Awaited<T> | undefined> {
+    if (this.#isDeleted) return undefined;
+    const opening = (this.#database ??= this.#open());
+    try {
+      const transaction = (await opening)?.transaction(STORE, mode);
       if (!transaction) return undefined;
       transaction.addEventListener("abort", () => warn(transaction.error));
       const store = transaction.objectStore(STORE);
-      const owner = (await resultOf(store.get(OWNER))) as string | undefined;
-      return await work(store, owner !== undefined && owner === (this.#owner ??= owner));
+      const working = resultOf<string | undefined>(store.get(OWNER)).then((owner) =>
+        work(store, owner !== undefined && owner === (this.#owner ??= owner)),
+      );
+      const [result] = await Promise.all([working, completionOf(transaction)]);
+      return result;
     } catch (error) {
-      return warn(error);
+      if (this.#database === opening) this.#disconnect();
+      if (!mayRepeat) throw error;
+      return await this.#run(mode, work, false);
+    } finally {
+      if (this.#isClosed) this.#disconnect();
     }
+  }
+
+  /** Like {@link #run}, for work that the client can do without. */
+  async #transact<T>(mode: IDBTransactionMode, work: Work<T>): Promise<Awaited<T> | undefined> {
+    return this.#isClosed ? undefined : this.#run(mode, work).catch(warn);
   }
 
   get(key: string, id: string): Promise<Uint8Array | undefined> {
@@ -133,14 +179,17 @@ export class OfflineStore {
   erase(): void {
     this.abandonReads();
     this.#unsaved.clear();
-    void this.#transact("readwrite", (store, isOwn) => void (isOwn && store.clear()));
+    this.#run("readwrite", (store, isOwn) => void (isOwn && store.clear()))
+      // Deleting the database needs neither a connection nor free space.
+      .catch(() => this.destroy())
+      .catch((error: unknown) => warnOnce(`offline values could not be erased: ${String(error)}`));
   }
 
-  /** Transactions that have been requested still run. */
+  /** The values can still be erased afterwards. */
   close(): void {
     this.abandonReads();
-    void this.#database?.then((database) => database?.close());
-    this.#database = undefined;
+    this.#isClosed = true;
+    this.#disconnect();
   }
 
   /** Deletes the database, which signs out the clients of other tabs. */
