@@ -24,8 +24,8 @@ const verdict = (target, isMet) => `${target}: ${isMet ? "met" : "MISSED"}`;
 let version = 0;
 const nextValue = (bytes = 100) => `${++version};`.padStart(bytes, ".");
 
-/** Returns the gzipped KB of a bundle's entry, its static imports, and the dynamic imports that match `loaded`. */
-async function downloadSize(contents, splitting, loaded) {
+/** Returns the gzipped KB of a bundle's entry and its static imports. */
+async function downloadSize(contents, splitting) {
   const { outputFiles, metafile } = await build({
     stdin: { contents, resolveDir: root },
     absWorkingDir: root,
@@ -42,7 +42,7 @@ async function downloadSize(contents, splitting, loaded) {
   const chunks = new Set(["out/stdin.js"]);
   for (const chunk of chunks) {
     for (const { path, kind, external } of metafile.outputs[chunk].imports)
-      if (!external && (kind === "import-statement" || loaded?.test(path))) chunks.add(path);
+      if (!external && kind === "import-statement") chunks.add(path);
   }
   const files = [...chunks].map((chunk) => outputFiles.find(({ path }) => path === join(root, chunk)));
   return files.reduce((sum, file) => sum + gzipSync(file.contents).length, 0) / 1024;
@@ -52,12 +52,11 @@ async function download() {
   const connect = `export { connect } from "cachelet/remote";`;
   const hooks = `${connect} export { useKey } from "cachelet/react";`;
   const rows = [["Download, minified and gzipped", "split, KB", "target", "single file, KB", "target"]];
-  for (const [label, source, loaded] of [
+  for (const [label, source] of [
     ["connect", connect],
     ["connect and useKey, without React", hooks],
-    ["the same with offline: true", hooks, /\/offline-/],
   ]) {
-    const sizes = [await downloadSize(source, true, loaded), await downloadSize(source, false)];
+    const sizes = [await downloadSize(source, true), await downloadSize(source, false)];
     rows.push([label, ...sizes.flatMap((size) => [size.toFixed(1), verdict("25 KB", size <= 25)])]);
   }
   return rows;

@@ -137,3 +137,14 @@ test("a client reconnects to IndexedDB, but does not undo a sign-out that it has
   await becomes(tab, () => states.cart, "SignedOutError");
   await becomes(tab, () => indexedDB.databases(), []);
 });
+
+test("offline values are read and erased after a deploy has removed all lazy chunks", async (t) => {
+  const { site, visit } = await newUser(t);
+  await (await saveCart(await visit())).close();
+  site.hasLazyChunks = false;
+  const tab = await visit({ isOffline: true });
+  await tab.evaluate(() => connectLive({ offline: true }).then(() => follow("cart")));
+  await becomes(tab, () => states.cart, "private");
+  await tab.evaluate(() => lib.signOut(live));
+  await becomes(tab, () => indexedDB.databases(), []);
+});

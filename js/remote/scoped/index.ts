@@ -4,6 +4,8 @@ import { AsyncClient } from "../../client/portable.js";
 import { isScopedToken } from "../../resp/scoped-protocol.js";
 import type { RemoteOptions } from "../options.js";
 import { ScopedBackend, type ScopedTraits } from "./backend.js";
+// Not imported on demand, because erasing private values must not depend on a download.
+import { OfflineStore } from "./offline.js";
 import { explainToken, SignedOutError } from "./tokens.js";
 
 /** With the `offline` option, this waits for neither a token nor the server. */
@@ -14,7 +16,6 @@ export async function connectScoped(url: string, options: RemoteOptions, token?:
   const backend = new ScopedBackend(url, options, token);
   try {
     if (options.offline) {
-      const { OfflineStore } = await import("./offline.js");
       const name = options.offline === true ? url : `${url} ${options.offline}`;
       backend.offline = new OfflineStore(name, () => backend.end(new SignedOutError("another tab has signed out")));
       backend.connect();
