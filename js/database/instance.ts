@@ -7,7 +7,7 @@ import type { Connection, Peer, Transport } from "./connection.js";
 import { type Dial, type Join, link } from "./links.js";
 import type { AttachedStore } from "./store/attached.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { later, nextTask, soon, timer } from "../engine/timers.js";
+import { clockTimer, later, nextTask, soon } from "../engine/timers.js";
 import { TICK_END } from "../generated/numbers.js";
 
 export type { Connection, Peer, Transport } from "./connection.js";
@@ -357,7 +357,7 @@ export class Instance {
     try {
       const delay = at - this.door.now();
       // The slices of a script are due at once, and a hidden page's timers fire once a second at best.
-      this.#callOff = delay <= 0 && globalThis.document?.hidden ? nextTask(wake) : timer(wake, Math.min(Math.max(delay, 1), 0x7fffffff), true);
+      this.#callOff = delay <= 0 && globalThis.document?.hidden ? nextTask(wake) : clockTimer(wake, Math.min(Math.max(delay, 1), 0x7fffffff));
     } catch {
       // Workers have no timers outside a request: commands bring the time along.
       this.#timerAt = Infinity;

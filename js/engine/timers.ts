@@ -34,3 +34,20 @@ export function nextTask(work: () => void): () => void {
   port2.postMessage(0);
   return () => port1.close();
 }
+
+const CLOCK_CHECK_MS = 1_000;
+
+/** An idle {@link timer} that also counts the time for which the device sleeps. A browser's own timers stop meanwhile. */
+export function clockTimer(work: () => void, ms: number): () => void {
+  const isBrowser = "isSecureContext" in globalThis && "indexedDB" in globalThis;
+  if (ms <= CLOCK_CHECK_MS || !isBrowser) return timer(work, ms, true);
+  const at = Date.now() + ms;
+  let cancel: () => void;
+  const check = () => {
+    const left = at - Date.now();
+    // The task in between avoids a chain of timers, which a hidden page runs only once a minute.
+    cancel = left > CLOCK_CHECK_MS ? timer(() => (cancel = nextTask(check)), CLOCK_CHECK_MS) : timer(work, left);
+  };
+  check();
+  return () => cancel();
+}

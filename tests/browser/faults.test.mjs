@@ -206,3 +206,23 @@ test("without an engine, wipe() reports a store that fails or never opens, and c
   });
   assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
 });
+
+test("keys expire on time during and after the device's sleep, without a command", async (t) => {
+  const tab = await (
+    await startSite(t)
+  ).open(async () => {
+    const options = { storage: lib.indexedDB("app"), config: { save: "" } };
+    const clients = [await lib.open(), await lib.openShared("app", options), await lib.openShared("app", options)];
+    for (const client of clients.slice(0, 2)) {
+      await client.set("during", "shown", { ex: 3_000 });
+      await client.set("after", "shown", { ex: 3_605 });
+    }
+    const stores = clients.flatMap((client) => ["during", "after"].map((key) => lib.liveKey(client, key)));
+    for (const store of stores) store.subscribe(() => {});
+    window.shown = () => [...new Set(stores.map((store) => store.get().data))];
+  });
+  await becomes(tab, () => window.shown(), ["shown"]);
+  // The housekeeping that follows a command would find the keys too.
+  await tab.evaluate(() => void setTimeout(() => (window.clockOffset = 3_600_000), 1_500));
+  await becomes(tab, () => window.shown(), [null]);
+});
