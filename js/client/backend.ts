@@ -24,8 +24,11 @@ export interface ClientTraits {
 export interface KeySource {
   /** Calls `listener` whenever the key should be read again. Returns a function that stops it. */
   follow(key: string, listener: () => void): () => void;
-  /** Runs a store's reads of a followed key. Without a connection, they get the last replies, and the result is stale. */
-  read<T>(key: string, work: () => T): Promise<{ data: Awaited<T>; isStale: boolean }>;
+  /**
+   * Runs a store's reads of a followed key. Without a connection, they get the last replies, and the result is stale.
+   * If such a reply has expired, `onExpired` is called and the read waits for the server.
+   */
+  read<T>(key: string, work: () => T, onExpired?: () => void): Promise<{ data: Awaited<T>; isStale: boolean }>;
 }
 
 /** Caches the replies to a list of reads as one entry, so that they are consistent with each other. */

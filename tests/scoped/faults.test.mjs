@@ -148,3 +148,27 @@ test("offline values are read and erased after a deploy has removed all lazy chu
   await tab.evaluate(() => lib.signOut(live));
   await becomes(tab, () => indexedDB.databases(), []);
 });
+
+test("offline values expire, before a visit and during one", async (t) => {
+  const { user, set, visit } = await newUser(t);
+  const names = ["before", "during", "persisted"];
+  for (const name of names) await set(name, "shown", "EX", 3_600);
+  const online = await saveCart(await visit());
+  await online.evaluate((all) => all.forEach((name) => follow(name)), names);
+  await becomes(online, () => Object.values(states), ["private", "shown", "shown", "shown"]);
+  await host.call("EXPIRE", `{${user}}:during`, 3 * 3_600);
+  await host.call("PERSIST", `{${user}}:persisted`);
+  await set("cart", "the last change");
+  await hasStored(online, "the last change");
+  await online.close();
+
+  const tab = await visit({ isOffline: true });
+  await tab.evaluate(async (all) => {
+    window.clockOffset = 2 * 3_600_000;
+    await connectLive({ offline: true });
+    for (const name of all) follow(name);
+  }, names);
+  await becomes(tab, () => states, { before: "ClosedError", during: "shown", persisted: "shown" });
+  await tab.evaluate(() => (window.clockOffset *= 2));
+  await becomes(tab, () => states, { before: "ClosedError", during: "ClosedError", persisted: "shown" });
+});

@@ -80,7 +80,12 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
       const key = this.#key;
       if (this.#source) {
         const work = () => (this.reader ? this.reader(this.#db, key) : db.get(key));
-        return this.#source.read(key, work).then(({ data, isStale }) => succeed(data, isStale), fail);
+        const onExpired = () => {
+          if (!this.hasValue) return;
+          this.dropValue();
+          void this.readAgain();
+        };
+        return this.#source.read(key, work, onExpired).then(({ data, isStale }) => succeed(data, isStale), fail);
       }
       const result = this.reader ? this.reader(this.#db, key) : "portable" in db ? db.get(key) : getBatched(db, key);
       const isPending = typeof (result as PromiseLike<T> | null | undefined)?.then === "function";

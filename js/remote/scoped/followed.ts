@@ -5,9 +5,8 @@
 import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/cacheable.js";
-import { after } from "../../client/core/watchdog.js";
 import { textOf } from "../../client/subscription.js";
-import { soon, timer } from "../../engine/timers.js";
+import { clockTimer, soon, timer } from "../../engine/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { OfflineStore, Replies } from "./offline.js";
@@ -19,6 +18,8 @@ const OVERSIZED_PAUSE_MS = 5_000;
 /** This lets a server that removes keys promptly push the change first. */
 const EXPIRY_DELAY_MS = 100;
 
+const MAX_TIMER_MS = 0x7fffffff;
+
 interface Entry {
   readonly listeners: Set<() => void>;
   /** Settles when the server has accepted the key. After a refusal, the next read asks again. */
@@ -27,8 +28,8 @@ interface Entry {
   readonly current: Map<string, Promise<Uint8Array> | Uint8Array>;
   /** The latest replies, for use without a connection. */
   readonly last: Replies;
-  /** The stores that are reading the key. */
-  readers: number;
+  /** The stores that are reading the key, each as its callback for an expired reply. */
+  readonly readers: Set<() => void>;
   staleReads: number;
   /** Counts pushes, which may be newer than a reply that is being delivered. */
   pushes: number;
@@ -36,6 +37,8 @@ interface Entry {
   isOverLimit?: boolean;
   /** The error of a read whose reply was too large, while that read is paused. */
   oversized?: { id: string; error: ReplyError; isWanted?: boolean } | undefined;
+  /** When the key or one of its fields expires. The stores then read again. */
+  expiresAt?: number | undefined;
   cancelExpiry?: (() => void) | undefined;
 }
 
@@ -73,7 +76,7 @@ export class FollowedKeys implements KeySource {
       listeners: new Set(),
       current: new Map(),
       last: new Map(),
-      readers: 0,
+      readers: new Set(),
       staleReads: 0,
       pushes: 0,
     };
@@ -96,25 +99,25 @@ export class FollowedKeys implements KeySource {
     };
   }
 
-  async read<T>(key: string, work: () => T): Promise<{ data: Awaited<T>; isStale: boolean }> {
+  async read<T>(key: string, work: () => T, onExpired = () => {}): Promise<{ data: Awaited<T>; isStale: boolean }> {
     // As in follow(), released keys go first.
     await undefined;
     const entry = this.#entries.get(key);
     if (!entry) return { data: await work(), isStale: false };
     if (!entry.registration) this.#register(key, entry);
     const { staleReads } = entry;
-    entry.readers++;
+    entry.readers.add(onExpired);
     try {
       const [data] = await Promise.all([work(), entry.registration]);
       return { data, isStale: entry.staleReads !== staleReads };
     } finally {
-      entry.readers--;
+      entry.readers.delete(onExpired);
     }
   }
 
   /** Whether a live store is reading the key of a command. */
   isReading(args: Args): boolean {
-    return Boolean(this.#entries.get(args[1] as string)?.readers);
+    return Boolean(this.#entries.get(args[1] as string)?.readers.size);
   }
 
   /** Returns the encoded reply to a store's read, or undefined for any other command. */
@@ -126,9 +129,18 @@ export class FollowedKeys implements KeySource {
     const id = JSON.stringify(read);
     const fetch = () => entry.current.get(id) ?? this.#fetch(key, entry, id, read);
     if (this.#host.isConnected) return fetch();
-    return Promise.resolve(entry.last.get(id) ?? this.#host.offline?.get(key, id)).then((last) =>
-      last ? (entry.staleReads++, last) : fetch(),
-    );
+    return Promise.resolve(entry.last.get(id) ?? this.#host.offline?.get(key, id)).then((last) => {
+      if (!last) return fetch();
+      const { bytes, expiresAt = Infinity } = last;
+      if (expiresAt <= Date.now()) {
+        for (const onExpired of entry.readers) onExpired();
+        return fetch();
+      }
+      if (expiresAt < (entry.expiresAt ?? Infinity))
+        this.#refreshAfter(Math.max(expiresAt - Date.now(), 0), key, entry);
+      entry.staleReads++;
+      return bytes;
+    });
   }
 
   #fetch(key: string, entry: Entry, id: string, read: string[]): Promise<Uint8Array> {
@@ -164,9 +176,9 @@ export class FollowedKeys implements KeySource {
     timer(resume, OVERSIZED_PAUSE_MS, true);
   }
 
-  #remember(key: string, { last }: Entry, id: string, bytes: Uint8Array): void {
+  #remember(key: string, { last, expiresAt }: Entry, id: string, bytes: Uint8Array): void {
     last.delete(id);
-    if (last.set(id, bytes).size > MAX_REPLIES_PER_KEY) last.delete(last.keys().next().value!);
+    if (last.set(id, { bytes, expiresAt }).size > MAX_REPLIES_PER_KEY) last.delete(last.keys().next().value!);
     this.#host.offline?.put(key, last);
   }
 
@@ -175,6 +187,7 @@ export class FollowedKeys implements KeySource {
     const registration = (entry.registration = isWanted ? this.#host.send(["FOLLOW", key]) : undefined);
     const { pushes } = entry;
     entry.isOverLimit = false;
+    entry.expiresAt = undefined;
     entry.cancelExpiry?.();
     registration?.then(
       (ttl) => entry.pushes === pushes && this.#refreshAfter(ttl as number, key, entry),
@@ -189,8 +202,9 @@ export class FollowedKeys implements KeySource {
   /** The server may remove an expired key late, and report it only then. */
   #refreshAfter(ttl: number, key: string, entry: Entry): void {
     entry.cancelExpiry?.();
-    if (ttl >= 0 && this.#host.isConnected && this.#entries.get(key) === entry)
-      entry.cancelExpiry = after(ttl + EXPIRY_DELAY_MS, () => this.#refresh(key, entry));
+    entry.expiresAt = ttl >= 0 ? Date.now() + ttl : undefined;
+    if (ttl >= 0 && this.#entries.get(key) === entry)
+      entry.cancelExpiry = clockTimer(() => this.#refresh(key, entry), Math.min(ttl + EXPIRY_DELAY_MS, MAX_TIMER_MS));
   }
 
   /** Handles a `changed` push. */

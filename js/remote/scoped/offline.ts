@@ -1,14 +1,32 @@
 // Persists the last replies of a scoped client's live stores in IndexedDB. A database has one object store:
 //
 //   0       the owner: the user whose values these are
-//   key     { savedAt, replies }
+//   key     { savedAt, replies, expiries }: two maps by read ID. Release 0.2.0 has no `expiries`
 //
 // Each transaction checks the owner, so a tab of an earlier user can neither read nor write another's values.
 import { timer } from "../../engine/timers.js";
 import { warnOnce } from "../../errors/options.js";
 
-/** Encoded replies by read ID. */
-export type Replies = Map<string, Uint8Array>;
+export interface SavedReply {
+  readonly bytes: Uint8Array;
+  /** When the key or one of its fields expires, by this device's clock. */
+  readonly expiresAt: number | undefined;
+}
+
+/** Replies by read ID. */
+export type Replies = Map<string, SavedReply>;
+
+interface StoredKey {
+  readonly savedAt: number;
+  readonly replies: Map<string, Uint8Array>;
+  readonly expiries?: Map<string, number | undefined>;
+}
+
+const toStored = (replies: Replies): StoredKey => ({
+  savedAt: Date.now(),
+  replies: new Map(Array.from(replies, ([id, { bytes }]) => [id, bytes])),
+  expiries: new Map(Array.from(replies, ([id, { expiresAt }]) => [id, expiresAt])),
+});
 
 const STORE = "values";
 const BY_TIME = "savedAt";
@@ -129,10 +147,12 @@ export class OfflineStore {
     return this.#isClosed ? undefined : this.#run(mode, work).catch(warn);
   }
 
-  get(key: string, id: string): Promise<Uint8Array | undefined> {
-    const reading = this.#transact("readonly", async (store, isOwn) =>
-      isOwn ? (await resultOf<{ replies: Replies } | undefined>(store.get(key)))?.replies.get(id) : undefined,
-    );
+  get(key: string, id: string): Promise<SavedReply | undefined> {
+    const reading = this.#transact("readonly", async (store, isOwn) => {
+      const stored = isOwn ? await resultOf<StoredKey | undefined>(store.get(key)) : undefined;
+      const bytes = stored?.replies.get(id);
+      return bytes && { bytes, expiresAt: stored!.expiries?.get(id) };
+    });
     return new Promise((resolve) => {
       this.#pendingReads.add(resolve);
       void reading.then(resolve).then(() => this.#pendingReads.delete(resolve));
@@ -154,7 +174,7 @@ export class OfflineStore {
       if (!isOwn && this.#unsaved.size > 0)
         warn('a client of another user has replaced them. Give each client a name, as in offline: "shared"');
       if (isOwn) {
-        for (const [name, one] of this.#unsaved) store.put({ savedAt: Date.now(), replies: one }, name);
+        for (const [name, one] of this.#unsaved) store.put(toStored(one), name);
         deleteOldest(store).catch(warn);
       }
       this.#unsaved.clear();
