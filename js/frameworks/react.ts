@@ -7,6 +7,7 @@ import type { AsyncClient, Cachelet } from "../index.js";
 import { type KeyOptions, KeyStore } from "./live/key.js";
 import type { LiveState } from "./live/store.js";
 import { type WrapOptions, wrapOptionsOf, WrapStore } from "./live/wrap.js";
+import { report, type WritableKeyOptions, WritableStore } from "./live/writable.js";
 import type { Sessions, SessionState } from "./session/types.js";
 
 export type { KeyOptions, WrapOptions };
@@ -16,6 +17,9 @@ export interface UseKeyOptions<D, T> extends KeyOptions<D, T> {
   /** The props and state that `read` uses. The key is read again when one changes. */
   deps?: readonly unknown[];
 }
+
+/** Options of `useWritableKey()`. */
+export interface UseWritableKeyOptions<D, T> extends UseKeyOptions<D, T>, WritableKeyOptions<D, T> {}
 
 /** The result of `useWrap()`. */
 export interface WrapResult<T> extends LiveState<T> {
@@ -51,7 +55,39 @@ export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
   key: string,
   options: UseKeyOptions<D, T> = {},
 ): Awaited<T> | undefined {
-  const store = useKeyStore("useKey", db, key, options);
+  return useValue(useKeyStore("useKey", db, key, options), options);
+}
+
+/**
+ * Like `useKey()`, with a function that shows a new value at once and writes it. If the write fails, the value is
+ * restored, `onError` is called, and the function resolves with false.
+ *
+ * @example
+ * const [note, setNote] = useWritableKey(db, "note");
+ * return <input value={note ?? ""} onChange={(event) => setNote(event.target.value)} />;
+ */
+export function useWritableKey<D extends Cachelet | AsyncClient, T = string | null>(
+  db: D | null | undefined,
+  key: string,
+  options: UseWritableKeyOptions<D, T> = {},
+): [value: Awaited<T> | undefined, setValue: (value: Awaited<T>) => Promise<boolean>] {
+  checkOptions("useWritableKey", options, { read: 1, write: 1, initial: 1, onError: 1, deps: 1 });
+  const store = useMemo(
+    () => (db ? new WritableStore(db, String(key), options) : undefined),
+    [db, key, ...(options.deps ?? [])],
+  );
+  useEffect(() => void (store && Object.assign(store, { reader: options.read, options })));
+  const refuse = async () => {
+    report(options, new Error("useWritableKey() cannot write without a database"));
+    return false;
+  };
+  return [useValue(store, options), store?.set ?? refuse];
+}
+
+function useValue<D extends Cachelet | AsyncClient, T>(
+  store: KeyStore<D, T> | undefined,
+  options: KeyOptions<D, T>,
+): Awaited<T> | undefined {
   const state = useStore(store);
   if (!state) return options.initial;
   if (state.error !== undefined && !store!.tolerates(state.error)) throw state.error;

@@ -226,3 +226,31 @@ test("keys expire on time during and after the device's sleep, without a command
   await tab.evaluate(() => void setTimeout(() => (window.clockOffset = 3_600_000), 1_500));
   await becomes(tab, () => window.shown(), [null]);
 });
+
+test("useWritableKey() keeps the cursor, follows other tabs, and ends with its session", async (t) => {
+  const site = await startSite(t);
+  const leader = await site.open(() => start());
+  await leader.evaluate(async () => (await sessions.signIn("ada")).db.set("note", "ring twice"));
+  const tab = await site.open(async () => {
+    await start();
+    const { createElement, createRoot, StrictMode, useWritableKey } = lib;
+    function Note({ client }) {
+      const [note, setNote] = useWritableKey(client, "note");
+      return createElement("input", { value: note ?? "", onChange: (event) => setNote(event.target.value) });
+    }
+    createRoot(document.querySelector("main")).render(
+      createElement(StrictMode, null, createElement(Note, { client: session.db })),
+    );
+  });
+  const shows = (text) => becomes(tab, () => document.querySelector("input")?.value, text);
+  await shows("ring twice");
+  await tab.press("input", "Home");
+  await tab.keyboard.type("Please ");
+  await becomes(leader, () => db.get("note"), "Please ring twice");
+  await leader.evaluate(() => db.set("note", "knock"));
+  await shows("knock");
+  await leader.evaluate(() => session.signOut());
+  await shows("");
+  await tab.keyboard.type("late");
+  assert.deepEqual([await tab.inputValue("input"), await tab.evaluate(() => db.get("note"))], ["", null]);
+});

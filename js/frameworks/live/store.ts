@@ -40,7 +40,7 @@ export abstract class BaseStore<T> implements LiveStore<T> {
   #next: Promise<void> | undefined;
   #isOutdated = false;
   #stopClearing = () => {};
-  /** How often the database was cleared. A read that spans a clearing is discarded. */
+  /** How often the value was dropped or overwritten here. A read that spans such a change is discarded. */
   protected clears = 0;
 
   constructor(db: Cachelet | AsyncClient, key: string, initial: T | undefined) {

@@ -1,0 +1,67 @@
+// writableKey(), with reads and writes that finish late or fail. tests/browser/faults.test.mjs has the React hook.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { open } from "cachelet";
+import { writableKey } from "cachelet/live";
+import { sleep, until } from "../support/wait.mjs";
+
+async function observe(t, options, clientOf = (db) => db.portable()) {
+  const db = await open();
+  db.set("note", "stored");
+  const [shown, errors] = [[], []];
+  const note = writableKey(clientOf(db), "note", { onError: (error) => errors.push(error), ...options });
+  const stop = note.subscribe((value) => shown.push(value));
+  t.after(() => (stop(), db.close()));
+  await until(() => note.get() === "stored");
+  shown.length = 0;
+  return { db, note, shown, errors, stop };
+}
+
+for (const [kind, clientOf] of Object.entries({ sync: (db) => db, async: (db) => db.portable() })) {
+  test(`values appear at once, null deletes, and errors are reported (${kind})`, async (t) => {
+    const { db, note, shown, errors } = await observe(t, {}, clientOf);
+    const writes = [note.set("a"), note.set("ab")];
+    assert.deepEqual(shown, ["a", "ab"]);
+    assert.deepEqual(await Promise.all(writes), [true, true]);
+    db.call("CONFIG", "SET", "maxmemory", "1");
+    assert.deepEqual([await note.set("abc"), note.get()], [false, "ab"]);
+    db.call("CONFIG", "SET", "maxmemory", "0");
+    await note.set(null);
+    db.rpush("note", "item");
+    await until(() => errors.length === 2);
+    assert.deepEqual(
+      errors.map(({ code }) => code),
+      ["OOM", "WRONGTYPE"],
+    );
+  });
+}
+
+test("neither an earlier read nor another client replaces a value that is being written", async (t) => {
+  let reading;
+  let finishRead;
+  let failWrite;
+  const { db, note, shown } = await observe(t, {
+    read: (client, key) => client.get(key).finally(() => reading),
+    write: () => new Promise((_, reject) => (failWrite = reject)),
+  });
+  reading = new Promise((resolve) => (finishRead = resolve));
+  db.set("note", "earlier");
+  await sleep(0);
+  const writing = note.set("typed");
+  db.set("note", "later");
+  finishRead();
+  await sleep(0);
+  assert.deepEqual(shown, ["typed"]);
+  failWrite(new Error("refused"));
+  assert.equal(await writing, false);
+  await until(() => note.get() === "later");
+});
+
+test("a store without subscribers writes, and holds no value", async (t) => {
+  const { db, note, stop } = await observe(t);
+  const writing = note.set("first");
+  stop();
+  await Promise.all([writing, note.set("second")]);
+  assert.deepEqual([note.get(), db.get("note")], [undefined, "second"]);
+  assert.throws(() => writableKey(db, "note", { read: () => 1 }), /also needs write/);
+});
