@@ -33,16 +33,21 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
     dial: 1,
     token: 1,
     offline: 1,
+    session: 1,
     connectTimeout: 1,
     commandTimeout: 1,
     maxConnections: 1,
   });
+  if (options.session !== undefined && !(options.session?.db && options.session.signal))
+    throw new TypeError("the session option must be a signed-in user's session from cachelet/session");
   if (options.offline) return connectScoped(url, options);
   const token = (await firstToken(options)) ?? undefined;
   if (token !== undefined && typeof token !== "string")
     throw new TypeError("token must be a string, or a function that returns one");
   if (isScopedToken(token)) return connectScoped(url, options, token);
   if (token === undefined && options.token) throw new SignedOutError();
+  if (options.session)
+    throw new TypeError(explainToken(token) ?? "the session option requires a token from createToken()");
   try {
     return await (await import("./trusted.js")).connectTrusted(url, options, token);
   } catch (cause) {

@@ -1,6 +1,7 @@
 // The options of `connect()`.
 import type { CacheLimitOptions } from "../client/core/reply-cache.js";
 import type { ConnectionOptions } from "../client/core/tcp.js";
+import type { AsyncClient } from "../client/portable.js";
 import type { Dial } from "../database/links.js";
 
 /** Options of `connect()`. */
@@ -16,6 +17,11 @@ export interface RemoteOptions extends ConnectionOptions, CacheLimitOptions {
    * string names the storage, for a page with several clients of one URL.
    */
   offline?: boolean | string;
+  /**
+   * With a scoped token: a session from `cachelet/session`. The client signs out when it ends. Offline values are stored
+   * in the session's database, and erased with it.
+   */
+  session?: { readonly db: AsyncClient; readonly signal: AbortSignal };
   /**
    * The token for a `ws://` or `wss://` URL: the full one, or a scoped one from `createToken()`. A function is called again
    * when another is needed, and returns null if the user is signed out.

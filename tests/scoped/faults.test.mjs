@@ -172,3 +172,60 @@ test("offline values expire, before a visit and during one", async (t) => {
   await tab.evaluate(() => (window.clockOffset *= 2));
   await becomes(tab, () => states, { before: "ClosedError", during: "ClosedError", persisted: "shown" });
 });
+
+/** Runs in a page. */
+async function followInSession() {
+  if (!window.sessions) await start();
+  await connectLive({ offline: true, session: await sessions.signIn("ada") });
+  follow("cart");
+}
+
+/** The start of the saved reply, as a session stores it. */
+const SAVED_CART = btoa("$7\r\nprivate\r");
+
+test("live clients and their offline values end with their browser session", async (t) => {
+  const { visit } = await newUser(t);
+  const tabs = [await visit(), await visit({ isOffline: true })];
+  for (const tab of tabs) {
+    await tab.evaluate(followInSession);
+    await becomes(tab, () => states.cart, "private");
+    await hasStored(tab, SAVED_CART);
+  }
+  await tabs[1].evaluate(() => (window.ended = session).signOut());
+  assert.ok(!(await tabs[1].evaluate(readStored)).includes(SAVED_CART));
+  for (const tab of tabs) await becomes(tab, () => states.cart, "SignedOutError");
+  for (const [options, expected] of [
+    ["session: ended, offline: true", /^SignedOutError/],
+    ["session: null", /^TypeError: the session option must/],
+    ["session: ended, token: 'full'", /^TypeError: the session option requires/],
+  ])
+    assert.match(await tabs[1].evaluate(`outcome(connectLive({ ${options} }))`), expected);
+});
+
+test("offline values are erased if their session expires while no tab is open", async (t) => {
+  const { visit } = await newUser(t);
+  const [first, next] = [await visit(), await visit({ isOffline: true })];
+  await first.evaluate(followInSession);
+  await hasStored(first, SAVED_CART);
+  await first.close();
+  await next.evaluate(() => ((window.clockOffset = 3_600_000), start()));
+  assert.ok(!(await next.evaluate(readStored)).includes(SAVED_CART));
+});
+
+test("a session holds at most 1,000 offline keys, and a revocation deletes them", async (t) => {
+  const { user, visit } = await newUser(t);
+  const tab = await visit();
+  await tab.evaluate(followInSession);
+  const readCounts = async () =>
+    Promise.all((await session.db.keys("session:live:*")).map((key) => session.db.hlen(key)));
+  await becomes(tab, readCounts, [1]);
+  await tab.evaluate(async () => {
+    const [key] = await session.db.keys("session:live:*");
+    await session.db.hset(key, { ...Array(990).fill("[]") });
+    for (let index = 0; index < 50; index++) follow(`item:${index}`);
+    await live.ping();
+  });
+  await becomes(tab, readCounts, [1_000]);
+  await host.revoke(user);
+  await becomes(tab, readCounts, []);
+});

@@ -4,6 +4,7 @@
 //   session:active-at    the time of the last activity, in milliseconds since the epoch
 //   session:end-reason   why the last session ended. It is written after the wipe
 //   session:tab:ID:NAME  the application's keys for one tab
+//   session:live…        the offline values of live clients: see remote/scoped/session-values.ts
 //
 // None has a TTL. An expired record must remain, so that the next tab to open knows that there is data to erase.
 import type { AsyncClient } from "../../index.js";

@@ -14,13 +14,15 @@ import type { RemoteOptions } from "../options.js";
 import { Channels } from "./channels.js";
 import { ScopedConnection, type ScopedEndpoint } from "./connection.js";
 import { type FollowedHost, FollowedKeys } from "./followed.js";
-import type { OfflineStore } from "./offline.js";
+import type { OfflineValues } from "./offline.js";
 import { ownerOf, SignedOutError, Tokens } from "./tokens.js";
 
 /** Each attempt of each page is a billed request. */
 const MAX_BACKOFF_MS = 15_000;
 
 const PAGE_EVENTS = ["online", "offline", "visibilitychange"];
+
+const sessionEnded = (): SignedOutError => new SignedOutError("its browser session has ended");
 
 export interface ScopedTraits extends EndpointTraits {
   signOut?(): Promise<void>;
@@ -32,7 +34,7 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
   readonly tokens: Tokens;
   readonly timeout: number;
   isConnected = false;
-  offline: OfflineStore | undefined;
+  offline: OfflineValues | undefined;
   readonly #options: RemoteOptions;
   readonly #session: Session;
   readonly #keys = new FollowedKeys(this);
@@ -55,6 +57,7 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
   };
 
   constructor(url: string, options: RemoteOptions, token?: string, root?: ScopedBackend) {
+    if (options.session?.signal.aborted) throw sessionEnded();
     this.#root = root ?? this;
     if (root) root.#derived.add(this);
     this.url = url;
@@ -91,9 +94,12 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
         },
       },
     );
+    options.session?.signal.addEventListener("abort", this.#onSessionEnd);
     // Workers allow no global listeners during a request.
     for (const type of PAGE_EVENTS) globalThis.window?.addEventListener?.(type, this.#onPageEvent);
   }
+
+  readonly #onSessionEnd = (): void => this.end(sessionEnded());
 
   readonly #onPageEvent = ({ type }: Event): void => {
     if (type === "offline") this.#session.reconnect(new Error("the browser is offline"));
@@ -197,6 +203,7 @@ export class ScopedBackend implements Backend, FollowedHost, ScopedEndpoint {
 
   async close(): Promise<void> {
     for (const type of PAGE_EVENTS) globalThis.window?.removeEventListener?.(type, this.#onPageEvent);
+    this.#options.session?.signal.removeEventListener("abort", this.#onSessionEnd);
     this.#root.#derived.delete(this);
     this.#session.close(this.#signedOut);
     this.offline?.close();

@@ -9,7 +9,7 @@ import { textOf } from "../../client/subscription.js";
 import { clockTimer, soon, timer } from "../../engine/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
-import type { OfflineStore, Replies } from "./offline.js";
+import type { OfflineValues, Replies } from "./offline.js";
 
 const MAX_REPLIES_PER_KEY = 8;
 const RETRY_MS = 1_000;
@@ -44,7 +44,7 @@ interface Entry {
 
 export interface FollowedHost {
   readonly isConnected: boolean;
-  readonly offline: OfflineStore | undefined;
+  readonly offline: OfflineValues | undefined;
   connect(): void;
   /** Sends a command in binary mode. An error reply rejects. */
   send(args: Args): Promise<Reply>;

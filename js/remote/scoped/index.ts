@@ -6,6 +6,7 @@ import type { RemoteOptions } from "../options.js";
 import { ScopedBackend, type ScopedTraits } from "./backend.js";
 // Not imported on demand, because erasing private values must not depend on a download.
 import { OfflineStore } from "./offline.js";
+import { SessionValues } from "./session-values.js";
 import { explainToken, SignedOutError } from "./tokens.js";
 
 /** With the `offline` option, this waits for neither a token nor the server. */
@@ -17,7 +18,9 @@ export async function connectScoped(url: string, options: RemoteOptions, token?:
   try {
     if (options.offline) {
       const name = options.offline === true ? url : `${url} ${options.offline}`;
-      backend.offline = new OfflineStore(name, () => backend.end(new SignedOutError("another tab has signed out")));
+      backend.offline = options.session
+        ? new SessionValues(name, options.session)
+        : new OfflineStore(name, () => backend.end(new SignedOutError("another tab has signed out")));
       backend.connect();
     } else await backend.run(["PING"], false);
   } catch (error) {

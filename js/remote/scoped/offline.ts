@@ -33,7 +33,7 @@ const BY_TIME = "savedAt";
 const OWNER = 0;
 
 /** The keys that were saved longest ago are deleted beyond this. */
-const MAX_KEYS = 1_000;
+export const MAX_KEYS = 1_000;
 
 /** A frozen tab can delay the deletion indefinitely. It does not delay `erase()`, which comes first. */
 const DELETE_WAIT_MS = 5_000;
@@ -54,7 +54,7 @@ const completionOf = (transaction: IDBTransaction): Promise<unknown> =>
 type Work<T> = (store: IDBObjectStore, isOwn: boolean) => T;
 
 /** The client works without its offline copy. */
-const warn = (error: unknown): undefined => void warnOnce(`offline values are unavailable: ${String(error)}`);
+export const warn = (error: unknown): undefined => void warnOnce(`offline values are unavailable: ${String(error)}`);
 
 async function deleteOldest(store: IDBObjectStore): Promise<void> {
   const byTime = store.index(BY_TIME);
@@ -62,13 +62,34 @@ async function deleteOldest(store: IDBObjectStore): Promise<void> {
   if (excess > 0) for (const key of await resultOf(byTime.getAllKeys(null, excess))) store.delete(key);
 }
 
+/** Storage can stall indefinitely, which must delay neither the server's values nor a sign-out. */
+export class PendingReads {
+  readonly #resolvers = new Set<(reply: undefined) => void>();
+
+  add(reading: Promise<SavedReply | undefined>): Promise<SavedReply | undefined> {
+    return new Promise((resolve) => {
+      this.#resolvers.add(resolve);
+      void reading.then(resolve).then(() => this.#resolvers.delete(resolve));
+    });
+  }
+
+  /** Resolves all of them as misses. */
+  abandon(): void {
+    for (const resolve of this.#resolvers) resolve(undefined);
+    this.#resolvers.clear();
+  }
+}
+
+/** The methods that a client needs from the storage of its offline values. */
+export type OfflineValues = Pick<OfflineStore, keyof OfflineStore>;
+
 export class OfflineStore {
   readonly #name: string;
   #database: Promise<IDBDatabase | undefined> | undefined;
   /** The owner of the values that this client has seen. */
   #owner: string | undefined;
   readonly #unsaved = new Map<string, Replies>();
-  readonly #pendingReads = new Set<(reply: undefined) => void>();
+  readonly #reads = new PendingReads();
   readonly #onDeleted: () => void;
   #hasOpened = false;
   #hasFailedToOpen = false;
@@ -153,16 +174,11 @@ export class OfflineStore {
       const bytes = stored?.replies.get(id);
       return bytes && { bytes, expiresAt: stored!.expiries?.get(id) };
     });
-    return new Promise((resolve) => {
-      this.#pendingReads.add(resolve);
-      void reading.then(resolve).then(() => this.#pendingReads.delete(resolve));
-    });
+    return this.#reads.add(reading);
   }
 
-  /** IndexedDB can stall indefinitely, which must delay neither the server's values nor a sign-out. */
   abandonReads(): void {
-    for (const resolve of this.#pendingReads) resolve(undefined);
-    this.#pendingReads.clear();
+    this.#reads.abandon();
   }
 
   /** Changes that arrive while a transaction is starting are saved with it. */
