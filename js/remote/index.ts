@@ -16,6 +16,8 @@ export type { RemoteOptions } from "./options.js";
 export { signOut } from "./scoped/index.js";
 export { SignedOutError };
 
+const IMPORT_TIMEOUT_MS = 60_000;
+
 /**
  * Connects to `redis://user:password@host:port/database`, `rediss://` for TLS, or a `ws://` or `wss://` URL. Rejects if
  * the server cannot be reached or refuses the login. Afterwards, the client reconnects by itself.
@@ -49,7 +51,12 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
   if (options.session)
     throw new TypeError(explainToken(token) ?? "the session option requires a token from createToken()");
   try {
-    return await (await import("./trusted.js")).connectTrusted(url, options, token);
+    const importing = import("./trusted.js");
+    // Only a browser downloads the module.
+    const { connectTrusted } = await ("indexedDB" in globalThis
+      ? within(IMPORT_TIMEOUT_MS, "the client's download", importing)
+      : importing);
+    return await connectTrusted(url, options, token);
   } catch (cause) {
     // A full token can be any string, so only the server can refuse it.
     const explanation = explainToken(token);
@@ -60,17 +67,16 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
 /** Later calls of the token function are part of a connection attempt, which has the same timeout. */
 async function firstToken({ token, connectTimeout = 5_000 }: RemoteOptions): Promise<string | null | undefined> {
   if (typeof token !== "function") return token;
-  const timeout = timeoutOption("connectTimeout", connectTimeout);
-  let cancel!: () => void;
-  const expired = new Promise<void>((resolve) => (cancel = afterTicks(timeout, resolve))).then(() => {
-    throw new ClosedError(
-      "the connection to the server",
-      timeoutError(`the token function did not finish within ${timeout} ms`),
+  return within(timeoutOption("connectTimeout", connectTimeout), "the token function", token());
+}
+
+function within<T>(timeout: number, what: string, work: T | Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancel = afterTicks(timeout, () =>
+      reject(
+        new ClosedError("the connection to the server", timeoutError(`${what} did not finish within ${timeout} ms`)),
+      ),
     );
+    void Promise.resolve(work).finally(cancel).then(resolve, reject);
   });
-  try {
-    return await Promise.race([token(), expired]);
-  } finally {
-    cancel();
-  }
 }

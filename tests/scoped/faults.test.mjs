@@ -229,3 +229,26 @@ test("a session holds at most 1,000 offline keys, and a revocation deletes them"
   await host.revoke(user);
   await becomes(tab, readCounts, []);
 });
+
+test("connect() with a full token rejects if its chunk is missing or never arrives", async (t) => {
+  const { site, visit } = await newUser(t);
+  const [missing, stalled] = [await visit(), await visit()];
+  const attempt = () => ((window.speed = 1_000), outcome(connectLive({ token: "full" })));
+  site.hasLazyChunks = false;
+  assert.match(await missing.evaluate(() => outcome(connectLive({ token: "full" }))), /Failed to fetch/);
+  await stalled.route("**/trusted-*", () => {});
+  assert.match(await stalled.evaluate(attempt), /^ClosedError: .*download did not finish/);
+});
+
+test("a sign-out warns if IndexedDB never confirms the deletion", async (t) => {
+  const tab = await saveCart(await (await newUser(t)).visit());
+  await Promise.all([
+    tab.waitForEvent("console", (message) => message.text().includes("not confirmed the deletion")),
+    tab.evaluate(() => {
+      window.speed = 100;
+      indexedDB.deleteDatabase = () => new EventTarget();
+      return lib.signOut(live);
+    }),
+  ]);
+  await hasStored(tab, "private", false);
+});

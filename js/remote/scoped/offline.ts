@@ -232,8 +232,9 @@ export class OfflineStore {
   async destroy(): Promise<void> {
     this.close();
     try {
-      const timeout = new Promise<void>((resolve) => timer(resolve, DELETE_WAIT_MS, true));
-      await Promise.race([resultOf(indexedDB.deleteDatabase(this.#name)), timeout]);
+      const timeout = new Promise((resolve) => timer(() => resolve("late"), DELETE_WAIT_MS, true));
+      const outcome = await Promise.race([resultOf(indexedDB.deleteDatabase(this.#name)), timeout]);
+      if (outcome === "late") warnOnce("IndexedDB has not confirmed the deletion of the offline values");
     } catch (error) {
       // Where IndexedDB is missing or denied, nothing has been saved.
       if (!this.#hasFailedToOpen) throw error;
