@@ -57,7 +57,7 @@ pub(super) struct Cache {
     /// Those that its handler has asked for, beyond the declared keys.
     wanted: Vec<Handle>,
     /// The values that it has made resident in order to write them.
-    opened: Vec<(Handle, Reference)>,
+    pub(super) opened: Vec<(Handle, Reference)>,
     /// The stored size of the values in use that its replay would be the first to read.
     replay_bytes: u32,
     /// Those lists have been put aside, so no value or item may be dropped.

@@ -120,6 +120,8 @@ impl Keyspace {
     /// Visits the large resident values until `visit` returns false. Those of one segment may come twice.
     pub fn visit_residents(&mut self, visit: &mut dyn FnMut(Handle, &Entry) -> bool) {
         let Search { scan, listed, .. } = &mut self.stored.residents;
+        // A stored value is resident from the moment that a command opens it for writing, even if that then runs short.
+        self.stored.cache.opened.iter().for_each(|(key, _)| scan.flag(key.place.segment));
         let mut goes_on = true;
         for &key in listed.iter().flatten().filter(|key| !scan.is_flagged(key.place.segment)) {
             let entry = self.databases[key.db].all_at(key.place).find(|entry| entry.is_large_resident());
