@@ -269,8 +269,13 @@ export const MAXSTORAGE_STEPS = {
     const disk = new Disk(settings.disk, settings.seed, subject.disk.objects);
     const options = { databases: DATABASES, storage: disk.storage, loadOnDemand: settings.store === "on demand" };
     let db = await simulation.open(options);
-    if (!(await eventually(world, () => disk.valueSpace === 0)))
-      throw new Failure("values stay without maxstorage", kilobytes(disk.valueSpace));
+    // Each round deletes a limited number of values, so only a sweep that stands still has failed.
+    while (disk.valueSpace > 0) {
+      const before = disk.valueBytes;
+      const isEmpty = await eventually(world, () => disk.valueSpace === 0);
+      if (!isEmpty && disk.valueBytes >= before)
+        throw new Failure("values stay without maxstorage", kilobytes(disk.valueSpace));
+    }
     db.instance.close();
     db = await simulation.open(options);
     await world.expiry.settle();

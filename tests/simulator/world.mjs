@@ -210,6 +210,8 @@ export class World {
     const fullest = Math.max(used, this.used);
     const checksRefusal = lacksMemory && !this.rules.isFull(fullest, request);
     if (checksRefusal || victims.length > 0) cost = await this.#costOf(request);
+    // Evicting a key of the wrong type, to receive a request, makes that request valid.
+    if (cost.isInvalid && !replies.every((reply) => reply.isError)) cost = await this.#costOf(request, reported);
     const isRefused = form === "plain" && !refused.includes(false);
     if (victims.length > 0) await this.#checkVictims(request.label, victims, { used, cost, request, isRefused });
     if (checksRefusal) {
@@ -345,13 +347,14 @@ export class World {
     return most;
   }
 
-  /** Runs a request on a copy of its keys, to measure what it takes without a limit. */
-  async #costOf(request) {
+  /** Runs a request on a copy of its keys, except the `evicted` ones, to measure what it takes without a limit. */
+  async #costOf(request, evicted = []) {
     const { model } = this;
     const targets = everywhere(request.keyNames);
     const sizes = await model.sizes(targets);
     const deleted = request.writes && request.form !== "plain" ? await this.#intermediateResult(request) : 0;
     const side = request.writes ? await this.#copyFor(request) : model;
+    if (request.writes) await side.delete(evicted);
     const oldSizes = request.writes ? await side.sizes(targets) : sizes;
     const before = await side.usedMemory();
     const countMisses = async () => Number((await infoOf(side.control, "stats"))("keyspace_misses"));
