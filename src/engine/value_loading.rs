@@ -152,7 +152,8 @@ impl Engine {
         let before = last_id(self);
         // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
         let mut loaded = self.load_values(db, command, args);
-        if loaded.is_err() && command.needs.any && args.size() > RESERVE && !self.effects.is_in_unit() {
+        let lacks_memory = matches!(loaded, Err(Unloadable { error: StoredError::NoMemory(_), .. }));
+        if lacks_memory && command.needs.any && args.size() > RESERVE && !self.effects.is_in_unit() {
             // The buffer for loading can use that room, which is reserved again below.
             self.release_room_for_effects();
             loaded = self.load_values(db, command, args);
@@ -225,12 +226,12 @@ impl Engine {
                 };
                 attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
                 self.memory.retry_store();
-                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
+                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
                 loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
                 self.memory.partly_loaded = loaded;
                 let has_room = attempts.1 <= MAX_ATTEMPTS
                     && self.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
-                std::mem::swap(&mut self.loading.decoder, &mut loader.decoder);
+                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
                 self.memory.partly_loaded = 0;
                 if !has_room {
                     return Err(Unloadable::no_memory(reference.memory()));

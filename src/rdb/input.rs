@@ -5,7 +5,7 @@
 
 use super::decode::MAX_PREALLOCATION_RATIO;
 use super::UNIT;
-use crate::memory::{copy_sparing, room_for, sparing};
+use crate::memory::{copy_sparing, room_for, sparing, Mover, Relocate};
 
 /// The incomplete element at the end of the previous piece, followed by the pieces since.
 #[derive(Default)]
@@ -16,6 +16,12 @@ pub struct Input {
     /// The preallocated buffer, while a larger one is in use.
     spare: Vec<u8>,
     is_preallocated: bool,
+}
+
+impl Relocate for Input {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.bytes);
+    }
 }
 
 impl Input {

@@ -137,8 +137,7 @@ pub fn describe_unreadable(key: &[u8], error: &StoredError) -> String {
 pub struct ValueLoader {
     bytes: StoredBytes,
     input: Input,
-    /// The incomplete value, which compaction may move between two attempts.
-    pub decoder: Decoder,
+    decoder: Decoder,
 }
 
 impl ValueLoader {
@@ -146,6 +145,12 @@ impl ValueLoader {
     pub fn new(reference: Reference) -> Self {
         let decoder = Decoder::new(reference.rdb_type(), &Reader::new(&[]));
         ValueLoader { bytes: StoredBytes::new(reference), input: Input::default(), decoder }
+    }
+
+    /// Lends the incomplete value and its input, or takes them back, so that compaction can move them between two attempts.
+    pub fn swap_buffers(&mut self, decoder: &mut Decoder, input: &mut Input) {
+        std::mem::swap(&mut self.decoder, decoder);
+        std::mem::swap(&mut self.input, input);
     }
 
     /// How many bytes have been decoded, to tell whether repeated attempts make progress.

@@ -16,7 +16,7 @@ use super::session::SessionId;
 use crate::memory::{Mover, Relocate};
 use crate::persist::EarlyReads;
 use crate::rdb::file::FileReader;
-use crate::rdb::Decoder;
+use crate::rdb::{Decoder, Input};
 
 /// An import in progress.
 struct Import {
@@ -55,11 +55,14 @@ pub struct Loading {
     pub(super) overdue_at_id: u64,
     /// The value that is being read from the store, while the heap is compacted for it.
     pub(super) decoder: Decoder,
+    /// The bytes of a stored value that wait for that decoder.
+    pub(super) input: Input,
 }
 
 impl Relocate for Loading {
     fn relocate(&mut self, mover: &mut Mover) {
         self.decoder.relocate(mover);
+        self.input.relocate(mover);
         self.history.relocate(mover);
         self.import.iter_mut().for_each(|import| import.reader.relocate(mover));
     }
