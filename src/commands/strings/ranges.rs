@@ -9,7 +9,10 @@ use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, 
 use crate::resp::{Args, Fault};
 
 /// A growing string gets spare capacity equal to its length, up to this many bytes.
-const MAX_SPARE_CAPACITY: usize = 1 << 20;
+const MAX_DOUBLED: usize = 32 << 10;
+
+/// A long string gets this fraction instead. Spare capacity displaces data, so it stays within the memory rule's slack.
+const SPARE_SHARE: usize = 16;
 
 /// Strings up to this size can always be copied within the memory that writes leave free.
 const ALWAYS_GROWS: usize = RESERVE / 2;
@@ -52,7 +55,7 @@ pub(in crate::commands) fn grow(
             false => length.saturating_sub(bytes.capacity()),
         };
     }
-    let ample = if bytes.capacity() > 0 { more + length.min(MAX_SPARE_CAPACITY) } else { more };
+    let ample = if bytes.capacity() > 0 { more + length.min(MAX_DOUBLED).max(length / SPARE_SHARE) } else { more };
     let is_admitted = room.reserve(&need).is_ok();
     if !is_admitted
         || length > capacity
