@@ -161,6 +161,7 @@ impl Engine {
         }
         if self.keyspace.stored.is_active() {
             self.load_and_admit((id, db), command, args)?;
+            self.memory.note_start();
         }
         match command.run {
             Run::Data(handler) => {

@@ -79,11 +79,11 @@ impl Memory {
         bytes
     }
 
-    /// An upper bound on the memory of a key's value. It is exact for one that is nearly too large to move out.
-    pub(super) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8]) -> usize {
+    /// An upper bound on the memory of a key's value. It is exact if `added` bytes may make it too large to move out.
+    pub(super) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8], added: usize) -> usize {
         let known = self.working_set.bytes_of(space.handle(db, key)).map(|bytes| bytes + bytes / 8);
         let measure = || space.find(db, key).map_or(0, |entry| entry.value_bytes(64));
-        known.filter(|&bytes| bytes < self.max_storable()).unwrap_or_else(measure)
+        known.filter(|&bytes| bytes.saturating_add(added) < self.max_storable()).unwrap_or_else(measure)
     }
 
     /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
@@ -187,11 +187,21 @@ impl Memory {
         self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
     }
 
+    /// Records the memory in use before a command's handler runs.
+    pub(in crate::engine) fn note_start(&mut self) {
+        if self.working_set.bytes() > 0 {
+            self.working_set.used_at_start = self.data_bytes();
+        }
+    }
+
     /// Updates the working set after a command that has `written` so many bytes, while its values are still in use.
     pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
         self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
         if self.working_set.is_admitting || self.working_set.bytes() > 0 {
-            self.working_set.update(space, written, self.max_storable());
+            // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
+            let allocated = self.data_bytes().abs_diff(self.working_set.used_at_start);
+            let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
+            self.working_set.update(space, changed, self.max_storable());
         }
     }
 

@@ -45,7 +45,7 @@ impl Engine {
         spec.visit_keys(args, &mut |index, usage| {
             keys += 1;
             if let Some(key) = args.get(index).filter(|_| may_grow(spec, usage)) {
-                largest = largest.max(self.memory.value_bound(&self.keyspace, db, key));
+                largest = largest.max(self.memory.value_bound(&self.keyspace, db, key, args.size().max(stated)));
             }
         });
         let added = if keys == 1 { args.size() } else { args.iter_from(0).map(<[u8]>::len).max().unwrap_or(0) };

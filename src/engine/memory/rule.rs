@@ -76,18 +76,18 @@ impl Levels {
     }
 
     pub(super) fn allowance(&self, cause: Cause) -> Allowance {
-        // However far an oversized value has grown, the other keys keep the slack.
-        let evictable = (self.data - self.oversized).saturating_sub(self.slack());
         let bytes = match cause {
-            Cause::Maxmemory if self.oversized == 0 => self.over_maxmemory(),
-            Cause::Maxmemory => self.over_maxmemory().min(evictable),
+            Cause::Maxmemory => self.over_maxmemory(),
             // The slack covers the rounding of its allocations, and the gaps between them.
             Cause::Write(added) => {
                 self.data.saturating_add(added).saturating_sub(self.floor() - added.min(self.slack()))
             }
-            Cause::Temporary => self.data.saturating_sub(self.floor()).min(evictable),
-            Cause::Storage(_) => usize::MAX,
+            Cause::Temporary => self.data.saturating_sub(self.floor()),
+            Cause::Storage(_) => return Allowance { bytes: usize::MAX, max_key: usize::MAX },
         };
+        // However far an oversized value has grown, the other keys keep the slack.
+        let others = self.data - self.oversized;
+        let bytes = if self.oversized > 0 { bytes.min(others.saturating_sub(self.slack())) } else { bytes };
         // Only data may overshoot by a whole key. The other half of the slack covers the error in a sampled size.
         let max_key = if cause == Cause::Temporary { bytes + self.slack() / 2 } else { usize::MAX };
         Allowance { bytes, max_key }

@@ -36,7 +36,7 @@ fn maxmemory_evicts_only_its_excess() {
 
 #[test]
 fn an_oversized_value_leaves_the_slack_to_other_keys() {
-    for cause in [Cause::Maxmemory, Cause::Temporary] {
+    for cause in [Cause::Maxmemory, Cause::Temporary, Cause::Write(50)] {
         let allowed = |data| Levels { oversized: 1200, ..levels(1100, data) }.allowance(cause).bytes;
         assert_eq!([1250, 1300, 1330].map(allowed), [0, 0, 30]);
     }

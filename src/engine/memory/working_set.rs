@@ -19,7 +19,7 @@ struct Member {
     /// The memory and the length of the value when it was last measured.
     bytes: usize,
     length: usize,
-    /// The size of the commands that have changed it since.
+    /// About how many of its bytes have changed since.
     written: usize,
 }
 
@@ -50,6 +50,8 @@ pub(super) struct WorkingSet {
     bytes: usize,
     /// The running command has loaded values for which there was no room.
     pub(super) is_admitting: bool,
+    /// The memory in use when the running command began.
+    pub(super) used_at_start: usize,
 }
 
 impl WorkingSet {
