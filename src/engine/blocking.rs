@@ -42,6 +42,8 @@ pub struct Waits {
     deadlines: PagedSet<(i64, SessionId)>,
     /// Written keys that have blocked clients, in the order of their writes.
     ready: VecDeque<(usize, Box<[u8]>)>,
+    /// While all keys count as written, the next one to serve. There may be no memory for a list of them.
+    next_of_all: Option<(usize, Box<[u8]>)>,
     /// Written keys whose blocked clients could not be served because of a pause, or of `has_yielded`.
     deferred: OrderedSet<(usize, Box<[u8]>)>,
     /// Earlier replies take so much memory that the host must send them before further clients are served.
@@ -50,6 +52,8 @@ pub struct Waits {
     store: Vec<StoreWait>,
     /// The number of blocked sessions.
     count: usize,
+    /// The size of their arguments.
+    argument_bytes: usize,
     /// The [`Wait::retry_at`] of the command that was last run again and still waits.
     pub(super) next_retry: Option<i64>,
 }
@@ -65,6 +69,11 @@ impl Waits {
         self.count
     }
 
+    /// The memory for the arguments of the blocked commands, and of another one with `more` bytes.
+    pub(super) fn bytes_with(&self, more: usize) -> usize {
+        self.argument_bytes.saturating_add(more).saturating_mul(Blocked::COPIES)
+    }
+
     /// Whether serving blocked clients was interrupted, and must continue at the next tick.
     pub(super) fn has_yielded(&self) -> bool {
         self.has_yielded
@@ -74,7 +83,7 @@ impl Waits {
     /// out.
     fn awaits_turn(&self, id: SessionId) -> bool {
         let is_queued = |name| self.queues.get(name).is_some_and(|queue| queue.contains(&id));
-        self.has_yielded && self.deferred.iter().any(is_queued)
+        self.has_yielded && (self.next_of_all.is_some() || self.deferred.iter().any(is_queued))
     }
 
     /// Makes the deferred keys ready again after such an interruption.
@@ -98,7 +107,17 @@ impl Waits {
     /// Marks every key that has blocked clients as ready.
     pub(crate) fn wake_all(&mut self) {
         self.ready.clear();
-        self.ready.extend(self.queues.keys().cloned());
+        self.next_of_all = self.queues.keys().next().cloned();
+    }
+
+    /// Takes the next ready key.
+    fn pop_ready(&mut self) -> Option<(usize, Box<[u8]>)> {
+        if !self.ready.is_empty() || self.has_yielded {
+            return self.ready.pop_front();
+        }
+        let name = self.next_of_all.take()?;
+        self.next_of_all = self.queues.keys_after(Some(&name)).next().cloned();
+        Some(name)
     }
 
     /// Makes the keys that a pause deferred ready again.
@@ -143,6 +162,7 @@ impl Waits {
             self.deadlines.insert((deadline, id));
         }
         self.count += 1;
+        self.argument_bytes += args.size();
         session.blocked = Some(Blocked { command, args, wait, db: session.db });
     }
 
@@ -173,8 +193,9 @@ impl Waits {
     }
 
     /// Whether a key that a client waits for was written.
+    #[inline(always)]
     pub(super) fn has_ready(&self) -> bool {
-        !self.ready.is_empty()
+        !self.ready.is_empty() || self.next_of_all.is_some()
     }
 
     /// Removes a session from every index.
@@ -199,6 +220,7 @@ impl Waits {
             self.deadlines.remove(&(deadline, id));
         }
         self.count -= 1;
+        self.argument_bytes -= blocked.args.size();
     }
 
     /// Registers a WAIT or WAITAOF. It replaces an earlier one of the same session that never blocked.

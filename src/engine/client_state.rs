@@ -6,8 +6,8 @@
 use super::memory::MIN_CLIENTS;
 use super::{Engine, Session, SessionId};
 use crate::commands::spec::{flags, Spec};
-use crate::memory::{list_growth, Need, RESERVE};
-use crate::resp::Parser;
+use crate::memory::{list_growth, Need, RESERVE, UNCHECKED};
+use crate::resp::{Args, Parser};
 
 /// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
 const REGISTRATION: usize = 96;
@@ -25,14 +25,21 @@ impl Engine {
             + self.acl.bytes()
     }
 
-    /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
-    pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
+    /// Whether the blocked commands, including this one, are so few and short that the allocator's reserve holds them.
+    pub(super) fn may_always_block(&self, args: Args) -> bool {
+        let entries = self.waits.keys() + args.len();
+        self.waits.count() < MIN_CLIENTS && self.waits.bytes_with(args.size()) + REGISTRATION * entries <= UNCHECKED
+    }
+
+    /// Adds the memory for an entry per argument in the lists that a command registers its client or a user in.
+    pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+        let count = args.len();
         let Some(session) = self.sessions.get(id) else { return };
         need.blocks(REGISTRATION * count, 0);
         match spec.group {
             _ if spec.has(flags::BLOCKING) => {
                 self.waits.add_growth(need, count);
-                need.spare = need.spare.max(if self.waits.count() < MIN_CLIENTS { 0 } else { RESERVE / 2 });
+                need.spare = need.spare.max(if self.may_always_block(args) { 0 } else { RESERVE / 2 });
             }
             "pubsub" => self.subscriptions.add_growth(need, session, count),
             "transactions" => _ = need.piece(list_growth(&session.watched, count)),

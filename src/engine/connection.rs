@@ -145,6 +145,9 @@ fn hello(engine: &mut Engine, call: Call) -> Handled {
             return Err(Fault::naming("ERR Syntax error in HELLO option '", args.at(at), "'"));
         }
     }
+    if name.is_some() {
+        engine.make_room_for_state()?;
+    }
     if let Some((user, password)) = credentials {
         engine.acl.authenticate(
             &mut engine.sessions,

@@ -95,6 +95,12 @@ impl Engine {
         let size = length.max(needed);
         // A short request may use the allocator's reserve, so that reads and deletions work when memory is full.
         let grow_urgently = |engine: &mut Self| {
+            // The requests of many clients must not use it up.
+            let own = engine.sessions.get(id).map_or(0, |session| session.pending.capacity());
+            let is_crowded = engine.sessions.buffer_bytes().saturating_sub(own) > crate::memory::UNCHECKED;
+            if is_crowded && engine.memory.is_reserve_low(held + rest.len()) {
+                return false;
+            }
             let pending = engine.sessions.get_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
         };

@@ -119,3 +119,56 @@ for (const [command, expected] of [
     assert.equal(db.set("last", "1"), "OK");
   });
 }
+
+const longName = (index) => `${index}:`.padEnd(15_000, "x");
+
+const LONG_STATE = {
+  "blocked commands": [700, (name) => [["BLPOP", name, "0"]]],
+  "queued reads": [100, (name) => [["MULTI"], ["GET", name]]],
+  "names from HELLO": [100, (name) => [["HELLO", "3", "SETNAME", name]]],
+};
+
+/** A full cache whose free memory is in small holes. */
+async function fragmentedCache(t) {
+  const { db } = await fullCache(t, { valueBytes: 600 });
+  for (const index of range(20_000)) db.set(`later:${index}`, "v".repeat(600));
+  return db;
+}
+
+for (const [state, [clients, commandsFor]] of Object.entries(LONG_STATE)) {
+  test(`a fragmented cache takes writes beside long ${state}`, async (t) => {
+    const db = await fragmentedCache(t);
+    for (const index of range(clients))
+      db.instance.connect({ write: () => true, close() {} }).receive(requestBytes(commandsFor(longName(index))));
+    for (const index of range(300)) assert.equal(db.set(`last:${index}`, "v".repeat(600)), "OK");
+  });
+}
+
+test("SWAPDB serves clients that wait for long names in a full cache", async (t) => {
+  const db = await fragmentedCache(t);
+  const served = [];
+  for (const index of range(60)) {
+    const write = (bytes) => served.push(Buffer.from(bytes).toString().slice(-7)) > 0;
+    const connection = db.instance.connect({ write, close() {} });
+    connection.receive(requestBytes([["SELECT", "1"]]));
+    served.pop();
+    connection.receive(requestBytes([["BLPOP", longName(index), "0"]]));
+  }
+  db.call("CONFIG", "SET", "maxmemory-policy", "noeviction");
+  for (const index of range(2000)) db.del(`later:${index * 10}`);
+  for (const index of [0, 9]) db.rpush(longName(index), `job:${index}`);
+  assert.throws(() => range(100_000, (index) => db.set(`last:${index}`, "v")), /OOM/);
+  db.call("SWAPDB", 0, 1);
+  assert.deepEqual(served.toSorted(), ["job:0\r\n", "job:9\r\n"]);
+});
+
+test("incomplete requests of many clients leave memory for reads and deletions", (t) => {
+  const db = openSync({ memoryLimit: 8 * MB, seed: 1 });
+  t.after(() => db.close());
+  assert.throws(() => range(1e6, (index) => db.set(`k${index}`, "v".repeat(20))), /OOM/);
+  for (const index of range(18_000)) db.del(`k${5 * index}`);
+  const request = requestBytes([["ECHO", "x".repeat(40_000)]]).subarray(0, -9);
+  for (let count = 0; count < 60; count++) db.instance.connect({ write: () => true, close() {} }).receive(request);
+  assert.match(db.call("CLIENT", "LIST"), /^id=/);
+  assert.equal(db.del("k1"), 1);
+});

@@ -76,7 +76,7 @@ impl Engine {
     /// Retries the commands that are blocked on written keys, until no key is ready.
     #[inline(always)]
     pub(in crate::engine) fn serve_waits(&mut self) {
-        if !self.waits.ready.is_empty() {
+        if self.waits.has_ready() {
             self.serve_ready();
         }
     }
@@ -89,7 +89,7 @@ impl Engine {
             return;
         }
         let buffered = self.sessions.buffer_bytes();
-        while let Some((db, key)) = self.waits.ready.pop_front() {
+        while let Some((db, key)) = self.waits.pop_ready() {
             let Some(queue) = self.waits.queues.get(&(db, key.clone())) else { continue };
             for id in queue.clone() {
                 let replies = self.sessions.buffer_bytes().saturating_sub(buffered);

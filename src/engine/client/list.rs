@@ -91,7 +91,8 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
     if longest.is_some_and(|session| !session.can_describe(engine.acl.user_name(session), bytes)) {
         return Err(Fault::NO_MEMORY);
     }
-    let mut text = String::with_capacity(bytes);
+    let mut text = String::new();
+    text.try_reserve_exact(bytes).map_err(|_| Fault::NO_MEMORY)?;
     for (id, session) in sessions {
         let running = (id == call.session).then_some(args);
         text.push_str(&session.describe(id, engine.acl.user_name(session), engine.keyspace.now(), running));

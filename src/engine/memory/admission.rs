@@ -196,7 +196,7 @@ impl Engine {
         need.released = queue.size() + args.size();
         need.piece(args.size()).piece(LISTED * args.len()).piece(queue.growth());
         if self.reserve(&need, usage) {
-            return Ok(());
+            return if need.is_lasting() { Ok(()) } else { self.make_room_for_state() };
         }
         // One large value may displace its size now. A longer queue may yet turn out too long to run.
         let added = if is_first_large && !is_short { self.validated_size(id, command, args) } else { 0 };

@@ -22,6 +22,11 @@ impl Memory {
         bytes > UNCHECKED && self.usage().is_some_and(|usage| bytes > usage.free() / 4)
     }
 
+    /// Whether less than half of the allocator's reserve may be left after `bytes` more.
+    pub(in crate::engine) fn is_reserve_low(&self, bytes: usize) -> bool {
+        self.is_exhausted() && !can_allocate_block(bytes.saturating_add(RESERVE / 2))
+    }
+
     /// The largest empty buffer that a session may keep for its next request or reply.
     #[inline]
     pub(in crate::engine) fn max_idle_buffer(&self, sessions: &Sessions) -> usize {
@@ -38,7 +43,7 @@ impl Memory {
 impl Engine {
     /// Whether clients and cached scripts have used up their share of a full cache.
     pub(super) fn is_client_share_used(&self, usage: Usage) -> bool {
-        let held = self.client_bytes() + self.scripts.heap_bytes();
+        let held = self.client_bytes() + self.waits.bytes_with(0) + self.scripts.heap_bytes();
         self.evicts() && usage.free() < usage.limit / 8 && held > (usage.limit / SHARE).max(2 * RESERVE)
     }
 
@@ -64,6 +69,15 @@ impl Engine {
         if self.sessions.open_count() >= MIN_CLIENTS && self.memory.is_exhausted() {
             self.restore_reserve(self.eviction_between_commands());
         }
+    }
+
+    /// Admits a small addition to a client's state, which may come from the allocator's reserve. Together, clients must not
+    /// use that up.
+    pub(in crate::engine) fn make_room_for_state(&mut self) -> Result<(), Fault> {
+        let fits = self.sessions.buffer_bytes() <= UNCHECKED
+            || !self.memory.is_reserve_low(0)
+            || self.restore_reserve(self.eviction_between_commands());
+        fits.then_some(()).ok_or(Fault::NO_MEMORY)
     }
 
     /// Outside a command, an eviction would be missing from a shared log, or interrupt a script.

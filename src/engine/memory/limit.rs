@@ -180,6 +180,10 @@ impl Engine {
         if is_full && grows && self.release_for(0, Some(Search::All)) > 0 {
             return Err(Fault::NO_MEMORY);
         }
+        let adds_wait = command.spec.has(flags::BLOCKING) && !is_queued && !self.may_always_block(args);
+        if adds_wait && self.memory.usage().is_some_and(|usage| self.is_client_share_used(usage)) {
+            return Err(Fault::NO_MEMORY);
+        }
         match executes {
             Some(()) if !grows => {}
             Some(()) => self.admit_transaction(id)?,

@@ -169,7 +169,7 @@ impl Engine {
             need.largest_element = (self.keyspace.library_bytes() + args.size()).saturating_mul(NAME_COPIES);
         }
         if registers(command) || spec.has(flags::BLOCKING) {
-            self.add_registrations(need, id, spec, args.len());
+            self.add_registrations(need, id, spec, args);
         }
         if !keeps && args.size() > LARGE {
             (0..LISTS).for_each(|_| _ = need.piece(LISTED * args.len()));

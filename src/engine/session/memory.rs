@@ -40,8 +40,7 @@ impl Session {
     pub(super) fn buffer_bytes(&self) -> usize {
         let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
         let input = self.pending.capacity() + self.parser.as_ref().map_or(0, |parser| parser.heap_bytes());
-        // The keys of a blocked command are also in its `Wait`, and in the index of `Waits`.
-        let blocked = self.blocked.as_ref().map_or(0, |blocked| 3 * blocked.args.size());
+        let blocked = self.blocked.as_ref().map_or(0, |blocked| super::Blocked::COPIES * blocked.args.size());
         input + queued + blocked + self.name_bytes() + if self.follower.is_some() { 0 } else { self.out.capacity() }
     }
 

@@ -63,6 +63,11 @@ pub(crate) struct Blocked {
     pub(crate) db: usize,
 }
 
+impl Blocked {
+    /// Its keys are in its arguments, in its `Wait` and in the index of `Waits`.
+    pub const COPIES: usize = 3;
+}
+
 /// Commands queued since MULTI.
 #[derive(Clone, Default)]
 pub(crate) struct Transaction {
