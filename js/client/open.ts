@@ -5,6 +5,7 @@ import type { Dial } from "../database/links.js";
 import { openStore, openStoreSync, type RecoverOptions } from "../database/recovery.js";
 import type { EngineOptions } from "../engine/door.js";
 import type { Storage } from "../storage/adapter.js";
+import { whenImported } from "../storage/internal/stalls.js";
 import type { ConnectionOptions } from "./core/tcp.js";
 import { Cachelet } from "./client.js";
 
@@ -103,7 +104,7 @@ export async function openUnchecked(
   { replicaOf, ...options }: OpenOptions,
 ): Promise<Cachelet> {
   if (replicaOf !== undefined) {
-    const { openReplica } = await import("./replica.js");
+    const { openReplica } = await whenImported("the replication client", import("./replica.js"));
     return openReplica(replicaOf, options, (config, dial) =>
       openUnchecked(module, { ...options, dial, config: { ...options.config, ...config } }),
     );

@@ -1,4 +1,5 @@
 // Loads the engine in browsers: from the wasm file, or from a JavaScript module that embeds it if the bundler left the file out.
+import { whenImported } from "../storage/internal/stalls.js";
 import { explainPolicy } from "./policy.js";
 
 type Global = { CACHELET_INLINE?: boolean };
@@ -85,12 +86,15 @@ function prefersEmbedded(importer: Importer): boolean {
 async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
   // If both forms are missing, the file's error is the one that says what to do.
   // Null means that Rollup has inlined the module after a top-level await that is waiting for it.
-  const tryImport = () =>
-    importer()?.then(
+  const tryImport = () => {
+    const importing = importer()?.then(
       (module): typeof module | null => module ?? null,
       () => undefined,
     );
-  let embedded = prefersEmbedded(importer) ? await tryImport() : undefined;
+    return importing && whenImported("the embedded engine", importing);
+  };
+  // An import shows no progress, so a timeout may only mean a slow network. The second call waits for the same download.
+  let embedded = prefersEmbedded(importer) ? await tryImport()?.catch(() => undefined) : undefined;
   if (!embedded) {
     try {
       return await loadFile(fileUrl());

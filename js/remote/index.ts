@@ -1,10 +1,11 @@
 // `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
 import { timeoutOption } from "../client/core/endpoint.js";
-import { afterTicks, timeoutError } from "../client/core/watchdog.js";
+import { atMost, timeoutError } from "../client/core/watchdog.js";
 import type { AsyncClient } from "../client/portable.js";
 import { ClosedError } from "../errors/index.js";
 import { checkOptions } from "../errors/options.js";
 import { isScopedToken } from "../resp/scoped-protocol.js";
+import { whenImported } from "../storage/internal/stalls.js";
 import type { RemoteOptions } from "./options.js";
 import { connectScoped } from "./scoped/index.js";
 import { explainToken, SignedOutError } from "./scoped/tokens.js";
@@ -15,8 +16,6 @@ export type { Duration } from "../errors/duration.js";
 export type { RemoteOptions } from "./options.js";
 export { signOut } from "./scoped/index.js";
 export { SignedOutError };
-
-const IMPORT_TIMEOUT_MS = 60_000;
 
 /**
  * Connects to `redis://user:password@host:port/database`, `rediss://` for TLS, or a `ws://` or `wss://` URL. Rejects if
@@ -51,11 +50,9 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
   if (options.session)
     throw new TypeError(explainToken(token) ?? "the session option requires a token from createToken()");
   try {
-    const importing = import("./trusted.js");
-    // Only a browser downloads the module.
-    const { connectTrusted } = await ("indexedDB" in globalThis
-      ? within(IMPORT_TIMEOUT_MS, "the client's download", importing)
-      : importing);
+    const { connectTrusted } = await whenImported("the client", import("./trusted.js")).catch((cause: Error) => {
+      throw cause.name === "TimeoutError" ? new ClosedError("the connection to the server", cause) : cause;
+    });
     return await connectTrusted(url, options, token);
   } catch (cause) {
     // A full token can be any string, so only the server can refuse it.
@@ -67,16 +64,14 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
 /** Later calls of the token function are part of a connection attempt, which has the same timeout. */
 async function firstToken({ token, connectTimeout = 5_000 }: RemoteOptions): Promise<string | null | undefined> {
   if (typeof token !== "function") return token;
-  return within(timeoutOption("connectTimeout", connectTimeout), "the token function", token());
-}
-
-function within<T>(timeout: number, what: string, work: T | Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const cancel = afterTicks(timeout, () =>
-      reject(
-        new ClosedError("the connection to the server", timeoutError(`${what} did not finish within ${timeout} ms`)),
-      ),
-    );
-    void Promise.resolve(work).finally(cancel).then(resolve, reject);
-  });
+  const timeout = timeoutOption("connectTimeout", connectTimeout);
+  const result = token();
+  let isSettled = false;
+  await atMost(
+    timeout,
+    Promise.allSettled([result]).then(() => (isSettled = true)),
+  );
+  if (isSettled) return result;
+  const cause = timeoutError(`the token function did not finish within ${timeout} ms`);
+  throw new ClosedError("the connection to the server", cause);
 }

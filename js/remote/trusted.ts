@@ -5,6 +5,7 @@ import { cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
 import { serverEndpoint } from "../client/core/tcp.js";
 import { AsyncClient } from "../client/portable.js";
 import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../resp/url.js";
+import { whenImported } from "../storage/internal/stalls.js";
 import { RemoteExecutor } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
 import { webSocketEndpoint } from "./websocket.js";
@@ -17,7 +18,7 @@ async function locate(url: string, options: RemoteOptions, firstToken?: string):
   if (!server?.host)
     throw new RangeError(invalidUrl(url, "redis://user:password@host:port/database or wss://host/path"));
   if (options.token) throw new TypeError("the token option requires a ws:// or wss:// URL");
-  const dial = options.dial ?? (await import("#tcp")).dial;
+  const dial = options.dial ?? (await whenImported("the TCP client", import("#tcp"))).dial;
   return [serverEndpoint(dial, server, options), server.database ?? 0];
 }
 

@@ -65,3 +65,25 @@ test("a store without subscribers writes, and holds no value", async (t) => {
   assert.deepEqual([note.get(), db.get("note")], [undefined, "second"]);
   assert.throws(() => writableKey(db, "note", { read: () => 1 }), /also needs write/);
 });
+
+const FAULTS = {
+  throws: [() => assert.fail("refused"), /refused/],
+  rejects: [() => Promise.reject(new Error("refused")), /refused/],
+  "never settles": [() => new Promise(() => {}), /^TimeoutError: the (read|write) function did not finish within 75 s/],
+};
+
+for (const [name, [fault, message]] of Object.entries(FAULTS)) {
+  test(`a read or write function that ${name} is reported, and the store follows the key again`, async (t) => {
+    const read = t.mock.fn((client, key) => client.get(key));
+    const { db, note, errors } = await observe(t, { read, write: fault });
+    const schedule = setTimeout;
+    t.mock.method(globalThis, "setTimeout", (work, ms) => schedule(work, ms >= 5_000 ? 0 : ms));
+    read.mock.mockImplementationOnce(fault);
+    db.set("note", "unread");
+    await until(() => errors.length === 1);
+    assert.deepEqual([await note.set("typed"), errors.length], [false, 2]);
+    for (const error of errors) assert.match(String(error), message);
+    db.set("note", "later");
+    await until(() => note.get() === "later");
+  });
+}

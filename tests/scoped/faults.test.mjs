@@ -237,7 +237,7 @@ test("connect() with a full token rejects if its chunk is missing or never arriv
   site.hasLazyChunks = false;
   assert.match(await missing.evaluate(() => outcome(connectLive({ token: "full" }))), /Failed to fetch/);
   await stalled.route("**/trusted-*", () => {});
-  assert.match(await stalled.evaluate(attempt), /^ClosedError: .*download did not finish/);
+  assert.match(await stalled.evaluate(attempt), /^ClosedError: .*did not download the client/);
 });
 
 test("a sign-out warns if IndexedDB never confirms the deletion", async (t) => {

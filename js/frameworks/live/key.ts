@@ -5,6 +5,7 @@
 import { type KeySource, traitsOf } from "../../client/backend.js";
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
+import { withTimeout } from "../../storage/internal/stalls.js";
 import { getBatched } from "./batch.js";
 import { isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";
@@ -15,6 +16,15 @@ export interface KeyOptions<D, T> {
   read?: (db: D, key: string) => T | Promise<T>;
   /** The value while loading and during server rendering. */
   initial?: Awaited<T>;
+}
+
+const isPending = (result: unknown): boolean => typeof (result as PromiseLike<unknown> | null)?.then === "function";
+
+/** Limits the wait for the result of an application's function, because the store is not updated meanwhile. */
+export function limited(option: "read" | "write", result: unknown): unknown {
+  return isPending(result)
+    ? withTimeout("finish", Promise.resolve(result), undefined, `the ${option} function`)
+    : result;
 }
 
 export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awaited<T>> {
@@ -78,8 +88,9 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
     };
     try {
       const key = this.#key;
+      const read = () => limited("read", this.reader!(this.#db, key));
       if (this.#source) {
-        const work = () => (this.reader ? this.reader(this.#db, key) : db.get(key));
+        const work = () => (this.reader ? read() : db.get(key));
         const onExpired = () => {
           if (!this.hasValue) return;
           this.dropValue();
@@ -87,9 +98,8 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
         };
         return this.#source.read(key, work, onExpired).then(({ data, isStale }) => succeed(data, isStale), fail);
       }
-      const result = this.reader ? this.reader(this.#db, key) : "portable" in db ? db.get(key) : getBatched(db, key);
-      const isPending = typeof (result as PromiseLike<T> | null | undefined)?.then === "function";
-      if (isPending) return Promise.resolve(result).then(succeed, fail);
+      const result = this.reader ? read() : "portable" in db ? db.get(key) : getBatched(db, key);
+      if (isPending(result)) return Promise.resolve(result).then(succeed, fail);
       succeed(result);
     } catch (error) {
       fail(error);

@@ -2,7 +2,7 @@
 // value arrives a round trip late.
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
-import { type KeyOptions, KeyStore } from "./key.js";
+import { type KeyOptions, KeyStore, limited } from "./key.js";
 
 /** Options of `writableKey()` and `useWritableKey()`. */
 export interface WritableKeyOptions<D, T> extends KeyOptions<D, T> {
@@ -68,7 +68,7 @@ export class WritableStore<D extends Cachelet | AsyncClient, T> extends KeyStore
     const db: Cachelet | AsyncClient = this.#db;
     const { write } = this.options;
     if (value === null) return db.del(this.#key);
-    return write ? write(this.#db, this.#key, value!) : db.set(this.#key, value as string);
+    return write ? limited("write", write(this.#db, this.#key, value!)) : db.set(this.#key, value as string);
   }
 
   /** Undoes failed writes, and catches up with the changes of other clients. */

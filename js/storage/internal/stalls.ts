@@ -22,15 +22,26 @@ export function watchStalls(onStall: (stalls: number) => void): () => void {
  * Settles like `response`, or rejects with a `TimeoutError` after several stalls.
  * @param action completes "the browser did not …"
  * @param retry called at each stall before the last
+ * @param subject replaces "the browser"
  */
-export function withTimeout<T>(action: string, response: Promise<T>, retry?: () => void): Promise<T> {
+export function withTimeout<T>(
+  action: string,
+  response: Promise<T>,
+  retry?: () => void,
+  subject = "the browser",
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const stop = watchStalls((stalls) => {
       if (stalls < MAX_STALLS) return retry?.();
       stop();
       const seconds = (FIRST_STALL_MS * (2 ** MAX_STALLS - 1)) / 1000;
-      reject(new DOMException(`the browser did not ${action} within ${seconds} s`, "TimeoutError"));
+      reject(new DOMException(`${subject} did not ${action} within ${seconds} s`, "TimeoutError"));
     });
     response.then(resolve, reject).finally(stop);
   });
+}
+
+/** Limits the wait for an `import()`, which a browser has to download. */
+export function whenImported<T>(name: string, importing: Promise<T>): Promise<T> {
+  return "indexedDB" in globalThis ? withTimeout(`download ${name}`, importing) : importing;
 }
