@@ -10,6 +10,7 @@ const COPIES = new Map([
     name,
   ]),
   ["tabs/index", "tabs"],
+  ...["client", "open", "open-lazy"].map((name) => [`tabs/${name}`, `tabs-${name}`]),
 ]);
 
 /** Modules that exist for each engine. */

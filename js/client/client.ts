@@ -5,7 +5,7 @@ import { checkArgs, type Command, isPlain } from "./arguments.js";
 import { chain, commands, install, type Multi, type Pipeline, type Sync, transact } from "./chain.js";
 import { platformNow } from "../engine/clock.js";
 import type { Copies, Copy } from "../engine/copies.js";
-import { isShort, type Short } from "../engine/door.js";
+import { isShort, type Short } from "../engine/short.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { thrownFor } from "../errors/oversized.js";
 import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } from "../generated/commands.js";

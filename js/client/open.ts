@@ -1,5 +1,5 @@
 // Opens a database on a compiled engine. Each platform's entry point adds its own way to load the engine.
-import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
+import { checkOptions, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
 import { openStore, openStoreSync, type RecoverOptions } from "../database/recovery.js";
@@ -8,6 +8,7 @@ import type { Storage } from "../storage/adapter.js";
 import { whenImported } from "../storage/internal/stalls.js";
 import type { ConnectionOptions } from "./core/tcp.js";
 import { Cachelet } from "./client.js";
+import { OPEN_OPTIONS } from "./open-options.js";
 
 /** Options of `open()` and `openSync()`. */
 export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOptions {
@@ -34,30 +35,6 @@ export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOp
   /** @internal Called with each new instance, before it is configured and loads its data. */
   prepared?: (instance: Instance) => void;
 }
-
-export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
-  storage: 1,
-  module: 1,
-  config: 1,
-  replicaOf: 1,
-  dial: 1,
-  connectTimeout: 1,
-  commandTimeout: 1,
-  maxConnections: 1,
-  prepared: 1,
-  seed: 1,
-  now: 1,
-  databases: 1,
-  sentinel: 1,
-  memoryLimit: 1,
-  scriptSteps: 1,
-  recover: 1,
-  loadOnDemand: 1,
-  takeOver: 1,
-  onLoading: 1,
-  onProgress: 1,
-  onCleared: 1,
-};
 
 function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
   if (options.replicaOf !== undefined) throw new TypeError("openSync() does not support replicaOf. Use open()");

@@ -1,6 +1,7 @@
 // One database as the program holds it: the engine behind its door, the sessions on it, and the time it needs.
 // Clients and servers are built on this; nothing here knows a platform.
-import { Door, type Short, type EngineOptions, type Stats } from "../engine/door.js";
+import { Door, type EngineOptions, type Stats } from "../engine/door.js";
+import type { Short } from "../engine/short.js";
 import type { Copy, Reader } from "../engine/copies.js";
 import { ClosedError, EngineLostError } from "../errors/index.js";
 import type { Connection, Peer, Transport } from "./connection.js";

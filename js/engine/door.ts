@@ -13,6 +13,7 @@ import {
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
+import { type Short, SMALL_REQUEST } from "./short.js";
 import { Slab } from "./slab.js";
 import { RequestSink, type StoreRequest } from "./store-request.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
@@ -49,18 +50,6 @@ const MIN_MEMORY_LIMIT = 1 << 20;
 
 /** The length of a piece of a file that the engine has no memory for. */
 const NO_ROOM = -1;
-
-/** What may go the short way: texts of {@link SHORT} UTF-16 units at most, and numbers. */
-export type Short = string | number;
-
-/** The smallest request buffer. src/wasm/mod.rs has the same constant. */
-export const SMALL_REQUEST = 12 << 10;
-
-/** Three arguments of so many UTF-16 units, at three bytes each, fit into any request buffer. */
-const SHORT = SMALL_REQUEST / 9;
-
-/** Whether an argument may go the short way. */
-export const isShort = (given: unknown): given is Short => (typeof given === "string" ? given.length <= SHORT : typeof given === "number");
 
 const tooLarge = (bytes: number) => new RangeError(`out of memory for a request of ${bytes} bytes`);
 

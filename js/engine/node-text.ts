@@ -2,7 +2,7 @@
 import { Buffer } from "node:buffer";
 import { LONG, readText, type TextCodec, writeText } from "../resp/text.js";
 import type { InitOutput } from "../wasm/glue.js";
-import { SMALL_REQUEST } from "./door.js";
+import { SMALL_REQUEST } from "./short.js";
 
 /** The methods behind Buffer's `write()` and `toString()`, which skip the parsing of their arguments. */
 interface RawBuffer {

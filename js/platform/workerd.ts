@@ -2,7 +2,8 @@
 import { checkOptions, toBytes } from "../errors/options.js";
 import module from "../wasm/cachelet.wasm";
 import { setDial } from "../database/links.js";
-import { OPEN_OPTIONS, openStored, openWith } from "../client/open.js";
+import { OPEN_OPTIONS } from "../client/open-options.js";
+import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { dial } from "../remote/dial-workerd.js";
 

@@ -4,6 +4,7 @@ import type { Instance } from "../database/instance.js";
 import { StorageTakenError } from "../errors/index.js";
 import { isSlim } from "./build.js";
 import { type LeaderOptions, openAsLeader, type Term } from "./leader.js";
+import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
 import { SILENCE } from "./protocol.js";
 import type { Reign } from "./reign.js";
@@ -34,7 +35,7 @@ export type Opened = { instance: Instance } | Failure;
 class SlowEngineError extends Error {}
 
 export class Candidate {
-  readonly loadEngine: () => Promise<WebAssembly.Module>;
+  readonly loadEngine: () => Promise<Engine>;
   readonly #options: LeaderOptions;
   /** Unknown until the engine has loaded. */
   #outranksSlim: boolean | undefined;
@@ -46,7 +47,7 @@ export class Candidate {
   #engineFailures = 0;
 
   /** `isKnownSlim` saves loading an engine only to find that it is the slim one. */
-  constructor(loadEngine: () => Promise<WebAssembly.Module>, options: LeaderOptions, isKnownSlim: boolean) {
+  constructor(loadEngine: () => Promise<Engine>, options: LeaderOptions, isKnownSlim: boolean) {
     this.loadEngine = loadEngine;
     this.#options = options;
     if (isKnownSlim) this.#outranksSlim = false;
@@ -64,7 +65,7 @@ export class Candidate {
   /** Whether this tab should replace a slim leader. */
   async outranksSlim(): Promise<boolean> {
     return (this.#outranksSlim ??= await this.loadEngine().then(
-      (engine) => !isSlim(engine),
+      ({ module }) => !isSlim(module),
       () => false,
     ));
   }
@@ -75,16 +76,16 @@ export class Candidate {
   }
 
   /** Settles like `loading`, unless the reign ends first or other tabs have waited too long. */
-  async #awaitEngine(loading: Promise<WebAssembly.Module>, reign: Reign, locks: Locks): Promise<WebAssembly.Module> {
+  async #awaitEngine(loading: Promise<Engine>, reign: Reign, locks: Locks): Promise<Engine> {
     const deadline = performance.now() + ENGINE_TIMEOUT_MS;
     for (;;) {
-      const module = await Promise.race([loading, reign.released, delay(SILENCE)]);
-      if (module) return module;
+      const engine = await Promise.race([loading, reign.released, delay(SILENCE)]);
+      if (engine) return engine;
       if (reign.isOver || (performance.now() > deadline && (await locks.hasRivals()))) throw new SlowEngineError();
     }
   }
 
-  async open(reign: Reign, locks: Locks, takeOver: boolean): Promise<Opened> {
+  async open(reign: Reign, locks: Locks, takeOver: boolean, previewed: Term["previewed"]): Promise<Opened> {
     const loading = this.loadEngine();
     const settled = loading.then(
       () => (this.#engineFailures = 0),
@@ -92,8 +93,8 @@ export class Candidate {
     );
     const engine = this.#awaitEngine(loading, reign, locks);
     engine
-      .then((module) => {
-        reign.hasEngine = true;
+      .then(({ module, code }) => {
+        reign.code = code;
         reign.isSlim = isSlim(module);
       })
       .catch(() => {});
@@ -101,6 +102,7 @@ export class Candidate {
     let passes: Promise<boolean> | undefined;
     const term: Term = {
       takeOver,
+      previewed,
       taken: reign.taken,
       mayPass: () => (passes ??= this.#hasPassed ? Promise.resolve(false) : locks.hasRivals()),
       givesUp: async () => {

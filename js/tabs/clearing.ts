@@ -2,7 +2,7 @@
 //
 // Each clearing starts a new generation, which is stored with the data, and a new term, which ends all links. A tab
 // compares generations whenever it reaches a leader, so it also learns of what happened while it was frozen or away.
-import type { Clears } from "../client/core/endpoint.js";
+import type { Clears, StringValues } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
 import { later, soon } from "../engine/timers.js";
 import { ClosedError, InterruptedError, StorageError, StorageTakenError } from "../errors/index.js";
@@ -29,6 +29,7 @@ interface Wipe {
   wasLeft?: boolean;
   /** The only generation that it may erase. */
   only: string | undefined;
+  readonly seed: StringValues | undefined;
   /** How often this tab has tried to erase the store itself, and whether it is doing so now. */
   erasures: number;
   isErasing?: boolean;
@@ -37,6 +38,10 @@ interface Wipe {
 export class Clearing implements User, Clears {
   count = 0;
   readonly listeners = new Set<() => void>();
+  /** Whether the last leader that was heard is waiting for its engine or its data. */
+  #isLeaderStarting = false;
+  /** Generations that are known to have ended. Notices from different tabs arrive in any order. */
+  readonly #past = new Set<string>();
   readonly #member: Member;
   readonly #storage: Storage;
   readonly #onCleared: ((event: Cleared) => void) | undefined;
@@ -54,12 +59,25 @@ export class Clearing implements User, Clears {
     member.users.add(this);
   }
 
+  get isWiping(): boolean {
+    return this.#wipe !== undefined;
+  }
+
+  /** Takes the generation from a preview. Returns false if that is out of date. */
+  adopt(generation: Generation | undefined): boolean {
+    if (this.#past.has(generation?.id ?? "")) return false;
+    this.#isLeaderStarting = true;
+    this.#compare(generation);
+    return true;
+  }
+
   /** Calls that overlap share one wipe. */
-  wipe(only?: string): Promise<void> {
+  wipe(only?: string, seed?: StringValues): Promise<void> {
     if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
     if (!this.#wipe) {
       this.#wiped = new Promise(
-        (resolve, reject) => (this.#wipe = { id: newId(), calledAt: Date.now(), only, erasures: 0, resolve, reject }),
+        (resolve, reject) =>
+          (this.#wipe = { id: newId(), calledAt: Date.now(), only, seed, erasures: 0, resolve, reject }),
       );
       void this.#supervise(this.#wipe!);
       if (this.#member.place) this.#ask(this.#member.place, this.#wipe!);
@@ -67,8 +85,8 @@ export class Clearing implements User, Clears {
     return this.#wiped!;
   }
 
-  wipeKnown(): Promise<void> {
-    return this.wipe(this.#known);
+  wipeKnown(seed?: StringValues): Promise<void> {
+    return this.wipe(this.#known, seed);
   }
 
   /** Erases the store from this tab if no leader is about to. */
@@ -77,7 +95,7 @@ export class Clearing implements User, Clears {
     let checks = 0;
     while (this.#wipe === wipe && !wipe.wasLeft) {
       checks = member.place?.wipe || member.isLeader ? 0 : checks + 1;
-      const limit = member.awaitsEngine ? 0 : MAX_LEADERLESS_CHECKS;
+      const limit = member.awaitsEngine || this.#isLeaderStarting ? 0 : MAX_LEADERLESS_CHECKS;
       if (member.isJoined && checks > limit) await this.#erase(wipe);
       await delay(SILENCE);
     }
@@ -87,15 +105,17 @@ export class Clearing implements User, Clears {
     if (wipe.isErasing) return;
     wipe.isErasing = true;
     const known = this.#known;
-    const { id, only } = wipe;
+    const { id, only, seed } = wipe;
     try {
-      const { previous, generation } = await eraseShared(this.#member, this.#storage, { id, only });
+      const erased = await eraseShared(this.#member, this.#storage, { id, only, seed });
+      const { previous, generation } = erased;
       if (this.#known === known || this.#known === previous) this.#compare(generation);
       // A call that has joined meanwhile also wants the later generation erased.
       if (this.#wipe === wipe && (generation.id === id || wipe.only === only)) {
         this.#wipe = undefined;
         wipe.resolve();
       }
+      this.#member.erased(erased);
     } catch (error) {
       const mayRepeat = error instanceof StorageTakenError && ++wipe.erasures < MAX_ERASURES;
       if (this.#wipe === wipe && !mayRepeat) this.#reject(error);
@@ -116,6 +136,7 @@ export class Clearing implements User, Clears {
   }
 
   moved(place: Place): void {
+    this.#isLeaderStarting = false;
     const { generation } = place;
     const { count } = this;
     this.#compare(generation, place.most);
@@ -138,6 +159,7 @@ export class Clearing implements User, Clears {
     if (!generation || generation.id === known) return;
     const report = () => this.#onCleared?.({ reason: generation.reason });
     if (known !== undefined) {
+      this.#past.add(known);
       this.count++;
       for (const listener of Array.from(this.listeners)) listener();
       soon(report);
@@ -152,6 +174,7 @@ export class Clearing implements User, Clears {
   }
 
   erased({ previous, generation }: Erased): void {
+    if (previous !== generation.id) this.#past.add(previous);
     // A notice that arrives late must not end a later generation.
     if (previous === this.#known && !this.#member.place) this.#compare(generation);
   }

@@ -30,8 +30,8 @@ export class TabEndpoint implements Endpoint, User {
   /** How many leaders may have taken acknowledged writes with them. */
   #lossyLeaders = 0;
 
-  constructor(member: Member, clears: Clears, visits: Visits) {
-    this.traits = { clears };
+  constructor(member: Member, traits: TabEndpoint["traits"], visits: Visits) {
+    this.traits = traits;
     this.visits = visits;
     this.member = member;
     member.users.add(this);

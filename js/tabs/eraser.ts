@@ -2,6 +2,7 @@
 //
 // To tabs of every release, this is a short leader term: it steals the leader's lock, takes over the store, which fences
 // the former leader's writes, and leaves the same record as a leader's wipe. The next leader reports that generation.
+import type { StringValues } from "../client/core/endpoint.js";
 import { erase } from "../database/erase.js";
 import { inTime } from "../database/steps.js";
 import { StorageTakenError } from "../errors/index.js";
@@ -9,6 +10,7 @@ import type { Storage } from "../storage/adapter.js";
 import { FIRST_STALL_MS, withTimeout } from "../storage/internal/stalls.js";
 import { openChannel } from "./channel.js";
 import { type Generation, type Names, newId, type Notice } from "./protocol.js";
+import { fits, type Preview, type Summary } from "./summary.js";
 import { recorded, Taken } from "./taken.js";
 import { unavailable } from "./unavailable.js";
 
@@ -17,12 +19,16 @@ export interface Erasure {
   readonly id: string;
   /** If set, a store with any other generation is left alone, because it has been cleared since. */
   readonly only?: string | undefined;
+  /** If set, the store is left alone unless this is still its valid summary. A tab may have extended the session since. */
+  readonly expected?: Summary;
+  readonly seed?: StringValues | undefined;
 }
 
 export interface Erased {
   /** The ID of the store's generation before, and its generation now. */
   readonly previous: string;
   readonly generation: Generation;
+  readonly preview?: Preview | undefined;
 }
 
 /** Rejects with a `StorageTakenError` if another tab has interrupted it. It can then be repeated. */
@@ -59,22 +65,37 @@ export async function eraseShared(
   }
 }
 
-async function eraseStore(storage: Storage, { id, only }: Erasure, signal: AbortSignal): Promise<Erased> {
+async function eraseStore(
+  storage: Storage,
+  { id, only, expected, seed = {} }: Erasure,
+  signal: AbortSignal,
+): Promise<Erased> {
   const opened = await storage.open({ takeOver: true, discard: true });
   try {
     const taken = new Taken();
-    const store = await recorded(opened, { taken, lost() {}, leaving() {} }, true);
+    let preview: Preview | undefined;
+    const store = await recorded(
+      opened,
+      { taken, lost() {}, leaving() {}, previewed: (found) => (preview = found) },
+      true,
+    );
     // A store that opens late may hold the next user's data.
     signal.throwIfAborted();
     const found = taken.isNew ? undefined : taken.generation;
     const previous = found?.id ?? "";
     const isCleared = previous === id || (only !== undefined && previous !== only);
-    if (found && isCleared && found.error === undefined) return { previous, generation: found };
+    if (found && isCleared && found.error === undefined) return { previous, generation: found, preview };
+    if (expected && JSON.stringify(expected) !== JSON.stringify(preview?.summary) && !taken.isNew) {
+      if (!found) throw new StorageTakenError(`${storage.description} was replaced before it could be erased`);
+      return { previous, generation: found, preview };
+    }
     const generation: Generation = { id, reason: "wiped" };
     taken.renew(generation);
+    const values = (taken.seed = fits(seed) ? seed : {});
     await inTime(erase(store));
     await store.confirm?.();
-    return { previous, generation };
+    const summary = taken.position && { position: taken.position, values, isSeed: true };
+    return { previous, generation, preview: { generation, isEmpty: true, summary } };
   } finally {
     await opened.close();
   }

@@ -1,10 +1,12 @@
 // Opens the database in the tab that has become the leader.
-import { type OpenOptions, openUnchecked } from "../client/open.js";
+import type { OpenOptions } from "../client/open.js";
 import type { Instance } from "../database/instance.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
-import { EarlyReads } from "./early-reads.js";
+import type { EarlyReads } from "./early-reads.js";
+import type { Engine } from "./leader-code.js";
 import { newId } from "./protocol.js";
+import type { Preview } from "./summary.js";
 import { recorded, type Recorder } from "./taken.js";
 import { after } from "./timers.js";
 
@@ -33,7 +35,7 @@ export type LeaderOptions = OpenOptions & { storage: Storage; earlyReads?: boole
 
 /** Opens the store while the engine is still loading, and then loads the data. */
 export async function openAsLeader(
-  engine: Promise<WebAssembly.Module>,
+  engine: Promise<Engine>,
   { storage, config, earlyReads = true, ...options }: LeaderOptions,
   term: Term,
 ): Promise<Instance> {
@@ -41,12 +43,20 @@ export async function openAsLeader(
   const opening = unlessStalled(openStore(storage, term.takeOver, recover === "empty"), storage, term);
   let wasDeleted = false;
   let isHandedOver = false;
+  let isAwaitingEngine = false;
+  const noteDeletion = (): void => {
+    wasDeleted = true;
+    // Tabs are relying on the preview, which the next term replaces.
+    if (isAwaitingEngine) term.lost();
+  };
   // Until the database listens for itself, which replaces this listener.
-  opening.then((store) => store.onEmptied?.(() => (wasDeleted = true))).catch(() => {});
+  opening.then((store) => store.onEmptied?.(noteDeletion)).catch(() => {});
   // The member tries again after this kind of error.
   const deleted = () => new StorageTakenError(`${storage.description} was deleted while it was being opened`);
+  const isLenient = recover === "salvage" || recover === "empty";
+  let previewedStore: Store | undefined;
   const open = async (): Promise<Store> => {
-    const store = await recorded(await opening, term, recover === "salvage" || recover === "empty");
+    const store = previewedStore ?? (await recorded(await opening, term, isLenient));
     const { onEmptied } = store;
     if (onEmptied)
       store.onEmptied = (listener) => {
@@ -57,10 +67,16 @@ export async function openAsLeader(
     return store;
   };
   const { readable } = term;
-  const early: EarlyReads | undefined =
-    earlyReads && readable ? new EarlyReads((instance) => readable(instance, early!)) : undefined;
+  let early: EarlyReads | undefined;
   try {
-    const { instance } = await openUnchecked(await engine, {
+    if (term.previewed) {
+      previewedStore = await previewStore(await opening, term, isLenient);
+      if (wasDeleted) throw deleted();
+      isAwaitingEngine = true;
+    }
+    const { module, code } = await engine.finally(() => (isAwaitingEngine = false));
+    if (earlyReads && readable) early = new code.EarlyReads((instance) => readable(instance, early!));
+    const { instance } = await code.openUnchecked(module, {
       ...options,
       ...early?.options,
       prepared(instance) {
@@ -83,6 +99,22 @@ export async function openAsLeader(
   } finally {
     early?.finish();
   }
+}
+
+/** Reports the store's preview, unless its generation is uncertain. Returns the store with the record in it. */
+async function previewStore(opened: Store, term: Term, isLenient: boolean): Promise<Store> {
+  let preview!: Preview;
+  const store = await recorded(opened, { ...term, previewed: (found) => (preview = found) }, isLenient);
+  if (store.discarded !== undefined) return store;
+  try {
+    // The next leader would otherwise start another generation, which tabs would take for a deletion.
+    if (term.taken.isNew) await store.write([], false);
+  } catch {
+    // The engine handles a full store, and reports one that fails.
+    return store;
+  }
+  term.previewed!(preview);
+  return store;
 }
 
 /** A browser may never answer one tab's request, while it answers those of the others. */

@@ -1,10 +1,19 @@
 // One tab's view of the Web Locks that protocol.ts describes, except for the queue in which it waits to lead.
-import { withTimeout } from "../storage/internal/stalls.js";
+import { atMost } from "../client/core/watchdog.js";
+import { FIRST_STALL_MS, withTimeout } from "../storage/internal/stalls.js";
 import { type Names, PROBE } from "./protocol.js";
 import { unavailable } from "./unavailable.js";
 
-/** A query fails only in a page that is being unloaded. */
-const query = (): Promise<LockManagerSnapshot> => navigator.locks.query().catch(() => ({}));
+/** Returns no locks if the query fails, as in a page that is being unloaded, or gets no response. A leader then steps down. */
+async function query(): Promise<LockManagerSnapshot> {
+  let snapshot: LockManagerSnapshot = {};
+  const asking = navigator.locks.query().then(
+    (found) => (snapshot = found),
+    () => {},
+  );
+  await atMost(FIRST_STALL_MS, asking);
+  return snapshot;
+}
 
 export class Locks {
   readonly #names: Names;

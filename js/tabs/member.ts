@@ -26,6 +26,7 @@ import {
   VERSION,
 } from "./protocol.js";
 import { Reign, type ReignOwner, shut } from "./reign.js";
+import type { Preview } from "./summary.js";
 import { after, delay, ifAwake } from "./timers.js";
 
 /** Somebody in this tab who has sessions where the commands are run. */
@@ -40,6 +41,8 @@ export interface User {
   undecided?(): string[];
   /** A tab has wiped the store without an engine. */
   erased?(erased: Erased): void;
+  /** A leader that is not ready has read the store. Undefined means that this tab may miss changes from now on. */
+  previewed?(preview: Preview | undefined): void;
 }
 
 type Lead = Extract<Notice, { say: "lead" }>;
@@ -53,6 +56,9 @@ const CLEAN: Loss = { ...AWAY, clean: true };
 /** How long last words may be on their way, in milliseconds. */
 const GRACE = 15;
 
+/** A leader before version 3 never gives up a stalled download. It is replaced if it is not ready after this long. */
+const OLD_LEADER_TIMEOUT_MS = 10_000;
+
 /** A tab, or a worker, that shares a keyspace. */
 export class Member implements LinkOwner, ReignOwner {
   readonly names: Names;
@@ -60,6 +66,10 @@ export class Member implements LinkOwner, ReignOwner {
   readonly locks: Locks;
   readonly users = new Set<User>();
   place: Place | undefined;
+  summaryKeys: readonly string[] = [];
+  readonly #isLazy: boolean;
+  /** The term of the last leader that was heard, if it is not ready. */
+  #unreadyTerm: string | undefined;
   readonly #name: string;
   readonly #candidate: Candidate;
   #channel: BroadcastChannel | undefined;
@@ -85,7 +95,8 @@ export class Member implements LinkOwner, ReignOwner {
   /** An announcement that came before this tab could ask for a link. */
   #early: Lead | undefined;
 
-  constructor(name: string, candidate: Candidate) {
+  constructor(name: string, candidate: Candidate, isLazy: boolean) {
+    this.#isLazy = isLazy;
     this.#name = name;
     this.names = names(name);
     this.#candidate = candidate;
@@ -99,7 +110,7 @@ export class Member implements LinkOwner, ReignOwner {
 
   /** Whether this tab is known to wait for its own engine, rather than for its store or for another tab. */
   get awaitsEngine(): boolean {
-    return this.#reign ? !this.#reign.hasEngine : this.#failure?.lacksEngine === true && this.#heardAt <= this.#failedAt;
+    return this.#reign ? !this.#reign.code : this.#failure?.lacksEngine === true && this.#heardAt <= this.#failedAt;
   }
 
   /** Whether it takes part: it does not while its page is frozen or hidden away for later. */
@@ -169,6 +180,7 @@ export class Member implements LinkOwner, ReignOwner {
   leave(): void {
     const channel = this.#channel;
     if (!channel) return;
+    this.#preview(undefined);
     this.#withdraw();
     const reign = this.#reign;
     if (reign) this.#end(reign, reign.leave() ? CLEAN : AWAY);
@@ -186,6 +198,7 @@ export class Member implements LinkOwner, ReignOwner {
   rest(): void {
     const reign = this.#reign;
     this.#link?.lease?.end();
+    this.#preview(undefined);
     this.#withdraw();
     // This tab keeps its own lock, so the next leaders remember which of its writes are stored.
     if (reign) this.#end(reign, { taken: Infinity, clean: reign.leave() });
@@ -248,8 +261,7 @@ export class Member implements LinkOwner, ReignOwner {
           );
         return;
       case "erased":
-        for (const user of [...this.users]) user.erased?.(notice);
-        return;
+        return this.erased(notice);
       case "yield":
         if (reign && notice.term === reign.term) reign.stepDown();
         return;
@@ -264,6 +276,31 @@ export class Member implements LinkOwner, ReignOwner {
     }
   }
 
+  /** Reports the outcome of an erasure by any tab. */
+  erased(erased: Erased): void {
+    for (const user of [...this.users]) user.erased?.(erased);
+  }
+
+  #preview(preview: Preview | undefined): void {
+    for (const user of [...this.users]) user.previewed?.(preview);
+  }
+
+  async #replaceIfStalled(term: string): Promise<void> {
+    const isStalled = () => this.#unreadyTerm === term && this.#queue?.signal.aborted === false && !this.#reign;
+    await delay(OLD_LEADER_TIMEOUT_MS);
+    if (!isStalled()) return;
+    try {
+      await this.#candidate.loadEngine();
+      await this.locks.asHeir(async () => {
+        // Another tab may just have done the same.
+        await delay(PROBE);
+        if (isStalled()) this.#steal();
+      });
+    } catch (error) {
+      if (isStalled()) this.#fail(error);
+    }
+  }
+
   #compete(reign: Reign, claim: Claim | undefined): void {
     const own = reign.claim;
     const isLater = claim && (claim.at === own.at ? claim.member > own.member : claim.at > own.at);
@@ -275,7 +312,14 @@ export class Member implements LinkOwner, ReignOwner {
   #follow(notice: Lead): void {
     const own = this.#candidate.store;
     const { term, ready, version = 0, oldestFollower = 0, store = own } = notice;
-    if (!ready) return;
+    const isNewTerm = term !== this.#unreadyTerm;
+    this.#unreadyTerm = ready ? undefined : term;
+    if (!ready) {
+      if (notice.preview && store === own) this.#preview(notice.preview);
+      // Afterwards, that leader's next notice starts another attempt.
+      if (version < 3 && isNewTerm) void this.#replaceIfStalled(term).then(() => this.#unreadyTerm === term && (this.#unreadyTerm = undefined));
+      return;
+    }
     if (store !== own)
       return this.#fail(
         new StorageError(
@@ -308,7 +352,7 @@ export class Member implements LinkOwner, ReignOwner {
     for (const user of [...this.users]) user.failed(error);
   }
 
-  #announce({ term, host, isSlim, claim }: Reign): void {
+  #announce({ term, host, isSlim, claim, preview }: Reign): void {
     this.#say({
       say: "lead",
       term,
@@ -317,6 +361,7 @@ export class Member implements LinkOwner, ReignOwner {
       oldestFollower: OLDEST_FOLLOWER,
       isSlim,
       claim,
+      preview,
       store: this.#candidate.store,
     });
   }
@@ -440,7 +485,13 @@ export class Member implements LinkOwner, ReignOwner {
     if (this.#link) await delay(GRACE);
     this.#unlink(undefined, true);
     if (this.#reign !== reign) return;
-    const opened = await this.#candidate.open(reign, this.locks, takeOver);
+    const previewed = (preview: Preview): void => {
+      if (this.#reign !== reign) return;
+      reign.preview = preview;
+      this.#announce(reign);
+      this.#preview(preview);
+    };
+    const opened = await this.#candidate.open(reign, this.locks, takeOver, this.#isLazy ? previewed : undefined);
     if ("error" in opened) {
       if (this.#reign !== reign) return;
       this.#end(reign, undefined);

@@ -15,6 +15,7 @@
 // kind of request only to a leader whose version has it.
 import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
+import type { Preview } from "./summary.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
 export const VERSION = 3;
@@ -59,9 +60,11 @@ export type Notice =
       isSlim?: boolean;
       claim?: Claim;
       store?: string;
+      /** Since version 3, from a leader that has opened the store and is not ready. */
+      preview?: Preview | undefined;
     }
   /** Since version 3: a tab has replaced the generation `previous` without an engine, so no leader may follow to report it. */
-  | { say: "erased"; previous: string; generation: Generation }
+  | { say: "erased"; previous: string; generation: Generation; preview?: Preview | undefined }
   /** Since version 1: a tab with the full engine asks a slim leader to step down. */
   | { say: "yield"; term: string }
   /**

@@ -5,10 +5,12 @@ import { ClosedError } from "../errors/index.js";
 import type { EarlyReads } from "./early-reads.js";
 import { Gate } from "./gate.js";
 import { HeldOutputs, lastEffect } from "./held-replies.js";
-import { Host, type StoreAccess } from "./host.js";
+import type { Host, StoreAccess } from "./host.js";
+import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
-import { LocalPlace } from "./place.js";
+import type { LocalPlace } from "./local-place.js";
 import { type Claim, type Loss, type Names, newId } from "./protocol.js";
+import { type Preview, readValues } from "./summary.js";
 import { Taken } from "./taken.js";
 import { Tenure } from "./tenure.js";
 import { ifAwake } from "./timers.js";
@@ -18,6 +20,8 @@ export interface ReignOwner {
   readonly names: Names;
   readonly id: string;
   readonly locks: Locks;
+  /** The keys to copy into the store's summary. */
+  readonly summaryKeys: readonly string[];
   /** Numbers one of the tab's own requests. */
   count(): number;
   /** Ends the reign. It keeps its lock if the new leader has another set of locks. */
@@ -40,7 +44,10 @@ export class Reign implements StoreAccess {
   instance: Instance | undefined;
   /** Set before the store is loaded. */
   outputs!: HeldOutputs;
-  hasEngine = false;
+  /** Set when the engine has arrived. */
+  code: Engine["code"] | undefined;
+  /** Set from opening the store until serving it. */
+  preview: Preview | undefined;
   isSlim = false;
   host: Host | undefined;
   place: LocalPlace | undefined;
@@ -114,6 +121,11 @@ export class Reign implements StoreAccess {
     this.#loading = undefined;
     this.instance = instance;
     const { taken } = this;
+    taken.summarize = () => {
+      const keys = this.#owner.summaryKeys;
+      // Without `appendfsync always`, memory can be far ahead of the store.
+      return keys.length === 0 || instance.closed || this.outputs.isLossy ? undefined : readValues(instance, keys);
+    };
     instance.persistence!.onEmptied = (done, reason) => {
       if (reason === "deleted") taken.renew({ id: newId(), reason });
       this.#clear(reason === "deleted" ? done.then(() => this.#saveGeneration()) : done);
@@ -176,8 +188,9 @@ export class Reign implements StoreAccess {
     const { instance, taken, gate } = this;
     const owner = this.#owner;
     const enter = (work: () => void) => this.tenure.enter(work);
-    this.host = new Host(instance!, this.term, owner.names, taken, enter, gate, this);
-    const place: LocalPlace = new LocalPlace(instance!, taken.most(owner.id), taken.generation, {
+    this.preview = undefined;
+    this.host = new this.code!.Host(instance!, this.term, owner.names, taken, enter, gate, this);
+    const place: LocalPlace = new this.code!.LocalPlace(instance!, taken.most(owner.id), taken.generation, {
       admit: (mayWrite, work) => enter(() => gate.admit(mayWrite, work)),
       count: () => owner.count(),
       take(number, mayWrite) {

@@ -7,9 +7,12 @@
 //
 // The record also names the generation of the data. Earlier releases take that entry for a member that is gone.
 // They do the same with `links`, which tells exactly which writes are stored: see `held-replies.ts`.
+// The summary of `summary.ts` is stored inside the generation, so that a wipe by an earlier release erases it too.
+import type { StringValues } from "../client/core/endpoint.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Operation, Store } from "../storage/adapter.js";
 import { type Generation, newId, type Outcome } from "./protocol.js";
+import { advance, describes, EMPTY_POSITION, holdsData, type Position, type Preview, readPosition, type Summary } from "./summary.js";
 
 const NAME = "tabs";
 
@@ -41,6 +44,13 @@ export class Taken {
   generation: Generation | undefined;
   /** Whether the generation began under this leader. */
   isNew = false;
+  /** The store's position after the writes so far. Without it, no summary is stored. */
+  position: Position | undefined;
+  /** Reads the values for the summary. Set once the engine has loaded the store. */
+  summarize: (() => StringValues | undefined) | undefined;
+  /** The summary's values until then. */
+  seed: StringValues | undefined;
+  #loadedSummary: Summary | undefined;
 
   /** @param bytes the record that was found */
   load(bytes: Uint8Array | undefined, isStoreEmpty: boolean): void {
@@ -49,10 +59,12 @@ export class Taken {
       links = {},
       ...found
     } = bytes
-      ? (JSON.parse(new TextDecoder().decode(bytes)) as { generation?: Generation; links?: Record<string, StoredLink> })
+      ? (JSON.parse(new TextDecoder().decode(bytes)) as { generation?: Generation & { summary?: Summary }; links?: Record<string, StoredLink> })
       : {};
     this.#earlierLinks.clear();
     for (const [id, link] of Object.entries(links)) this.#earlierLinks.set(id, link);
+    this.#loadedSummary = generation?.summary;
+    delete generation?.summary;
     this.generation = generation;
     this.isNew = false;
     // Only tabs that knew an earlier generation take this for a deletion.
@@ -63,7 +75,30 @@ export class Taken {
     }
   }
 
+  /** Checks the loaded summary against the store, and follows the store's position from now on. */
+  async preview(store: Store, names: readonly string[]): Promise<Preview> {
+    const { generation } = this;
+    const isEmpty = !names.some(holdsData);
+    // The engine reports an unreadable manifest, or recovers from it.
+    const position = (this.position = await readPosition(store, names).catch(() => undefined));
+    let summary: Summary | undefined;
+    if (position && generation && generation.error === undefined) {
+      if (describes(this.#loadedSummary, position)) summary = this.#loadedSummary;
+      else if (isEmpty) summary = { position, values: {} };
+    }
+    this.seed = summary?.isSeed ? summary.values : undefined;
+    return { generation, isEmpty, summary };
+  }
+
+  #summary(): Summary | undefined {
+    const { position, summarize } = this;
+    const values = position && (summarize ? summarize() : this.seed);
+    return values && { position, values, isSeed: !summarize };
+  }
+
   renew(generation: Generation): void {
+    this.position &&= EMPTY_POSITION;
+    this.seed = undefined;
     this.generation = generation;
     this.isNew = true;
     this.forgetLinks();
@@ -134,8 +169,11 @@ export class Taken {
     for (const member of absent.slice(0, -MAX_ABSENT)) this.forget(member);
   }
 
-  operation(): Operation {
-    const record = { ...Object.fromEntries(this.#now), generation: this.generation, links: this.#storedLinks() };
+  /** The record for a write of these operations. */
+  operation(operations: readonly Operation[]): Operation {
+    this.position &&= advance(this.position, operations);
+    const generation = this.generation && { ...this.generation, summary: this.#summary() };
+    const record = { ...Object.fromEntries(this.#now), generation, links: this.#storedLinks() };
     return { kind: "put", name: NAME, bytes: new TextEncoder().encode(JSON.stringify(record)) };
   }
 }
@@ -147,10 +185,12 @@ export interface Recorder {
   lost(): void;
   /** Called when the page is being left, before a write that may still fail is reported as ended. No reply may follow. */
   leaving(): void;
+  /** If present, it is called with the state in which the store was found, and writes include a summary. */
+  readonly previewed?: ((preview: Preview) => void) | undefined;
 }
 
 /** The store with the record in it. With `isLenient`, a corrupt record counts as missing. */
-export async function recorded(store: Store, { taken, lost, leaving }: Recorder, isLenient: boolean): Promise<Store> {
+export async function recorded(store: Store, { taken, lost, leaving, previewed }: Recorder, isLenient: boolean): Promise<Store> {
   const withoutRecord = (names: string[]) => names.filter((name) => name !== NAME);
   const [record, names] = await Promise.all([store.get(NAME), store.list("")]);
   let listed: string[] | undefined = withoutRecord(names);
@@ -164,9 +204,12 @@ export async function recorded(store: Store, { taken, lost, leaving }: Recorder,
       );
     taken.load(undefined, false);
   }
+  previewed?.(await taken.preview(store, names));
   let hasFailed = false;
   const tell = (error: unknown): never => {
     hasFailed = true;
+    // The write may or may not be stored.
+    taken.position = undefined;
     if (error instanceof StorageTakenError) lost();
     throw error;
   };
@@ -181,7 +224,7 @@ export async function recorded(store: Store, { taken, lost, leaving }: Recorder,
   };
   const { description, limits, synchronous, atomic, appends, logs, eventual, savePoints, inBrowser, discarded } = store;
   const writeRecorded = (operations: readonly Operation[], durable: boolean) =>
-    attempt(() => store.write([taken.operation(), ...operations], durable));
+    attempt(() => store.write([taken.operation(operations), ...operations], durable));
   // Deleting objects stores no effect, and must work while the store is full.
   const write = (operations: readonly Operation[], durable: boolean) =>
     operations.length > 0 && operations.every(({ kind }) => kind === "delete")

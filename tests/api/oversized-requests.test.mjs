@@ -12,7 +12,7 @@ import * as ioredis from "cachelet/ioredis";
 import * as nodeRedis from "cachelet/node-redis";
 import { connect } from "cachelet/remote";
 import { listen, restHandler } from "cachelet/server";
-import { LocalPlace } from "../../dist/tabs/place.js";
+import { LocalPlace } from "../../dist/tabs/local-place.js";
 import { FakeKv } from "../support/fake-kv.mjs";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";

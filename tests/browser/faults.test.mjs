@@ -254,3 +254,50 @@ test("useWritableKey() keeps the cursor, follows other tabs, and ends with its s
   await tab.keyboard.type("late");
   assert.deepEqual([await tab.inputValue("input"), await tab.evaluate(() => db.get("note"))], ["", null]);
 });
+
+for (const fault of ["fails", "never responds"]) {
+  test(`commands run once if locks.query() ${fault}`, async (t) => {
+    const tab = await (await startSite(t)).open(() => join().then(() => db.incr("n")));
+    const count = await tab.evaluate((fails) => {
+      window.speed = 20;
+      navigator.locks.query = () => new Promise((_, reject) => fails && reject(new DOMException("Denied")));
+      // A leader checks its lock after a pause.
+      const now = performance.now.bind(performance);
+      performance.now = () => now() + 1_000;
+      return db.incr("n");
+    }, fault === "fails");
+    assert.equal(count, 2);
+  });
+
+  test(`a tab replaces a leader of 0.2.0 whose download ${fault}`, async (t) => {
+    const site = await startSite(t);
+    const old = await site.open(async () => {
+      await new Promise((requested) => {
+        window.fetch = () => new Promise((_, reject) => requested((window.failDownload = reject)));
+        void outcome(join());
+      });
+    }, "/0.2.0");
+    const tab = await site.open(() => void ((window.speed = 5), (window.joined = join())));
+    if (fault === "fails") await old.evaluate(() => window.failDownload(new TypeError("Failed to fetch")));
+    assert.equal(await tab.evaluate(() => window.joined.then(() => db.incr("n"))), 1);
+  });
+
+  test(`a sign-out is retried without an engine after the store ${fault}`, async (t) => {
+    const { site, leader } = await signedInBefore(t, fault === "fails" ? "missing" : "silent");
+    const tab = await site.open(() => start());
+    await leader.evaluate(() => db.close());
+    const result = await tab.evaluate((fails) => {
+      window.speed = 100;
+      indexedDB.open = () => {
+        if (fails) throw new DOMException("Access is denied", "SecurityError");
+        return new EventTarget();
+      };
+      return outcome((window.ended = session).signOut());
+    }, fault === "fails");
+    assert.match(result, /^StorageError/);
+    await tab.evaluate(() => ((window.speed = 1), delete indexedDB.open));
+    await becomes(tab, () => sessions.get().endReason, "signed-out");
+    assert.doesNotMatch(await leader.evaluate(readStored), /ada-cart/);
+    await tab.evaluate(() => window.ended.signOut());
+  });
+}

@@ -23,26 +23,39 @@ export { createElement, StrictMode } from "react";
 export { createRoot } from "react-dom/client";
 `;
 
+/** The library of the page "/lazy". */
+const LAZY_LIBRARY = `
+export { openSharedLazy as openShared } from "cachelet/slim/tabs";
+export { indexedDB } from "cachelet/storage/indexeddb";
+export { openSessions } from "cachelet/session";
+export * from "cachelet/cache";
+export * from "cachelet/live";
+`;
+
 const folder = installed();
-const { outputFiles, metafile } = await build({
-  stdin: { contents: LIBRARY, resolveDir: folder },
-  absWorkingDir: folder,
-  outdir: "app",
-  bundle: true,
-  splitting: true,
-  metafile: true,
-  write: false,
-  format: "esm",
-  conditions: ["browser"],
-  define: { "globalThis.CACHELET_INLINE": "false" },
-  logLevel: "error",
-});
+const bundle = (contents, outdir) =>
+  build({
+    stdin: { contents, resolveDir: folder },
+    absWorkingDir: folder,
+    outdir,
+    bundle: true,
+    splitting: true,
+    metafile: true,
+    write: false,
+    format: "esm",
+    conditions: ["browser"],
+    define: { "globalThis.CACHELET_INLINE": "false" },
+    logLevel: "error",
+  });
+const { outputFiles, metafile } = await bundle(LIBRARY, "app");
+export const lazyBundle = await bundle(LAZY_LIBRARY, "lazy");
 const released = (file) =>
   brotliDecompressSync(readFileSync(new URL(`../released/builds/${file}.br`, import.meta.url)));
 const wasm = readFileSync(join(folder, "node_modules/cachelet/dist/wasm/slim.wasm"));
 const files = new Map([
-  ...outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents]),
+  ...[...outputFiles, ...lazyBundle.outputFiles].map(({ path, contents }) => [path.slice(folder.length), contents]),
   ["/app/0.2.0.js", released("d66b8d7.tabs.js")],
+  ["/app/0.2.0-session.js", released("d66b8d7.session.js")],
   ["/wasm/d66b8d7.wasm", released("d66b8d7.wasm")],
 ]);
 const isLazy = (url) => url !== "/app/stdin.js" && metafile.outputs[url.slice(1)]?.entryPoint;
@@ -70,7 +83,11 @@ async function setUp() {
     const schedule = window[name];
     window[name] = (work, ms) => schedule(work, ms > 2_000 ? ms / window.speed : ms);
   }
-  const lib = (window.lib = await import("/app/stdin.js"));
+  const loadLibrary = async () =>
+    location.pathname === "/0.2.0"
+      ? { ...(await import("/app/0.2.0.js")), ...(await import("/app/0.2.0-session.js")) }
+      : import(location.pathname === "/lazy" ? "/lazy/stdin.js" : "/app/stdin.js");
+  const lib = (window.lib = await loadLibrary());
   window.outcome = (promise) => promise.catch(String);
   window.join = async ({ openShared, indexedDB } = lib) =>
     void (window.db = await openShared("app", { storage: indexedDB("app", { durability: "relaxed" }) }));
@@ -104,16 +121,36 @@ export async function becomes(tab, read, expected) {
   await until(matches).catch(async () => assert.deepEqual(await tab.evaluate(read), expected));
 }
 
-/** Set `site.engine` to a key of ENGINES. An uncaught error in any tab fails the test. */
+/**
+ * Set `site.engine` to a key of ENGINES, and `site.leaderCode` to "healthy", "missing" or "silent". `site.recover()` also
+ * answers the silent requests. An uncaught error in any tab fails the test.
+ */
 export async function startSite(t) {
-  const site = { engine: "healthy", hasLazyChunks: true, downloads: 0, open };
-  const server = createServer(({ url }, response) => {
+  const site = {
+    engine: "healthy",
+    hasLazyChunks: true,
+    leaderCode: "healthy",
+    downloads: 0,
+    unanswered: [],
+    open,
+    recover,
+  };
+  function recover() {
+    site.engine = site.leaderCode = "healthy";
+    for (const answer of site.unanswered.splice(0)) answer();
+  }
+  const server = createServer((request, response) => {
+    const [url] = request.url.split("?");
     const send = (type, body) => response.writeHead(200, { "content-type": type }).end(body);
     response.setHeader("access-control-allow-origin", "*");
     if (url === "/sandboxed") response.setHeader("content-security-policy", "sandbox allow-scripts");
     if (url === "/wasm/slim.wasm") {
       site.downloads++;
       ENGINES[site.engine](response);
+      if (site.engine === "silent") site.unanswered.push(() => ENGINES.healthy(response));
+    } else if (url.startsWith("/lazy/leader-code") && site.leaderCode !== "healthy") {
+      if (site.leaderCode === "missing") response.writeHead(404).end();
+      else site.unanswered.push(() => send("text/javascript", files.get(url)));
     } else if (isLazy(url) && !site.hasLazyChunks) response.writeHead(404).end();
     else if (files.has(url)) send(url.endsWith(".js") ? "text/javascript" : "application/wasm", files.get(url));
     else send("text/html", '<!doctype html><link rel="icon" href="data:,"><main></main>');

@@ -77,7 +77,23 @@ export interface Clears {
   /** Called as soon as the client learns of one. They must not throw. */
   readonly listeners: Set<() => void>;
   /** Wipes a shared database, unless it turns out to have been cleared without this client's knowledge. */
-  wipeKnown?(): Promise<void>;
+  wipeKnown?(seed?: StringValues): Promise<void>;
+}
+
+/** String keys and their values. As a seed, they are the initial contents of a database that is wiped without an engine. */
+export type StringValues = Readonly<Record<string, string>>;
+
+/** Access to a few keys of a shared database while no engine serves this tab. */
+export interface StartupAccess {
+  /** Selects the keys. `listener` is called when {@link values} become known or change. Returns a function that stops it. */
+  watch(keys: readonly string[], listener: () => void): () => void;
+  /** Those of the keys that exist. Undefined if the engine has to be asked. */
+  readonly values: StringValues | undefined;
+  /**
+   * Replaces the whole database with `seed`, if the store is still in the state that {@link values} describe. After
+   * `"changed"`, read again. After `"unavailable"`, use the engine.
+   */
+  replace(seed: StringValues): Promise<"replaced" | "changed" | "unavailable">;
 }
 
 /** The cause of the `InterruptedError` of a write that a clearing has made obsolete. */
@@ -92,6 +108,11 @@ export interface Visits {
 
 export interface EndpointTraits extends ClientTraits {
   readonly clears?: Clears;
+  readonly startup?: StartupAccess;
+  /** Whether the client was opened without an engine, and none has served it yet. */
+  readonly isStarting?: () => boolean;
+  /** Whether commands are waiting for an engine, and the store has no data. It ignores the writes that are waiting. */
+  readonly isColdStart?: () => boolean;
 }
 
 /** A database that connections can be opened to. */

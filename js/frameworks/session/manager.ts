@@ -2,8 +2,11 @@
 //
 // Every session begins and ends with wipe(), so one generation of the database holds at most one session. A tab ends
 // its Scope as soon as it learns of a new generation. Timers only make a tab look at the clock: whether a session has
-// expired is always decided by a read from the leader.
+// expired is always decided by a read from the leader. Without an engine, it is decided by the store's summary, which
+// is checked again as part of the erasure.
 import { createCache } from "../../cache/index.js";
+import { traitsOf } from "../../client/backend.js";
+import type { EndpointTraits, StartupAccess, StringValues } from "../../client/core/endpoint.js";
 import { atMost } from "../../client/core/watchdog.js";
 import { SESSIONS } from "../../client/tracking-access.js";
 import { timer } from "../../engine/timers.js";
@@ -13,7 +16,8 @@ import { encodeValue } from "../../serializer/readable.js";
 import { isEqual } from "../live/equal.js";
 import { feedOf } from "../live/feed.js";
 import { checkSignIn, lifetimeOf, warningMs } from "./options.js";
-import { ACTIVITY_KEY, expiryOf, readContents, REASON_KEY, RECORD_KEY, type Stored, TAB_PREFIX } from "./record.js";
+import { readContents } from "./reader.js";
+import { ACTIVITY_KEY, expiryOf, REASON_KEY, RECORD_KEY, STATE_KEYS, type Stored, TAB_PREFIX } from "./record.js";
 import { clearsOf, Scope } from "./scope.js";
 import type { Session, Sessions, SessionsOptions, SessionState, SignInOptions } from "./types.js";
 
@@ -42,7 +46,11 @@ interface Current<Data> {
   /** The expiry time for which `onWarning` was last called. */
   warnedOf?: number;
   isExtending?: boolean;
+  /** How many extensions are waiting for the leader. */
+  extensions: number;
 }
+
+const reasonSeed = (reason: string | undefined): StringValues => (reason === undefined ? {} : { [REASON_KEY]: reason });
 
 function ignoreInterruption(error: unknown): undefined {
   if ((error as Error | undefined)?.name !== "InterruptedError") throw error;
@@ -63,6 +71,7 @@ export class SessionManager<Data> implements Sessions<Data> {
   readonly #db: AsyncClient & { wipe(): Promise<void> };
   /** A connection of its own has no read cache, and is not affected by the application's SELECT or MULTI. */
   readonly #client: AsyncClient;
+  readonly #startup: StartupAccess | undefined;
   readonly #options: SessionsOptions;
   readonly #tabId: string;
   readonly #subscribers = new Set<{ listener: (state: SessionState<Data>) => void }>();
@@ -70,8 +79,11 @@ export class SessionManager<Data> implements Sessions<Data> {
   #current: Current<Data> | undefined;
   /** The session that ended last. If it is read again, its wipe has not finished or has failed. */
   #ended: { id: string | undefined; reason: string | undefined } | undefined;
-  /** Whether the store may still hold a session that has ended. */
-  #hasFailedWipe = false;
+  /** Set if the store may still hold a session that has ended. `generation` counts the clearings before that wipe. */
+  #failedWipe: { generation: number } | undefined;
+  #wiping: Promise<void> | undefined;
+  /** The last session that this tab has erased. */
+  #erasedId: string | undefined;
   #endReason: string | undefined;
   /** Set from the moment the page is frozen or cached, until it has returned and read the session again. */
   #absence: { isOver: boolean } | undefined;
@@ -84,6 +96,7 @@ export class SessionManager<Data> implements Sessions<Data> {
   constructor(db: AsyncClient & { wipe(): Promise<void> }, options: SessionsOptions, tabId: string) {
     this.#db = db;
     this.#client = db.client();
+    this.#startup = (traitsOf(db) as EndpointTraits).startup;
     this.#options = options;
     this.#tabId = tabId;
     this.#publish();
@@ -96,7 +109,8 @@ export class SessionManager<Data> implements Sessions<Data> {
     const registration = { unsubscribe: this.close };
     subscriptions.add(registration);
     const feed = feedOf(this.#db);
-    const stops = [RECORD_KEY, ACTIVITY_KEY, REASON_KEY].map((key) => feed.follow(key, () => this.#readSoon()));
+    const stops = STATE_KEYS.map((key) => feed.follow(key, () => this.#readSoon()));
+    if (this.#startup) stops.push(this.#startup.watch(STATE_KEYS, () => this.#readSoon()));
     stops.push(feed.whenCleared(() => this.#end(undefined)));
     this.#open.signal.addEventListener("abort", () => {
       subscriptions.delete(registration);
@@ -127,11 +141,8 @@ export class SessionManager<Data> implements Sessions<Data> {
         if (await this.#continue(previous, options.data)) return previous.session;
         continue;
       }
-      await this.#erase(undefined);
-      const [id, startedAt] = [crypto.randomUUID(), Date.now()];
-      // If two tabs sign in after the same wipe, only one creates the record. The other starts over.
-      const keys = { [RECORD_KEY]: encodeValue({ ...fields, id, startedAt }), [ACTIVITY_KEY]: startedAt };
-      const wasCreated = await this.#client.msetnx(keys).catch(ignoreInterruption);
+      const id = crypto.randomUUID();
+      const wasCreated = await this.#create({ ...fields, id });
       await this.#read();
       const session = this.#current?.session;
       if (session?.id === id) return session;
@@ -148,6 +159,22 @@ export class SessionManager<Data> implements Sessions<Data> {
     void this.#client.close();
   };
 
+  /** Erases the database and stores a new session. Returns false if another tab has interfered. */
+  async #create(record: Omit<Stored["record"], "startedAt">): Promise<boolean> {
+    const keysAt = (startedAt: number) => ({
+      [RECORD_KEY]: encodeValue({ ...record, startedAt }),
+      [ACTIVITY_KEY]: String(startedAt),
+    });
+    if (this.#startup?.values) {
+      // After a failure, the wipe below ends the previous session, reports the error and keeps trying.
+      const outcome = await this.#startup.replace(keysAt(Date.now())).catch(() => "unavailable");
+      if (outcome !== "unavailable") return outcome === "replaced";
+    }
+    await this.#erase(undefined);
+    // If two tabs sign in after the same wipe, only one creates the record. The other starts over.
+    return Boolean(await this.#client.msetnx(keysAt(Date.now())).catch(ignoreInterruption));
+  }
+
   /** Signs the current user in again. Returns false if the session changed or ended meanwhile. */
   async #continue(current: Current<Data>, data: Data | undefined): Promise<boolean> {
     const { record, text } = current.stored;
@@ -155,7 +182,10 @@ export class SessionManager<Data> implements Sessions<Data> {
     const isStored =
       replacement === text ||
       (await this.#client.set(RECORD_KEY, replacement, { ifeq: text }).catch(ignoreInterruption));
-    await this.#extend(current);
+    const extending = this.#extend(current);
+    // Like other activity, this is stored once the engine has arrived.
+    if (this.#startup?.values) extending.catch(() => {});
+    else await extending;
     return Boolean(isStored) && current === this.#current;
   }
 
@@ -178,15 +208,18 @@ export class SessionManager<Data> implements Sessions<Data> {
     document.addEventListener("visibilitychange", () => this.#checkClock(), options);
   }
 
-  /** Reads the session from the leader, and erases it if it has expired. */
+  /** Reads the session, and erases it if it has expired. */
   async #read(mayBeOld = true): Promise<void> {
     this.#open.signal.throwIfAborted();
     const clears = clearsOf(this.#db)!;
     const [generation, askedAt] = [clears.count, Date.now()];
     const absence = this.#absence?.isOver ? this.#absence : undefined;
-    const { stored, isCorrupt, endReason } = await readContents(this.#client);
+    const { stored, isCorrupt, endReason, summary } = await readContents(
+      this.#client,
+      this.#awaitsExtension ? undefined : this.#startup,
+    );
     this.#open.signal.throwIfAborted();
-    if (generation !== clears.count) return this.#read();
+    if (generation !== clears.count || (summary && summary !== this.#startup!.values)) return this.#read();
 
     const expiry = stored && expiryOf(stored);
     const hasEnded = stored && stored.record.id === this.#ended?.id;
@@ -198,13 +231,22 @@ export class SessionManager<Data> implements Sessions<Data> {
       // Another tab may have extended the session while the reply was on its way.
       if (!hasEnded && isExpired && askedAt < expiry.expiresAt) return this.#read();
       const reason = isExpired && !hasEnded ? expiry.reason : hasEnded ? this.#ended?.reason : undefined;
-      return this.#erase(reason, stored?.record.id);
+      if (!summary || hasEnded) return this.#erase(reason, stored?.record.id, summary !== undefined);
+      await this.#startup!.replace(reasonSeed(reason));
+      return this.#read();
     }
 
     if (absence === this.#absence) this.#absence = undefined;
     if (stored) (this.#current ??= this.#begin(stored)).stored = stored;
     this.#endReason = stored ? undefined : (endReason ?? this.#endReason);
     this.#publish();
+  }
+
+  /** Whether the deadline has passed only because this tab's activity is not stored yet. The summary does not know that. */
+  get #awaitsExtension(): boolean {
+    if (!this.#current?.extensions) return false;
+    const { reason, expiresAt } = expiryOf(this.#current.stored);
+    return reason === "idle" && expiresAt <= Date.now();
   }
 
   /** Reads in the background, until that succeeds. */
@@ -214,8 +256,11 @@ export class SessionManager<Data> implements Sessions<Data> {
 
   /** Reads the session, and repeats a wipe that has failed. */
   async #recover(): Promise<void> {
+    // The same generation cannot hold a later session, so this needs no read, and therefore no engine.
+    if (this.#failedWipe?.generation === clearsOf(this.#db)!.count && !this.#open.signal.aborted)
+      return this.#erase(this.#ended?.reason, this.#ended?.id, true);
     await this.#read();
-    if (this.#hasFailedWipe && !this.#current) await this.#erase(this.#ended?.reason, this.#ended?.id);
+    if (this.#failedWipe && !this.#current) await this.#erase(this.#ended?.reason, this.#ended?.id);
   }
 
   #retryLater(): void {
@@ -257,9 +302,9 @@ export class SessionManager<Data> implements Sessions<Data> {
       extend: () => this.#extend(current),
       signOut: (reason) => this.#signOut(current, reason),
     };
-    const current: Current<Data> = { session, scope, stored };
+    const current: Current<Data> = { session, scope, stored, extensions: 0 };
     // Signing in has wiped the store.
-    this.#hasFailedWipe = false;
+    this.#failedWipe = undefined;
     return current;
   }
 
@@ -282,7 +327,11 @@ export class SessionManager<Data> implements Sessions<Data> {
     if (confirming) await confirming;
     if (current !== this.#current) return;
     const { activeAt } = current.stored;
-    const wasSet = await this.#client.set(ACTIVITY_KEY, Date.now(), { ifeq: activeAt }).catch(ignoreInterruption);
+    current.extensions++;
+    const wasSet = await this.#client
+      .set(ACTIVITY_KEY, Date.now(), { ifeq: activeAt })
+      .catch(ignoreInterruption)
+      .finally(() => current.extensions--);
     await this.#read();
     // This tab's view was out of date, as after a freeze.
     if (!wasSet && current.stored.activeAt !== activeAt) this.#noteActivity();
@@ -291,7 +340,10 @@ export class SessionManager<Data> implements Sessions<Data> {
   async #signOut(current: Current<Data>, reason = "signed-out"): Promise<void> {
     if (typeof reason !== "string") throw new TypeError(`the reason must be a string, got ${typeof reason}`);
     // Another user may have signed in meanwhile. This also waits for a wipe that is running.
-    if (current !== this.#current) return this.#recover();
+    if (current !== this.#current) {
+      if (this.#wiping) return this.#wiping;
+      return current.session.id === this.#erasedId ? undefined : this.#recover();
+    }
     if (this.#absence) {
       const recovering = this.#recover();
       await atMost(
@@ -306,14 +358,17 @@ export class SessionManager<Data> implements Sessions<Data> {
   /** Ends the session in this tab at once, and then in the store and all other tabs. */
   async #erase(reason: string | undefined, id = this.#current?.session.id, sparesLaterSession = false): Promise<void> {
     this.#ended = { id, reason };
+    const clears = clearsOf(this.#db)!;
+    const generation = clears.count;
     // The wipe is requested first, because a subscriber may leave the page.
-    const wiping = (sparesLaterSession && clearsOf(this.#db)!.wipeKnown?.()) || this.#db.wipe();
+    const wiping = (sparesLaterSession && clears.wipeKnown?.(reasonSeed(reason))) || this.#db.wipe();
     this.#end(reason);
     try {
-      await wiping;
-      this.#hasFailedWipe = false;
+      await (this.#wiping = wiping).finally(() => (this.#wiping = undefined));
+      this.#erasedId = id;
+      this.#failedWipe = undefined;
     } catch (error) {
-      this.#hasFailedWipe = true;
+      this.#failedWipe = { generation };
       this.#retryLater();
       throw error;
     }
@@ -321,6 +376,7 @@ export class SessionManager<Data> implements Sessions<Data> {
     // The reason appears only now, so that an application can take it as proof that the data is gone.
     this.#endReason = reason;
     this.#publish();
+    if (this.#startup?.values?.[REASON_KEY] === reason) return;
     const storing = this.#client.set(REASON_KEY, reason).catch(() => {});
     await atMost(OPTIONAL_REPLY_MS, storing);
   }

@@ -7,7 +7,6 @@
 //   session:live…        the offline values of live clients: see remote/scoped/session-values.ts
 //
 // None has a TTL. An expired record must remain, so that the next tab to open knows that there is data to erase.
-import type { AsyncClient } from "../../index.js";
 import { decodeValue } from "../../serializer/readable.js";
 import type { Lifetime } from "./options.js";
 import type { SessionWarning } from "./types.js";
@@ -15,6 +14,7 @@ import type { SessionWarning } from "./types.js";
 export const RECORD_KEY = "session:current";
 export const ACTIVITY_KEY = "session:active-at";
 export const REASON_KEY = "session:end-reason";
+export const STATE_KEYS = [RECORD_KEY, ACTIVITY_KEY, REASON_KEY];
 export const TAB_PREFIX = "session:tab:";
 
 export interface SessionRecord extends Lifetime {
@@ -39,8 +39,10 @@ export interface Contents {
   readonly endReason: string | undefined;
 }
 
-export async function readContents(db: AsyncClient): Promise<Contents> {
-  const [text, activeAt, endReason] = await db.mget(RECORD_KEY, ACTIVITY_KEY, REASON_KEY);
+/** Decodes the values of {@link STATE_KEYS}. */
+export function contentsOf([text = null, activeAt = null, endReason]: readonly (
+  string | null | undefined
+)[]): Contents {
   const record = text && /^\d+$/.test(activeAt ?? "") ? decodeRecord(text) : undefined;
   return {
     stored: record && { record, text: text!, activeAt: Number(activeAt) },

@@ -1,6 +1,6 @@
 // @ts-check
-// Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote` and engine, because
-// compiling an old engine takes minutes.
+// Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote`, `cachelet/session`
+// and engine, because compiling an old engine takes minutes.
 //
 //   CACHELET_RELEASE_BUILD=<built checkout> node tests/released/builds/make.mjs <commit>
 import assert from "node:assert/strict";
@@ -36,6 +36,7 @@ const files = {
   "tabs.js": bundle('export * from "cachelet/tabs"; export * from "cachelet/storage/indexeddb";', "browser"),
   ...(commit !== "05911d7" && { "deno.js": bundle('export * from "cachelet/deno";', "deno") }),
   ...(!["05911d7", "371eb1d"].includes(commit) && {
+    "session.js": bundle('export * from "cachelet/session";', "browser"),
     "remote.js": bundle('export * from "cachelet/remote"; export * from "cachelet/live";', "browser"),
   }),
   wasm: readFileSync(join(checkout, "dist/wasm/cachelet.wasm")),

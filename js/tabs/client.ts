@@ -1,0 +1,110 @@
+// Assembles the client of a shared database.
+import { Pool } from "../client/core/pool.js";
+import { type CacheLimitOptions, cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
+import { checkOptions } from "../errors/options.js";
+import { OPEN_OPTIONS } from "../client/open-options.js";
+import { AsyncClient as Client } from "../client/portable.js";
+import { StorageError } from "../errors/index.js";
+import type { AsyncClient, OpenOptions, Storage } from "../index.js";
+import { loadEngineToOpen } from "../platform/browser-engine.js";
+import { Candidate } from "./candidate.js";
+import { Clearing } from "./clearing.js";
+import { TabEndpoint } from "./endpoint.js";
+import { TabExecutor } from "./executor.js";
+import type { Engine } from "./leader-code.js";
+import { Lifecycle } from "./lifecycle.js";
+import { Member, requireTabs } from "./member.js";
+import { preload } from "./preload.js";
+import { Startup } from "./startup.js";
+
+/** scripts/slim.mjs changes this in the copy for `cachelet/slim/tabs`. */
+const IS_SLIM_ENTRY = false;
+
+/** Options of `openShared()` and `openSharedLazy()`. */
+export interface SharedOptions extends Omit<OpenOptions, "takeOver">, CacheLimitOptions {
+  /** Where it is kept: `indexedDB("app")`. A tab is refused if the others that share this name have another store. */
+  storage: Storage;
+  /**
+   * Whether the leader answers reads while it is still loading a large store. Default: true. With false, `openShared()` resolves after
+   * the whole store has loaded, and so rejects if any of it is corrupt.
+   */
+  earlyReads?: boolean;
+}
+
+/** A client of a shared keyspace. */
+export type Shared = AsyncClient & {
+  /** Whether this tab is the leader, which runs the database for all tabs. */
+  readonly isLeader: boolean;
+  /**
+   * Erases all data from memory, the store, and every tab's read cache and live stores, and calls `onCleared` in every tab. A write
+   * that a tab makes before its `onCleared` is erased too, or rejects with an {@link InterruptedError}. The database stays open.
+   *
+   * @example
+   * await db.wipe();
+   * location.assign("/sign-in");
+   */
+  wipe(): Promise<void>;
+  /** @deprecated Use `isLeader`. */
+  readonly isLeading: boolean;
+};
+
+/** With `isLazy`, it resolves as soon as there is a preview of the store. */
+export async function openClient(
+  name: string,
+  options: SharedOptions,
+  loadCode: () => Promise<Engine["code"]>,
+  isLazy: boolean,
+): Promise<Shared> {
+  const { takeOver: _, ...known } = OPEN_OPTIONS;
+  const caller = isLazy ? "openSharedLazy" : "openShared";
+  checkOptions(caller, options, { ...known, cacheSize: 1, cacheBytes: 1, earlyReads: 1 });
+  refuseServerRendering(options?.storage);
+  if (typeof options?.storage?.open !== "function")
+    throw new TypeError(`${caller}() needs the storage option, such as { storage: indexedDB("app") }`);
+  requireTabs();
+  // A follower measures TTLs by the real clock, which `now` replaces in the engine.
+  const { module, cacheSize = options.now ? 0 : undefined, cacheBytes, onCleared, ...rest } = options;
+  const cache = new ReplyCache(cacheLimits(cacheSize, cacheBytes));
+  const loadEngine = async (): Promise<Engine> => {
+    const [compiled, code] = await Promise.all([module ?? loadEngineToOpen(), loadCode()]);
+    return { module: compiled, code };
+  };
+  const member = new Member(name, new Candidate(loadEngine, rest, IS_SLIM_ENTRY && !module), isLazy);
+  const page = new Lifecycle(member);
+  const clearing = new Clearing(member, options.storage, onCleared);
+  const startup = isLazy ? new Startup(member, clearing, options.storage) : undefined;
+  const traits = {
+    clears: clearing,
+    ...(startup && { startup, isStarting: () => startup.isStarting, isColdStart: () => startup.isCold }),
+  };
+  const pool = new Pool(new TabEndpoint(member, traits, page));
+  const executor = new TabExecutor(pool, member, cache, async () => {
+    await clearing.close();
+    if (startup) await startup.close();
+    page.close();
+    await member.close();
+  });
+  try {
+    await Promise.all([startup?.opened ?? member.reached(), member.join()]);
+  } catch (error) {
+    await executor.close();
+    throw error;
+  }
+  executor.session.connect();
+  if ((isLazy || !module) && !member.isLeader) preload(loadEngine, page.signal);
+  const isLeader = { get: () => member.isLeader };
+  return Object.defineProperties(new Client(executor), {
+    isLeader,
+    isLeading: isLeader,
+    wipe: { value: () => clearing.wipe() },
+  }) as Shared;
+}
+
+/** Deno and recent versions of Node have Web Locks, so a server can share a store that does not need a browser. */
+function refuseServerRendering(storage: Storage | undefined): void {
+  if ("document" in globalThis || "indexedDB" in globalThis) return;
+  if (globalThis.navigator?.locks && !storage?.description?.startsWith("IndexedDB")) return;
+  throw new StorageError(
+    "openShared() needs a browser and cannot run during server rendering. Call it in client code, such as useEffect() or onMount()",
+  );
+}

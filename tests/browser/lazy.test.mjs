@@ -1,0 +1,197 @@
+// openSharedLazy() and its sessions in Chromium, before the engine has arrived and beside tabs of 0.2.0.
+// needs: chromium
+/* global db, join, lib, outcome, session, sessions, start */
+import assert from "node:assert/strict";
+import { sampledTest } from "../memory/support/selection.mjs";
+import { until } from "../support/wait.mjs";
+import { becomes, lazyBundle, readStored, startSite } from "./faulty-site.mjs";
+
+const test = sampledTest(/bundle/, /first visit/, /expired session/, /0.2.0 has extended/, /0.2.0 leader can/);
+
+const user = () => session?.user;
+
+/** Returns a site on which Ada has a stored session and a cart, and no tab is open. */
+async function visited(t, engine = "missing") {
+  const site = await startSite(t);
+  const tab = await site.open(() => start(), "/lazy");
+  await tab.evaluate(async () => {
+    await (await sessions.signIn("ada", { data: "ada-token" })).db.set("cart", "ada-cart");
+    await db.close();
+  });
+  await tab.close();
+  site.engine = engine;
+  return site;
+}
+
+test("the first bundle has the code for signing out, and none that needs the engine", () => {
+  const { outputs } = lazyBundle.metafile;
+  const chunks = new Set(["lazy/stdin.js"]);
+  for (const chunk of chunks)
+    for (const { path, kind } of outputs[chunk].imports) if (kind === "import-statement") chunks.add(path);
+  const modules = [...chunks].flatMap((chunk) => Object.keys(outputs[chunk].inputs));
+  const has = (name) => modules.some((path) => path.endsWith(`/${name}.js`));
+  assert.ok(["tabs/eraser", "tabs/taken", "database/erase"].every(has));
+  assert.deepEqual(["wasm/glue", "engine/door", "database/instance", "client/client", "tabs/host"].filter(has), []);
+});
+
+test("on a first visit, signIn() needs no download, and commands wait in order", async (t) => {
+  const site = await startSite(t);
+  site.engine = site.leaderCode = "silent";
+  const tab = await site.open(() => start(), "/lazy");
+  const id = await tab.evaluate(async () => {
+    void outcome((await sessions.signIn("bob")).db.set("cart", "bob-cart"));
+    const ada = await sessions.signIn("ada");
+    window.replies = Promise.all([ada.db.get("cart"), ada.db.incr("n"), ada.db.incr("n"), ada.db.get("n")]);
+    return ada.id;
+  });
+  await until("both downloads have started", () => site.unanswered.length >= 2);
+  site.recover();
+  assert.deepEqual(await tab.evaluate(() => window.replies), [null, 1, 2, "2"]);
+  const old = await site.open(() => start(), "/0.2.0");
+  for (const each of [tab, old]) assert.equal(await each.evaluate(() => session.id), id);
+});
+
+for (const engine of ["missing", "silent"]) {
+  test(`a sign-in reaches other tabs and later visits while the engine is ${engine}`, async (t) => {
+    const site = await startSite(t);
+    site.engine = engine;
+    const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
+    const ids = await Promise.all(tabs.map((tab) => tab.evaluate(async () => (await sessions.signIn("ada")).id)));
+    assert.equal(ids[0], ids[1]);
+    await tabs[1].evaluate(() => void sessions.signIn("bob"));
+    await becomes(tabs[0], user, "bob");
+    for (const tab of tabs) await tab.close();
+    site.recover();
+    const later = await site.open(() => join().then(() => db.ping()), "/lazy");
+    assert.equal(await later.evaluate(async () => (await lib.openSessions(db)).get().session?.user), "bob");
+  });
+
+  test(`a repeat visit knows its session, and signs out, while the engine is ${engine}`, async (t) => {
+    const site = await visited(t, engine);
+    const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
+    assert.equal(await tabs[0].evaluate(async () => (await sessions.signIn("ada")).data), "ada-token");
+    await tabs[1].evaluate(() => session.signOut());
+    assert.doesNotMatch(await tabs[1].evaluate(readStored), /ada-/);
+    for (const tab of tabs) await becomes(tab, () => [session, sessions.get().endReason], [null, "signed-out"]);
+  });
+
+  test(`open tabs erase their session at its deadline while the engine is ${engine}`, async (t) => {
+    const site = await visited(t, engine);
+    const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
+    await Promise.all(tabs.map((tab) => tab.evaluate(() => (window.clockOffset = 3_600_000))));
+    for (const tab of tabs) await becomes(tab, () => [session, sessions.get().endReason], [null, "idle"]);
+    assert.doesNotMatch(await tabs[0].evaluate(readStored), /ada-/);
+  });
+
+  test(`commands reject while the leader's JavaScript is ${engine}, and work once it is back`, async (t) => {
+    const site = await visited(t, "healthy");
+    site.leaderCode = engine;
+    const tab = await site.open(() => ((window.speed = 20), start()), "/lazy");
+    assert.match(await tab.evaluate(() => outcome(session.db.get("cart"))), /leader-code|did not download/);
+    await tab.evaluate(() => session.signOut());
+    assert.doesNotMatch(await tab.evaluate(readStored), /ada-/);
+    site.recover();
+    await becomes(tab, () => outcome(db.get("cart")), null);
+  });
+}
+
+test("an expired session is erased without the engine before openSessions() resolves", async (t) => {
+  const tab = await (await visited(t)).open(() => ((window.clockOffset = 3_600_000), start()), "/lazy");
+  assert.deepEqual(await tab.evaluate(() => [session, sessions.get().endReason]), [null, "idle"]);
+  assert.doesNotMatch(await tab.evaluate(readStored), /ada-/);
+});
+
+test("deleting the store ends a session that has no engine", async (t) => {
+  const tab = await (await visited(t, "silent")).open(() => start(), "/lazy");
+  await tab.evaluate(() => void indexedDB.deleteDatabase("cachelet:app"));
+  await becomes(tab, user, undefined);
+});
+
+const EXTENSIONS = {
+  "0.2.0 has extended": ["/0.2.0", () => ((window.clockOffset = 1_200_000), start().then(() => session.extend()))],
+  "open() has extended and compacted": [
+    "/",
+    async () => {
+      const plain = await lib.open({ storage: lib.indexedDB("app") });
+      plain.incrby("session:active-at", 1_200_000);
+      await plain.close();
+    },
+  ],
+};
+
+for (const [change, [path, extend]] of Object.entries(EXTENSIONS)) {
+  test(`a session that ${change} waits for the engine, and is not erased`, async (t) => {
+    const site = await visited(t, "healthy");
+    await (await site.open(extend, path)).close();
+    site.engine = "silent";
+    const tab = await site.open(async () => {
+      window.clockOffset = 2_400_000;
+      await join();
+      window.opening = lib.openSessions(db);
+    }, "/lazy");
+    await until(() => site.unanswered.length > 0);
+    site.recover();
+    assert.equal(await tab.evaluate(async () => (await window.opening).get().session?.db.get("cart")), "ada-cart");
+  });
+}
+
+test("expiry erases nothing if 0.2.0 has extended the session since the tab read the store", async (t) => {
+  const site = await visited(t, "silent");
+  const tab = await site.open(() => start(), "/lazy");
+  // Under another name, 0.2.0 takes the store without a word to this tab.
+  const old = await site.open(async () => {
+    const store = lib.indexedDB("app");
+    const storage = { description: store.description, open: () => store.open({ takeOver: true }) };
+    await (await lib.openShared("other", { storage })).incrby("session:active-at", 1_200_000);
+  }, "/0.2.0");
+  await old.close();
+  await tab.evaluate(async () => {
+    window.clockOffset = 2_400_000;
+    window.notices = new BroadcastChannel("cachelet-tabs:app");
+    await new Promise((done) =>
+      window.notices.addEventListener("message", ({ data }) => data.say === "erased" && done()),
+    );
+  });
+  assert.equal(await tab.evaluate(() => sessions.get().checking), true);
+  site.recover();
+  assert.equal(await tab.evaluate(() => session.db.get("cart")), "ada-cart");
+});
+
+for (const role of ["leader", "follower"]) {
+  test(`a 0.2.0 ${role} can switch users and sign out`, async (t) => {
+    const site = await visited(t, role === "leader" ? "silent" : "healthy");
+    const tab = await site.open(() => start(), "/lazy");
+    if (role === "follower") await tab.evaluate(() => db.ping());
+    const old = await site.open(() => {
+      // A tab that knows its engine to be the full one would replace a slim leader.
+      WebAssembly.Module.exports = () => [];
+      return start();
+    }, "/0.2.0");
+    assert.deepEqual(await old.evaluate(() => [db.isLeader, session.user]), [role === "leader", "ada"]);
+    await old.evaluate(async () => void (await sessions.signIn("bob", { data: "bob-token" })));
+    assert.doesNotMatch(await old.evaluate(readStored), /ada-/);
+    await becomes(tab, user, "bob");
+    await old.evaluate(() => session.signOut());
+    assert.doesNotMatch(await old.evaluate(readStored), /bob-/);
+    await becomes(tab, user, undefined);
+  });
+}
+
+for (const next of ["bob", undefined]) {
+  test(`a later visit never shows the user whom 0.2.0 has ${next ? "replaced" : "signed out"}`, async (t) => {
+    const site = await visited(t, "healthy");
+    const old = await site.open(() => start(), "/0.2.0");
+    await old.evaluate(async (name) => void (await (name ? sessions.signIn(name) : session.signOut())), next);
+    await old.close();
+    const tab = await site.open(undefined, "/lazy");
+    assert.equal(await tab.evaluate(() => start().then(() => session?.user)), next);
+  });
+}
+
+test("a session that began without an engine continues under a leader of 0.2.0", async (t) => {
+  const site = await visited(t);
+  const tab = await site.open(() => start().then(async () => void (await sessions.signIn("bob"))), "/lazy");
+  const old = await site.open(() => start(), "/0.2.0");
+  await becomes(old, user, "bob");
+  assert.equal(await tab.evaluate(() => session.db.get("cart")), null);
+});
