@@ -1,6 +1,37 @@
-// The names of the options of open(). A tab checks them before it has loaded the code that opens a database.
+// The options of open(). A tab checks them before it has loaded the code that opens a database.
 import type { OptionNames } from "../errors/options.js";
-import type { OpenOptions } from "./open.js";
+import type { Instance } from "../database/instance.js";
+import type { Dial } from "../database/links.js";
+import type { RecoverOptions } from "../database/recovery.js";
+import type { EngineOptions } from "../engine/door.js";
+import type { Storage } from "../storage/adapter.js";
+import type { ConnectionOptions } from "./core/tcp.js";
+
+/** Options of `open()` and `openSync()`. */
+export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOptions {
+  /**
+   * Where the data is persisted, such as `files("data")` or `indexedDB("app")` from `cachelet/storage/*`. Default:
+   * memory only.
+   */
+  storage?: Storage;
+  /** The compiled engine, for platforms and bundlers that load it themselves. */
+  module?: WebAssembly.Module;
+  /**
+   * Parameters by their CONFIG names, including those that CONFIG SET cannot change: `{ "notify-keyspace-events": "KEA"
+   * }`. An unknown name or an invalid value is a RangeError.
+   */
+  config?: Readonly<Record<string, string | number>>;
+  /**
+   * A master to replicate, as `redis://user:password@host:port`, or `rediss://` for TLS. Reads are served from memory.
+   * `db.asyncClient()` forwards writes to the master, with the timeouts of {@link ConnectionOptions}, and the synchronous
+   * client refuses them. `openSync` does not support it.
+   */
+  replicaOf?: string;
+  /** Opens connections to other servers. Default: the platform's sockets. */
+  dial?: Dial;
+  /** @internal Called with each new instance, before it is configured and loads its data. */
+  prepared?: (instance: Instance) => void;
+}
 
 export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   storage: 1,

@@ -1,40 +1,12 @@
 // Opens a database on a compiled engine. Each platform's entry point adds its own way to load the engine.
 import { checkOptions, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
-import type { Dial } from "../database/links.js";
-import { openStore, openStoreSync, type RecoverOptions } from "../database/recovery.js";
-import type { EngineOptions } from "../engine/door.js";
-import type { Storage } from "../storage/adapter.js";
+import { openStore, openStoreSync } from "../database/recovery.js";
 import { whenImported } from "../storage/internal/stalls.js";
-import type { ConnectionOptions } from "./core/tcp.js";
 import { Cachelet } from "./client.js";
-import { OPEN_OPTIONS } from "./open-options.js";
+import { OPEN_OPTIONS, type OpenOptions } from "./open-options.js";
 
-/** Options of `open()` and `openSync()`. */
-export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOptions {
-  /**
-   * Where the data is persisted, such as `files("data")` or `indexedDB("app")` from `cachelet/storage/*`. Default:
-   * memory only.
-   */
-  storage?: Storage;
-  /** The compiled engine, for platforms and bundlers that load it themselves. */
-  module?: WebAssembly.Module;
-  /**
-   * Parameters by their CONFIG names, including those that CONFIG SET cannot change: `{ "notify-keyspace-events": "KEA"
-   * }`. An unknown name or an invalid value is a RangeError.
-   */
-  config?: Readonly<Record<string, string | number>>;
-  /**
-   * A master to replicate, as `redis://user:password@host:port`, or `rediss://` for TLS. Reads are served from memory.
-   * `db.asyncClient()` forwards writes to the master, with the timeouts of {@link ConnectionOptions}, and the synchronous
-   * client refuses them. `openSync` does not support it.
-   */
-  replicaOf?: string;
-  /** Opens connections to other servers. Default: the platform's sockets. */
-  dial?: Dial;
-  /** @internal Called with each new instance, before it is configured and loads its data. */
-  prepared?: (instance: Instance) => void;
-}
+export type { OpenOptions };
 
 function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
   if (options.replicaOf !== undefined) throw new TypeError("openSync() does not support replicaOf. Use open()");

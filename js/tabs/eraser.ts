@@ -9,8 +9,8 @@ import { StorageTakenError } from "../errors/index.js";
 import type { Storage } from "../storage/adapter.js";
 import { FIRST_STALL_MS, withTimeout } from "../storage/internal/stalls.js";
 import { openChannel } from "./channel.js";
-import { type Generation, type Names, newId, type Notice } from "./protocol.js";
-import { fits, type Preview, type Summary } from "./summary.js";
+import { type Generation, type Names, newId, type Notice, type Preview } from "./protocol.js";
+import { fits, type Summary } from "./summary.js";
 import { recorded, Taken } from "./taken.js";
 import { unavailable } from "./unavailable.js";
 

@@ -5,8 +5,7 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
 import type { EarlyReads } from "./early-reads.js";
 import type { Engine } from "./leader-code.js";
-import { newId } from "./protocol.js";
-import type { Preview } from "./summary.js";
+import { newId, type Preview } from "./protocol.js";
 import { recorded, type Recorder } from "./taken.js";
 import { after } from "./timers.js";
 

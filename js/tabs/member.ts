@@ -20,13 +20,13 @@ import {
   newId,
   type Notice,
   OLDEST_FOLLOWER,
+  type Preview,
   PROBE,
   SILENCE,
   UNRESPONSIVE_MS,
   VERSION,
 } from "./protocol.js";
 import { Reign, type ReignOwner, shut } from "./reign.js";
-import type { Preview } from "./summary.js";
 import { after, delay, ifAwake } from "./timers.js";
 
 /** Somebody in this tab who has sessions where the commands are run. */

@@ -15,7 +15,7 @@
 // kind of request only to a leader whose version has it.
 import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
-import type { Preview } from "./summary.js";
+import type { Summary } from "./summary.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
 export const VERSION = 3;
@@ -30,6 +30,14 @@ export interface Generation extends Cleared {
   error?: string;
   /** When the leader began to accept commands again, in milliseconds since 1970. */
   emptyUntil?: number;
+}
+
+/** The state of the store, as far as it can be read without an engine. */
+export interface Preview {
+  readonly generation: Generation | undefined;
+  readonly isEmpty: boolean;
+  /** Present only if it is valid. */
+  readonly summary: Summary | undefined;
 }
 
 /** Who took a leader's lock, and when, in milliseconds since 1970. */

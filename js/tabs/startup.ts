@@ -10,8 +10,8 @@ import type { Clearing } from "./clearing.js";
 import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
 import type { Place, PlaceConnection } from "./place.js";
-import { newId, SILENCE } from "./protocol.js";
-import { fits, type Preview } from "./summary.js";
+import { newId, SILENCE, type Preview } from "./protocol.js";
+import { fits } from "./summary.js";
 import { delay } from "./timers.js";
 
 type Replacing = ReturnType<StartupAccess["replace"]>;
@@ -29,7 +29,7 @@ export class Startup implements User, StartupAccess {
   #preview: Preview | undefined;
   #seed: { generation: string | undefined; values: StringValues } | undefined;
   #seeding: PlaceConnection | undefined;
-  #replacing: Replacing | undefined;
+  replacing: Replacing | undefined;
 
   /** It must become a user of the member after `clearing`, and before any endpoint. */
   constructor(member: Member, clearing: Clearing, storage: Storage) {
@@ -55,8 +55,8 @@ export class Startup implements User, StartupAccess {
   }
 
   replace(seed: StringValues): Replacing {
-    if (this.#replacing) return this.#replacing.then(() => "changed");
-    return (this.#replacing = this.#replace(seed).finally(() => (this.#replacing = undefined)));
+    if (this.replacing) return this.replacing.then(() => "changed");
+    return (this.replacing = this.#replace(seed).finally(() => (this.replacing = undefined)));
   }
 
   async #replace(seed: StringValues): Replacing {
@@ -81,7 +81,7 @@ export class Startup implements User, StartupAccess {
   /** Resolves when no replacement is running. Its failure is reported to its caller. */
   async close(): Promise<void> {
     this.#preview = undefined;
-    await this.#replacing?.catch(() => {});
+    await this.replacing?.catch(() => {});
   }
 
   erased({ preview }: Erased): void {

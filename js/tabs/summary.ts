@@ -7,7 +7,6 @@ import type { StringValues } from "../client/core/endpoint.js";
 import type { Instance } from "../database/instance.js";
 import { MANIFEST_NAME } from "../generated/numbers.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import type { Generation } from "./protocol.js";
 
 /** In UTF-16 units of JSON. The summary has to fit into the room that each write leaves for the record. */
 const MAX_LENGTH = 8 << 10;
@@ -26,14 +25,6 @@ export interface Summary {
   readonly values: StringValues;
   /** Whether the values exist only here, because no engine has run since the wipe that stored them. */
   readonly isSeed?: boolean;
-}
-
-/** What a tab knows of the store without an engine. */
-export interface Preview {
-  readonly generation: Generation | undefined;
-  readonly isEmpty: boolean;
-  /** Present only if it is valid. */
-  readonly summary: Summary | undefined;
 }
 
 export const fits = (values: StringValues): boolean => JSON.stringify(values).length <= MAX_LENGTH;

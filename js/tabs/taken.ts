@@ -11,8 +11,8 @@
 import type { StringValues } from "../client/core/endpoint.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import { type Generation, newId, type Outcome } from "./protocol.js";
-import { advance, describes, EMPTY_POSITION, holdsData, type Position, type Preview, readPosition, type Summary } from "./summary.js";
+import { type Generation, newId, type Outcome, type Preview } from "./protocol.js";
+import { advance, describes, EMPTY_POSITION, holdsData, type Position, readPosition, type Summary } from "./summary.js";
 
 const NAME = "tabs";
 

@@ -2,7 +2,7 @@
 import { liveKey, liveWrap } from "cachelet/live";
 import { useKey, useSession, useWrap } from "cachelet/react";
 import { openSessions } from "cachelet/session";
-import { openShared } from "cachelet/slim/tabs";
+import { openShared, openSharedLazy } from "cachelet/slim/tabs";
 import { indexedDB } from "cachelet/storage/indexeddb";
 import { createElement, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
@@ -17,7 +17,10 @@ Object.assign(window, { liveKey, liveWrap, openSessions, openShared, queryClient
 // A follower would download the engine in the background, and a running download prevents back/forward caching.
 window.openDatabase = async (name) => {
   const module = await WebAssembly.compileStreaming(fetch("/slim.wasm"));
-  return openShared(name, { module, storage: indexedDB(name, { durability: "relaxed" }) });
+  return (window.isLazy ? openSharedLazy : openShared)(name, {
+    module,
+    storage: indexedDB(name, { durability: "relaxed" }),
+  });
 };
 
 window.start = async ({ name, options }) => {

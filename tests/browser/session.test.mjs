@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { build } from "esbuild";
 import { root } from "../../scripts/shell.mjs";
+import { runsAllCases } from "../memory/support/selection.mjs";
 import { until } from "../support/wait.mjs";
 import { launch, pipedIn } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
@@ -54,9 +55,11 @@ const advance = (tabs, ms) => everywhere(tabs, (by) => void (window.clockOffset 
 const isStored = (tab, text) => tab.evaluate((part) => window.isStored(part), text);
 
 /** Runs a test in a new profile. The first tab that it opens is the leader. */
-function scenario(name, options, work) {
+function scenario(name, options, work, isLazy = false) {
+  if (runsAllCases && !isLazy) scenario(`openSharedLazy(): ${name}`, options, work, true);
   test(name, async () => {
     const context = await browser.newContext();
+    if (isLazy) await context.addInitScript("window.isLazy = true");
     const problems = [];
     context.on("weberror", (event) => problems.push(event.error().stack));
     context.on("console", (message) => ["error", "warning"].includes(message.type()) && problems.push(message.text()));

@@ -94,6 +94,8 @@ export interface StartupAccess {
    * `"changed"`, read again. After `"unavailable"`, use the engine.
    */
   replace(seed: StringValues): Promise<"replaced" | "changed" | "unavailable">;
+  /** Set while {@link replace} runs. */
+  readonly replacing: Promise<unknown> | undefined;
 }
 
 /** The cause of the `InterruptedError` of a write that a clearing has made obsolete. */

@@ -219,6 +219,8 @@ export class SessionManager<Data> implements Sessions<Data> {
       this.#awaitsExtension ? undefined : this.#startup,
     );
     this.#open.signal.throwIfAborted();
+    // An engine that arrives during an erasure may still report the old session. A second wipe could hit the next one.
+    if (this.#startup?.replacing) return this.#startup.replacing.then(() => this.#read());
     if (generation !== clears.count || (summary && summary !== this.#startup!.values)) return this.#read();
 
     const expiry = stored && expiryOf(stored);
