@@ -48,7 +48,7 @@ export type Shared = AsyncClient & {
   readonly isLeading: boolean;
 };
 
-/** With `isLazy`, it resolves as soon as there is a preview of the store. */
+/** @internal With `isLazy`, it resolves as soon as there is a preview of the store. */
 export async function openClient(
   name: string,
   options: SharedOptions,
