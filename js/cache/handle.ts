@@ -17,6 +17,8 @@ export interface EntryHandle {
   readonly client: AsyncClient;
   /** The entry's key in the database. */
   readonly name: string;
+  /** Whether the engine has yet to arrive, so that only `wrap()` responds. */
+  isStarting?(): boolean;
   /** Reads the entry without writing anything. */
   peek(options: EntryOptions | Duration): Promise<CachedValue | undefined>;
   /** Calls `wrap()`. Unless the value `isUncached`, it is now in the cache or has already been invalidated. */

@@ -14,7 +14,8 @@ import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
 import { CACHE_OPTIONS, type CacheOptions, checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "./options.js";
 import { encodeOutcome, type Outcome } from "./outcome.js";
 import { encode, type Stamps } from "./record.js";
-import { type Contents, type Entry, type Lease, Store, type Tagging } from "./store.js";
+import { Startup } from "./startup.js";
+import { type Contents, type Entry, type Hints, type Lease, Store, type Tagging } from "./store.js";
 
 export type { Duration } from "../errors/duration.js";
 export type { CacheOptions, EntryOptions } from "./options.js";
@@ -57,6 +58,7 @@ const warned = new WeakMap<object, Set<string>>();
 export class Cache {
   readonly #client: AsyncClient;
   readonly #store: Store;
+  readonly #startup: Startup;
   readonly #options: CacheOptions;
   readonly #prefix: string;
   readonly #defaultWaitUntil: CacheOptions["waitUntil"];
@@ -79,6 +81,7 @@ export class Cache {
     this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_DELAY_MS);
     this.#store = new Store(this.#client, this.#prefix, this.#lockTtl, timeoutOf(options.timeout));
     checkEntryOptions(options);
+    this.#startup = new Startup(this.#client, this.#store);
   }
 
   /** The counts of this cache object so far. */
@@ -100,7 +103,8 @@ export class Cache {
   /** Returns the cached value, even if it is stale, or `undefined`. */
   async get<T = unknown>(key: string): Promise<T | undefined> {
     const hook = hookOf(this.#client);
-    const read = () => this.#store.read(key, { tags: this.#options.tags, ignoresAge: true });
+    const hints = { tags: this.#options.tags, ignoresAge: true };
+    const read = () => this.#startup.inOrder(() => this.#read(key, hints), Boolean(this.#startup.whenStored(key)));
     if (!hook) return this.#toHit(key, await read())?.value as T | undefined;
     const hit = await traced(
       hook,
@@ -114,8 +118,19 @@ export class Cache {
   /** Caches a value. A load that is running for the key is not cached. */
   async set<T>(key: string, value: T, options: EntryOptions<T> | Duration = {}): Promise<void> {
     const given = resolveTtl(this.#merge("set", options as EntryOptions | Duration), value);
-    const stamps = await this.#store.stamp(this.#tagging(given), true);
-    await this.#store.write(key, this.#toEntry(value, given, stamps));
+    const tagging = this.#tagging(given);
+    const hasTags = tagging.tags.length > 0;
+    const write = async () => {
+      const stamps = hasTags ? await this.#store.stamp(tagging, true) : {};
+      await this.#store.write(key, this.#toEntry(value, given, stamps));
+    };
+    const early = this.#startup.isActive ? this.#toEntry(value, given, {}) : undefined;
+    const writing = this.#startup.inOrder(write, hasTags);
+    if (this.#startup.isActive) {
+      this.#startup.remember(key, early, tagging.tags, writing);
+      this.#calls.delete(key);
+    }
+    await writing;
     this.#calls.delete(key);
   }
 
@@ -139,20 +154,23 @@ export class Cache {
 
   /** Deletes entries. Loads that are running for them are not cached. */
   async delete(...keys: string[]): Promise<void> {
-    await this.#store.delete(keys);
+    this.#invalidateEarly((key) => keys.includes(key));
+    await this.#startup.inOrder(() => this.#store.delete(keys));
     for (const key of keys) this.#calls.delete(key);
   }
 
   /** Invalidates the entries and running loads that have one of these tags, in constant time. */
   async deleteByTag(...tags: string[]): Promise<void> {
     if (tags.length === 0) return;
-    await this.#store.deleteTags(tags);
+    this.#invalidateEarly((_, own) => own.some((tag) => tags.includes(tag)));
+    await this.#startup.inOrder(() => this.#store.deleteTags(tags));
     this.#calls.clear();
   }
 
   /** Deletes all entries of this cache. It scans the whole database. */
   async clear(): Promise<void> {
-    await this.#store.clear();
+    this.#invalidateEarly(() => true);
+    await this.#startup.inOrder(() => this.#store.clear(), true);
     this.#calls.clear();
   }
 
@@ -162,8 +180,9 @@ export class Cache {
     return {
       client: this.#client,
       name: store.keysOf(key).entry,
+      isStarting: () => this.#startup.isActive,
       peek: async (options) => {
-        const contents = await store.read(key, this.#merge("wrap", options));
+        const contents = await this.#read(key, this.#merge("wrap", options));
         const hit = this.#toHit(key, contents);
         return hit && { value: hit.value, isFresh: hit.isFresh, tags: store.keysOf(key, contents.record!.stamps).tags };
       },
@@ -174,6 +193,16 @@ export class Cache {
       },
       detach: () => void this.#calls.delete(key),
     };
+  }
+
+  #read(key: string, hints: Hints): Promise<Contents> {
+    const read = () => this.#store.read(key, hints);
+    return this.#startup.whenStored(key)?.then(read) ?? read();
+  }
+
+  /** A deletion waits for the engine, but later calls of `wrap()` do not. */
+  #invalidateEarly(matches: (key: string, tags: readonly string[]) => boolean): void {
+    for (const key of this.#startup.invalidate(matches)) this.#calls.delete(key);
   }
 
   /** Combines the options of a call, which may be a bare TTL, with those of the cache. */
@@ -234,6 +263,9 @@ export class Cache {
   }
 
   async #wrap(key: string, load: () => unknown, options: EntryOptions): Promise<Result> {
+    const startup = this.#startup;
+    if (startup.isActive && !startup.isCold) await startup.waitForEngine(timeoutOf(this.#options.timeout));
+    if (startup.isActive) return this.#wrapEarly(key, load, options);
     const store = this.#store;
     let lease: Load | undefined;
     let found: Acquired | undefined;
@@ -271,6 +303,40 @@ export class Cache {
     }
   }
 
+  /** Loads a value before the engine has arrived, and stores it afterwards. */
+  async #wrapEarly(key: string, load: () => unknown, options: EntryOptions): Promise<Result> {
+    const startup = this.#startup;
+    const pending = startup.find(key);
+    const hit = pending && this.#toHit(key, pending);
+    if (hit) return [hit.value, "hits"];
+    const { isCold } = startup;
+    const report = (error: unknown) => void this.#report(error, key);
+    const finish = startup.begin(this.#newLease(key), this.#tagging(options));
+    let value: unknown;
+    try {
+      value = await this.#load(key, load);
+    } catch (error) {
+      void finish().catch(report);
+      // An earlier visit may have stored the value.
+      const contents = isCold ? undefined : await this.#store.read(key, options).catch(report);
+      const stored = contents && this.#toHit(key, contents);
+      if (!stored) throw error;
+      report(error);
+      return [stored.value, "misses"];
+    }
+    try {
+      const known = resolveTtl(options, value);
+      const entry = this.#toEntry(value, known, {});
+      const storing = finish(entry, this.#tagging(known)).catch(report);
+      if (!startup.isActive) await storing;
+      return [value, "misses", !entry];
+    } catch (error) {
+      void finish().catch(report);
+      report(error);
+      return [value, "misses", true];
+    }
+  }
+
   #newLease(key: string, stale?: string): Load {
     const id = crypto.randomUUID();
     return { key, id, stale, lock: encode({ kind: "lock", body: String(this.#loadTimeout), id }) };
@@ -297,17 +363,10 @@ export class Cache {
       this.#store
         .release(lease, encodeOutcome(outcome, lease.id, stamps))
         .catch((error: unknown) => this.#report(error, lease.key));
-    const renewal = setInterval(() => this.#store.renew(lease), this.#lockTtl / 3);
-    // The page's next visit, or another tab, would otherwise wait for the lock to expire.
-    const page = globalThis.document?.defaultView;
-    const abandon = () => void this.#store.abandon(lease);
-    page?.addEventListener("pagehide", abandon);
     let value: unknown;
     try {
-      value = await this.#load(lease.key, load).finally(() => {
-        clearInterval(renewal);
-        page?.removeEventListener("pagehide", abandon);
-      });
+      const stopHolding = this.#store.hold(lease);
+      value = await this.#load(lease.key, load).finally(stopHolding);
     } catch (error) {
       await release({ kind: "failed", error });
       throw error;

@@ -7,6 +7,7 @@
 //   a server, which may be Redis 7      a script
 //   a server that refuses the script    WATCH and MULTI, which take more round trips
 import { type ClientTraits, traitsOf } from "../client/backend.js";
+import type { EndpointTraits } from "../client/core/endpoint.js";
 import type { ReplyError } from "../errors/index.js";
 import { thrownFor } from "../errors/oversized.js";
 import type { AsyncClient } from "../index.js";
@@ -61,7 +62,7 @@ export interface SendOptions {
 
 export class Requests {
   readonly client: AsyncClient;
-  readonly traits: ClientTraits;
+  readonly traits: ClientTraits & EndpointTraits;
   readonly #timeout: number;
   /** An in-process database cannot time out. It is also usable where timers are not, as in a Worker's global scope. */
   readonly #breaker: Breaker | undefined;
@@ -89,7 +90,8 @@ export class Requests {
       }
       return this.unguarded(steps, isCacheable);
     };
-    if (!this.#breaker) return request();
+    // The engine's download has a timeout of its own.
+    if (!this.#breaker || this.traits.isStarting?.()) return request();
     return isRequired ? this.#breaker.force(request) : this.#breaker.run(request);
   }
 

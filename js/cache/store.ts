@@ -240,18 +240,40 @@ export class Store {
     return undefined;
   }
 
-  /** Keeps a lock from expiring. If this fails, the loaded value is not stored. */
-  renew(lease: Lease): void {
-    const swap = { key: this.#lockKey(lease), expected: lease.lock, value: lease.lock, px: this.#lockTtl };
-    this.#requests.unguarded([swap]).catch(() => {});
+  /** Takes the lock if the key is empty or holds this caller's `previous` lock. Returns the stamps if it did. */
+  async claim({ key, lock }: Lease, tagging: Tagging, previous: string | undefined): Promise<Stamps | undefined> {
+    const name = this.#entryKey(key);
+    const steps: Step[] = this.#stampCommands(tagging);
+    if (previous) steps.push({ key: name, expected: previous });
+    steps.push(["SET", name, lock, "NX", "PX", this.#lockTtl]);
+    // A repetition would run after invalidations that were requested later.
+    const replies = checked(await this.#requests.send(steps, { isOnce: true }));
+    return replies.at(-1) ? stampsFrom(tagging, steps, replies) : undefined;
   }
 
-  /** Stores a loaded value unless the key has changed, and releases the lock. Without `entry`, it deletes the key. */
-  async commit(lease: Lease, entry: Entry | undefined, tagging: Tagging | undefined): Promise<void> {
+  /** Keeps a lock from expiring, until the returned function is called. If this fails, the loaded value is not stored. */
+  hold(lease: Lease): () => void {
+    const swap = { key: this.#lockKey(lease), expected: lease.lock, value: lease.lock, px: this.#lockTtl };
+    const renewal = setInterval(() => void this.#requests.unguarded([swap]).catch(() => {}), this.#lockTtl / 3);
+    // The page's next visit, or another tab, would otherwise wait for the lock to expire.
+    const page = globalThis.document?.defaultView;
+    const abandon = () => void this.abandon(lease);
+    page?.addEventListener("pagehide", abandon);
+    return () => {
+      clearInterval(renewal);
+      page?.removeEventListener("pagehide", abandon);
+    };
+  }
+
+  /**
+   * Stores a loaded value unless the key has changed, and releases the lock. Without `entry`, it deletes the key.
+   * Unless it `cleansUp`, the outcome key is left to expire, because a tab that is starting takes DEL for an invalidation.
+   */
+  async commit(lease: Lease, entry: Entry | undefined, tagging: Tagging | undefined, cleansUp = true): Promise<void> {
     const { key, lock, stale } = lease;
     const write = { key: this.#entryKey(key), expected: stale ?? lock, value: entry?.text, px: entry?.px };
     const cleanUp = stale === undefined ? [["DEL", this.#outcomeKey(key)] as const] : this.#releaseSteps(lease);
-    checked(await this.#requests.send([...this.#extendCommands(tagging), write, ...cleanUp]));
+    checked(await this.#requests.send([...this.#extendCommands(tagging), write, ...(cleansUp ? cleanUp : [])]));
   }
 
   /** Releases a lock without storing a value. `outcome` is written only if a caller is waiting for it. */

@@ -29,6 +29,9 @@ export { openSharedLazy as openShared } from "cachelet/slim/tabs";
 export { indexedDB } from "cachelet/storage/indexeddb";
 export { openSessions } from "cachelet/session";
 export * from "cachelet/cache";
+export { useWrap } from "cachelet/react";
+export { createElement, StrictMode } from "react";
+export { createRoot } from "react-dom/client";
 export * from "cachelet/live";
 `;
 

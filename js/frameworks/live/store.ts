@@ -65,6 +65,9 @@ export abstract class BaseStore<T> implements LiveStore<T> {
   /** Called when the database was wiped or deleted, before the value is dropped. A reset and a read follow. */
   protected cleared(): void {}
 
+  /** Called when the first subscriber arrives. */
+  protected started(): void {}
+
   /** Called when the last subscriber has left. */
   protected stopped(): void {}
 
@@ -113,6 +116,7 @@ export abstract class BaseStore<T> implements LiveStore<T> {
       void this.readAgain();
     });
     this.#stopClearing = this.#feed.whenCleared(() => this.dropValue());
+    this.started();
   }
 
   /** Returns to the initial state, because the value may no longer be shown. */

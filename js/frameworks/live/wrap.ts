@@ -6,7 +6,7 @@ import type { Duration } from "../../errors/duration.js";
 import { type CachedValue, type EntryHandle, OPEN_ENTRY } from "../../cache/handle.js";
 import type { Cache } from "../../cache/index.js";
 import { checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "../../cache/options.js";
-import { timer } from "../../engine/timers.js";
+import { soon, timer } from "../../engine/timers.js";
 import { checkOptions } from "../../errors/options.js";
 import { batched, getBatched } from "./batch.js";
 import { isTransient } from "./feed.js";
@@ -94,6 +94,17 @@ export class WrapStore<T> extends BaseStore<T> {
   protected override cleared(): void {
     this.stopped();
     this.#pausesLoad = true;
+    this.started();
+  }
+
+  /** The first read waits for the engine, unlike `wrap()`. */
+  protected override started(): void {
+    if (!this.#entry.isStarting?.()) return;
+    soon(() => {
+      if (!this.feed || this.feed.hasEnded || this.#load) return;
+      this.#revalidates = false;
+      this.#scheduleLoad();
+    });
   }
 
   protected override stopped(): void {
@@ -151,7 +162,7 @@ export class WrapStore<T> extends BaseStore<T> {
     if (isTransient(error)) this.retryLater();
     if (this.#load || !this.feed) return;
     if (this.state.loading) return this.#scheduleLoad();
-    if (!this.#loadsOnMiss) return;
+    if (!this.#loadsOnMiss || this.#entry.isStarting?.()) return;
     this.#hasReadError = true;
     this.fail(error);
   }
@@ -204,8 +215,8 @@ export class WrapStore<T> extends BaseStore<T> {
       if (this.#load !== load) return;
       this.#load = undefined;
       this.#loadsOnMiss = !isUncached;
-      // The entry may have been replaced or invalidated during the load.
-      if (this.feed && !isUncached) void this.readAgain();
+      // The entry may have been replaced or invalidated during the load. The engine's arrival causes a read anyway.
+      if (this.feed && !isUncached && !this.#entry.isStarting?.()) void this.readAgain();
       this.update({ data: value as T, error: undefined, loading: false });
     } catch (error) {
       this.#loadFailed(load, error);
@@ -223,7 +234,10 @@ export class WrapStore<T> extends BaseStore<T> {
   protected async reload(): Promise<void> {
     this.#abandonLoad();
     const load: Load = (this.#load = { isDeleting: true });
-    load.done = this.#cache.delete(this.#key).then(
+    const deleting = this.#cache.delete(this.#key);
+    // Before the engine has arrived, the load is queued behind the deletion, and reports a failure of that queue.
+    deleting.catch(() => {});
+    load.done = (this.#entry.isStarting?.() ? Promise.resolve() : deleting).then(
       () => {
         load.isDeleting = false;
         return this.#load === load ? this.#runLoad(load) : undefined;

@@ -1,0 +1,167 @@
+// The part of a cache that works while a client of openSharedLazy() waits for its engine.
+//
+// wrap() queues the request for its lock, but runs the loader without waiting for the reply. The result stays here, and
+// replaces the lock later. An invalidation that runs after that request revokes the lock as usual. Another tab's may
+// run before it, and leaves no trace in a key. So the queue begins with INFO, and nothing is stored if that shows an
+// earlier deletion.
+import { traitsOf } from "../client/backend.js";
+import type { EndpointTraits } from "../client/core/endpoint.js";
+import { atMost } from "../client/core/watchdog.js";
+import type { AsyncClient } from "../index.js";
+import { decode, encode } from "./record.js";
+import type { Contents, Entry, Lease, Store, Tagging } from "./store.js";
+
+/** `clear()` runs only SCAN if it finds no keys. */
+const DELETIONS = /^cmdstat_(?:del|unlink|scan|flush)/m;
+
+/** A load or a write that has not reached the database. */
+interface Pending {
+  readonly tags: readonly string[];
+  readonly clears: number | undefined;
+  readonly lock: string | undefined;
+  value?: { text: string; expiresAt: number } | undefined;
+  isInvalid?: boolean;
+  /** Set once the loader has finished. It never rejects. */
+  storing?: Promise<void>;
+}
+
+/** For each client: whether no deletion ran before its queued commands. */
+const checks = new WeakMap<AsyncClient, Promise<boolean>>();
+
+const ignore = (): void => {};
+
+const valueOf = (entry: Entry | undefined): Pending["value"] =>
+  entry && { text: entry.text, expiresAt: Date.now() + (entry.px ?? Infinity) };
+
+export class Startup {
+  readonly #client: AsyncClient;
+  readonly #traits: EndpointTraits;
+  readonly #store: Store;
+  readonly #pending = new Map<string, Pending>();
+  /** The last operation that later ones have to wait for. */
+  #barrier: Promise<void> | undefined;
+  #waiting: Promise<void> | undefined;
+
+  constructor(client: AsyncClient, store: Store) {
+    this.#client = client;
+    this.#traits = traitsOf(client);
+    this.#store = store;
+    if (this.isCold) void this.#check();
+  }
+
+  get isActive(): boolean {
+    return this.#traits.isStarting?.() === true;
+  }
+
+  /** Whether the store is empty, so that waiting for the engine cannot lead to a hit. */
+  get isCold(): boolean {
+    return this.#traits.isColdStart?.() === true;
+  }
+
+  /** All callers share one timeout, so that consecutive calls do not add up. */
+  waitForEngine(timeoutMs: number): Promise<void> {
+    return (this.#waiting ??= atMost(timeoutMs, this.#client.ping().catch(ignore)));
+  }
+
+  /** Returns a fresh value that is waiting to be stored. */
+  find(key: string): Contents | undefined {
+    const { value, isInvalid, clears } = this.#pending.get(key) ?? {};
+    if (!value || isInvalid || clears !== this.#traits.clears?.count) return undefined;
+    const record = decode(value.text);
+    return Date.now() < value.expiresAt - (record.stale ?? 0) ? { text: value.text, record, isFresh: true } : undefined;
+  }
+
+  /** Returns the keys that match. */
+  invalidate(matches: (key: string, tags: readonly string[]) => boolean): string[] {
+    const found = [...this.#pending].filter(([key, { tags }]) => matches(key, tags));
+    for (const [, pending] of found) pending.isInvalid = true;
+    return found.map(([key]) => key);
+  }
+
+  /** Lets `find()` return a value until its write has settled. */
+  remember(key: string, entry: Entry | undefined, tags: readonly string[], writing: Promise<void>): void {
+    const pending = this.#add(key, tags, undefined);
+    pending.value = valueOf(entry);
+    void writing.catch(ignore).then(() => this.#remove(key, pending));
+  }
+
+  /**
+   * Queues the request for a lock. Call the returned function when the load has ended, with its entry if it has one.
+   * Its promise settles when the entry was stored or discarded.
+   */
+  begin(lease: Lease, tagging: Tagging): (entry?: Entry, tagging?: Tagging) => Promise<void> {
+    const store = this.#store;
+    const { key } = lease;
+    const claim = Promise.all([this.#check(), store.claim(lease, tagging, this.#pending.get(key)?.lock)]);
+    const holding = claim.then(([, stamps]) => stamps && store.hold(lease), ignore);
+    const pending = this.#add(key, tagging.tags, lease.lock);
+    const commit = async (finalTagging: Tagging | undefined): Promise<void> => {
+      void holding.then((stop) => stop?.());
+      const [isFirst, stamps] = await claim;
+      if (!stamps) return;
+      const { value } = pending;
+      const px = value ? value.expiresAt - Date.now() : 0;
+      if (!isFirst || px <= 0) return store.release(lease);
+      const entry = { text: encode({ ...decode(value!.text), stamps }), px: px === Infinity ? undefined : px };
+      await store.commit(lease, entry, finalTagging, false).catch((error: unknown) => {
+        void store.abandon(lease);
+        throw error;
+      });
+    };
+    return (entry, finalTagging) => {
+      pending.value = valueOf(entry);
+      const storing = commit(finalTagging);
+      pending.storing = storing.catch(ignore).then(() => this.#remove(key, pending));
+      return storing;
+    };
+  }
+
+  /** Keeps a cache's operations in order. The client's queue does that only for those with one round trip. */
+  inOrder<T>(work: () => Promise<T>, hasSeveralSteps = false): Promise<T> {
+    const { isActive } = this;
+    if (isActive) void this.#check();
+    const result = this.#barrier?.then(work) ?? work();
+    if (this.#barrier || (isActive && hasSeveralSteps)) {
+      const end = () => void (this.#barrier === barrier && (this.#barrier = undefined));
+      const barrier: Promise<void> = (this.#barrier = result.then(end, end));
+    }
+    return result;
+  }
+
+  /** Returns a promise if the key's loaded value has yet to be stored. */
+  whenStored(key: string): Promise<void> | undefined {
+    return this.#pending.get(key)?.storing;
+  }
+
+  #add(key: string, tags: readonly string[], lock: string | undefined): Pending {
+    const pending = { tags, lock, clears: this.#traits.clears?.count };
+    this.#pending.set(key, pending);
+    return pending;
+  }
+
+  #remove(key: string, pending: Pending): void {
+    if (this.#pending.get(key) === pending) this.#pending.delete(key);
+  }
+
+  #check(): Promise<boolean> {
+    const client = this.#client;
+    if (!checks.has(client)) checks.set(client, hasNoDeletions(client));
+    return checks.get(client)!;
+  }
+}
+
+async function hasNoDeletions(client: AsyncClient): Promise<boolean> {
+  // A frozen page can miss a whole leader term, whose counters are gone.
+  let wasFrozen = false;
+  const onFreeze = () => (wasFrozen = true);
+  globalThis.document?.addEventListener("freeze", onFreeze);
+  try {
+    return !DELETIONS.test(String(await client.call("INFO", "commandstats"))) && !wasFrozen;
+  } catch {
+    // The requests for locks have failed too, and report the error.
+    checks.delete(client);
+    return false;
+  } finally {
+    globalThis.document?.removeEventListener("freeze", onFreeze);
+  }
+}
