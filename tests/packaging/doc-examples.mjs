@@ -61,7 +61,9 @@ function recordResult(index, actual, expected) {
 
 /** Rewrites an example so that it records each shown result in `globalThis.docResults`. */
 export function instrument(code) {
-  const lines = code.split("\n").map((line, index) => line.replace(RESULT, `$1recordResult(${index}, ($2), ($3));`));
+  // An example that avoids top-level await must still finish before its results are read.
+  const awaited = code.replace(/^main\(\);$/m, "await main();");
+  const lines = awaited.split("\n").map((line, index) => line.replace(RESULT, `$1recordResult(${index}, ($2), ($3));`));
   return `globalThis.docResults = [];${lines.join("\n")}\n${recordResult}`;
 }
 
