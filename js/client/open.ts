@@ -1,6 +1,7 @@
 // Opens a database on a compiled engine. Each platform's entry point adds its own way to load the engine.
 import { checkOptions, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
+import { platformDial } from "../database/links.js";
 import { openStore, openStoreSync } from "../database/recovery.js";
 import { whenImported } from "../storage/internal/stalls.js";
 import { Cachelet } from "./client.js";
@@ -54,7 +55,8 @@ export async function openUnchecked(
 ): Promise<Cachelet> {
   if (replicaOf !== undefined) {
     const { openReplica } = await whenImported("the replication client", import("./replica.js"));
-    return openReplica(replicaOf, options, (config, dial) =>
+    // If replica.js imported links.js, bundlers would make that a chunk whose download openSharedLazy() cannot retry.
+    return openReplica(replicaOf, { ...options, dial: options.dial ?? platformDial }, (config, dial) =>
       openUnchecked(module, { ...options, dial, config: { ...options.config, ...config } }),
     );
   }

@@ -1,7 +1,7 @@
 // An in-process replica of a remote master. Reads run locally. Writes run on the master, and resolve once their effects
 // have been replicated.
 import type { Instance } from "../database/instance.js";
-import { type Dial, platformDial } from "../database/links.js";
+import type { Dial } from "../database/links.js";
 import { DEFAULT_PORT, invalidUrl, parseRedisUrl, type RedisUrl } from "../resp/url.js";
 import type { Reply } from "../resp/codec.js";
 import { timer } from "../engine/timers.js";
@@ -41,7 +41,7 @@ export const settingsFor = (master: RedisUrl): Record<string, string> => ({
 });
 
 /** With `rediss:`, every connection that the engine makes uses TLS, because any of them may carry the password. */
-export const dialFor = ({ tls }: RedisUrl, dial: Dial = platformDial): Dial =>
+export const dialFor = ({ tls }: RedisUrl, dial: Dial): Dial =>
   tls ? (host, port, options) => dial(host, port, { ...options, tls }) : dial;
 
 /**
@@ -50,7 +50,7 @@ export const dialFor = ({ tls }: RedisUrl, dial: Dial = platformDial): Dial =>
  */
 export async function openReplica(
   address: string,
-  options: ConnectionOptions & { dial?: Dial },
+  options: ConnectionOptions & { dial: Dial },
   open: (config: Record<string, string>, dial: Dial) => Promise<Cachelet>,
 ): Promise<Cachelet> {
   const master = masterAt(address);

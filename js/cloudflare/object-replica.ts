@@ -10,6 +10,7 @@ import {
   masterAt,
   ReplicaExecutor,
 } from "../client/replica.js";
+import { platformDial } from "../database/links.js";
 import type { Cachelet } from "../client/client.js";
 import { executors } from "../client/portable.js";
 import { SessionExecutor } from "../client/core/executor.js";
@@ -85,7 +86,7 @@ export class Following {
 
   /** Configures an instance before its data is loaded. */
   readonly prepared = (instance: Instance): void => {
-    if (this.#master) instance.dial = dialFor(this.#master);
+    if (this.#master) instance.dial = dialFor(this.#master, platformDial);
     instance.door.rarely((engine) => engine.follow_in_turns(this.#pollIntervalMs));
   };
 

@@ -32,6 +32,12 @@ test("the first bundle has the code for signing out, and none that needs the eng
   const has = (name) => modules.some((path) => path.endsWith(`/${name}.js`));
   assert.ok(["tabs/eraser", "tabs/taken", "database/erase"].every(has));
   assert.deepEqual(["wasm/glue", "engine/door", "database/instance", "client/client", "tabs/host"].filter(has), []);
+  // Only the download of the leader's own chunk can be retried.
+  const { imports } = Object.values(outputs).find(({ entryPoint }) => entryPoint?.endsWith("/leader-code.js"));
+  assert.deepEqual(
+    imports.filter(({ path, kind }) => kind === "import-statement" && !chunks.has(path)),
+    [],
+  );
 });
 
 test("on a first visit, signIn() needs no download, and commands wait in order", async (t) => {

@@ -13,10 +13,10 @@ ${opening}
 const opened = (from, report) => program(`import { open } from "${from}";`, "open()", report);
 const openedSync = (from) =>
   program(`import { loadEngine, openSync } from "${from}";`, "loadEngine().then(() => openSync())");
-const shared = (from) =>
+const shared = (from, open = "openShared") =>
   program(
-    `import { indexedDB } from "cachelet/storage/indexeddb";\nimport { openShared } from "${from}";`,
-    'openShared("app", { storage: indexedDB("app") })',
+    `import { indexedDB } from "cachelet/storage/indexeddb";\nimport { ${open} } from "${from}";`,
+    `${open}("app", { storage: indexedDB("app") })`,
   );
 const withModule = program(
   'import { open } from "cachelet";',
@@ -97,6 +97,7 @@ const loads = (engine, project, isAlone = false) => ({ ...project, downloads: [e
 const bothBuilds = (name, bundler, form, isAlone) => ({
   [name]: loads(`${form} full`, bundler(opened("cachelet")), isAlone),
   [`${name}, slim tabs`]: loads(`${form} slim`, bundler(shared("cachelet/slim/tabs")), isAlone),
+  [`${name}, lazy tabs`]: loads(`${form} slim`, bundler(shared("cachelet/slim/tabs", "openSharedLazy")), isAlone),
 });
 
 const next = (version, command, config = {}) => ({
