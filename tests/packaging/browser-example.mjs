@@ -195,6 +195,20 @@ async function worksInDevelopment({ tabs, fetches }) {
   await shows(tabs, "You are signed out");
 }
 
+async function startsWithoutEngine(browser, url) {
+  const tab = await browser.newPage();
+  const download = new Promise((resolve) => void tab.route("**/*.wasm", resolve));
+  await tab.goto(url);
+  await signIn(tab);
+  await press(tab, "Add Assam");
+  await (await download).continue();
+  await shows([tab], "1 × Assam");
+  await tab.unrouteAll();
+  await tab.reload();
+  await shows([tab], "Cache hit");
+  await tab.close();
+}
+
 /** Playwright keeps every page visible, and only a hidden page can be frozen. */
 async function signsOutFrozenTabs(url, profile) {
   const browser = await pipedIn(profile);
@@ -243,6 +257,7 @@ export async function testBrowserExample(t, folder) {
     await served(folder, `vite preview ${ADDRESS}`, async (port) => {
       const url = `http://127.0.0.1:${port}/`;
       for (const [name, scenario] of Object.entries(scenarios)) await t.test(name, () => visit(browser, url, scenario));
+      await t.test("the products appear before the engine", () => startsWithoutEngine(browser, url));
       await t.test("signing out reaches frozen tabs", () => signsOutFrozenTabs(url, join(folder, "profile")));
     });
     await served(folder, `vite ${ADDRESS}`, (port) =>

@@ -2,14 +2,14 @@ import { useSession } from "cachelet/react";
 import { useTransition } from "react";
 import { Cart } from "./Cart.tsx";
 import { Products } from "./Products.tsx";
-import { sessions, signOut } from "./session.ts";
+import { signOut, type starting } from "./session.ts";
 import { SignIn } from "./SignIn.tsx";
 
-export default function App() {
+export function App({ sessions, db }: Awaited<typeof starting>) {
   const { session, expiresAt, warning, checking, endReason } = useSession(sessions);
   // A transition passes a failure to the error boundary.
   const [, startTransition] = useTransition();
-  if (!session) return <SignIn endReason={endReason} />;
+  if (!session) return <SignIn db={db} endReason={endReason} />;
   // A tab that returns from a freeze or the back/forward cache shows nothing until it has checked the session.
   return (
     <div key={session.id} className="shop" hidden={checking}>

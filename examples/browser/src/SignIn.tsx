@@ -1,6 +1,7 @@
 import { useKey } from "cachelet/react";
+import type { Shared } from "cachelet/slim/tabs";
 import { useActionState } from "react";
-import { db, signIn } from "./session.ts";
+import { signIn } from "./session.ts";
 
 const NOTICES: Record<string, string> = {
   "signed-out": "You are signed out. Your data was erased from this browser.",
@@ -28,7 +29,7 @@ async function submit(_: Form, data: FormData): Promise<Form> {
   }
 }
 
-export function SignIn({ endReason }: { endReason: string | undefined }) {
+export function SignIn({ db, endReason }: { db: Shared; endReason: string | undefined }) {
   const notice = useKey(db, "notice") ?? endReason;
   const [form, action, isPending] = useActionState(submit, { name: "", idleSeconds: 900 });
   return (

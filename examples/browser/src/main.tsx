@@ -1,8 +1,15 @@
-import { Component, lazy, type ReactNode, StrictMode, Suspense } from "react";
+import { Component, type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
+import { App } from "./App.tsx";
+import { starting } from "./session.ts";
 
-// Importing the app opens the database, so Suspense covers the wait and the error boundary covers a failure.
-const App = lazy(() => import("./App.tsx"));
+function Failure({ error }: { error: Error }) {
+  return (
+    <p role="alert">
+      Something went wrong: {error.message}. <a href="">Reload</a>
+    </p>
+  );
+}
 
 class ErrorBoundary extends Component<{ children: ReactNode }> {
   state: { error?: Error } = {};
@@ -10,21 +17,19 @@ class ErrorBoundary extends Component<{ children: ReactNode }> {
   static getDerivedStateFromError = (error: Error) => ({ error });
 
   render() {
-    if (!this.state.error) return this.props.children;
-    return (
-      <p role="alert">
-        Something went wrong: {this.state.error.message}. <a href="">Reload</a>
-      </p>
-    );
+    return this.state.error ? <Failure error={this.state.error} /> : this.props.children;
   }
 }
 
-createRoot(document.getElementById("app")!).render(
-  <StrictMode>
-    <ErrorBoundary>
-      <Suspense fallback={<p>Loading…</p>}>
-        <App />
-      </Suspense>
-    </ErrorBoundary>
-  </StrictMode>,
+const root = createRoot(document.getElementById("app")!);
+starting.then(
+  (props) =>
+    root.render(
+      <StrictMode>
+        <ErrorBoundary>
+          <App {...props} />
+        </ErrorBoundary>
+      </StrictMode>,
+    ),
+  (error) => root.render(<Failure error={error} />),
 );

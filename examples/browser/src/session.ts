@@ -1,12 +1,12 @@
 // The database and the session that all tabs share. They are opened once, outside React.
 import { openSessions, type Session } from "cachelet/session";
-import { openShared, type Shared } from "cachelet/slim/tabs";
+import { openSharedLazy, type Shared } from "cachelet/slim/tabs";
 import { indexedDB } from "cachelet/storage/indexeddb";
 import { api, ApiError } from "./api.ts";
 
 export type ShopSession = Session<{ token: string }>;
 
-const opening: Promise<Shared> = openShared("shop", {
+const opening: Promise<Shared> = openSharedLazy("shop", {
   storage: indexedDB("shop"),
   // Signing in again is better than an app that cannot start.
   recover: "empty",
@@ -14,17 +14,21 @@ const opening: Promise<Shared> = openShared("shop", {
   onCleared: async ({ reason }) => reason !== "wiped" && (await opening).set("notice", reason),
 });
 
-export const sessions = await openSessions<{ token: string }>(opening, { absoluteTimeout: "8h", cache: { ttl: "5m" } });
-export const db = await opening;
+// This does not wait for the engine, which downloads in the background.
+export const starting = openSessions<{ token: string }>(opening, { absoluteTimeout: "8h", cache: { ttl: "5m" } }).then(
+  async (sessions) => ({ sessions, db: await opening }),
+);
 
 export async function signIn(name: string, idleSeconds: number) {
   const data = await api<{ token: string }>("POST", "/sign-in", { body: { name } });
+  const { sessions } = await starting;
   await sessions.signIn(name, { data, idleTimeout: idleSeconds * 1000 });
 }
 
 export async function signOut(session: ShopSession) {
   // Erase first, so that signing out also works offline.
   await session.signOut();
+  const db = await opening;
   await api("POST", "/sign-out", session.data).catch(() => db.set("notice", "unconfirmed"));
 }
 
