@@ -64,7 +64,7 @@ export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
  *
  * @example
  * const [note, setNote] = useWritableKey(db, "note");
- * return <input value={note ?? ""} onChange={(event) => setNote(event.target.value)} />;
+ * return <input disabled={note === undefined} value={note ?? ""} onChange={(e) => setNote(e.target.value)} />;
  */
 export function useWritableKey<D extends Cachelet | AsyncClient, T = string | null>(
   db: D | null | undefined,

@@ -101,7 +101,10 @@ export class WritableStore<D extends Cachelet | AsyncClient, T> extends KeyStore
  *
  * @example
  * const note = writableKey(db, "note");
- * const unsubscribe = note.subscribe((value) => (input.value = value ?? ""));
+ * const unsubscribe = note.subscribe((value) => {
+ *   input.disabled = value === undefined;
+ *   input.value = value ?? "";
+ * });
  * input.addEventListener("input", () => note.set(input.value));
  */
 export function writableKey<D extends Cachelet | AsyncClient, T = string | null>(
