@@ -20,10 +20,17 @@ const MAX_PREFIXES = 32;
 
 const TRANSIENT = /^(?:ClosedError|InterruptedError|TimeoutError|LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN)$/;
 
+/** These errors have no class of their own. The last one is Chromium's, for a download that is interrupted. */
+const DOWNLOAD_FAILURE = /cannot load (?:the WebAssembly file|its code)|did not download|compilation aborted/;
+
+/** Whether a shared database has failed to download its engine. It keeps trying. */
+export const isEngineMissing = (error: unknown): boolean =>
+  error instanceof Error && DOWNLOAD_FAILURE.test(error.message);
+
 /** Whether an error means that the database is unavailable, rather than that the request is wrong. */
 export function isTransient(error: unknown): boolean {
   const { name, code } = Object(error) as { name?: string; code?: string };
-  return TRANSIENT.test(String(name === "ReplyError" ? code : name));
+  return TRANSIENT.test(String(name === "ReplyError" ? code : name)) || isEngineMissing(error);
 }
 
 export class Feed {
@@ -132,6 +139,7 @@ export class Feed {
       if (this.#usesNotifications) return this.#disconnect(true);
       warnOnce(`live values are not updated, because CLIENT TRACKING and PSUBSCRIBE failed: ${String(error)}`);
     }
+    if (isEngineMissing(error) && !this.#hasFailed) warnOnce(`live values wait for the engine: ${String(error)}`);
     this.#state = "failed";
     this.#stop = this.retry(() => this.#disconnect(true));
     if (this.#hasFailed) this.#schedule();

@@ -7,7 +7,7 @@ import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
 import { withTimeout } from "../../storage/internal/stalls.js";
 import { getBatched } from "./batch.js";
-import { isTransient } from "./feed.js";
+import { isEngineMissing, isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";
 
 /** Options of `liveKey()` and `useKey()`. */
@@ -49,7 +49,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
 
   /** Whether a component should stay mounted despite an error. For a page, being offline or signed out is normal. */
   tolerates(error: unknown): boolean {
-    if (!this.#source) return this.hasValue && isTransient(error);
+    if (!this.#source) return this.hasValue ? isTransient(error) : isEngineMissing(error);
     const { name, code } = error as { name?: string; code?: string };
     return isTransient(error) || name === "SignedOutError" || code === "WRONGPASS";
   }
