@@ -8,7 +8,7 @@ import { sampledTest } from "../memory/support/selection.mjs";
 import { until } from "../support/wait.mjs";
 import { startServer, tokenFor } from "./hosts.mjs";
 
-const test = sampledTest(/token function/, /^signOut/, /connection is closed/);
+const test = sampledTest(/token function/, /^signOut/, /connection is closed/, /^a null token signs/);
 
 const host = await startServer();
 after(() => host.close());
@@ -32,8 +32,8 @@ async function newUser(t) {
   const [site, user] = [await startSite(t), `user${++users}`];
   const set = (name, ...args) => host.call("SET", `{${user}}:${name}`, ...args);
   await set("cart", "private");
-  const visit = async ({ isOffline = false } = {}) => {
-    const tab = await site.open();
+  const visit = async ({ isOffline = false, path } = {}) => {
+    const tab = await site.open(undefined, path);
     await tab.evaluate(setUp, { url: host.url, user, token: isOffline ? undefined : await tokenFor(user) });
     return tab;
   };
@@ -201,6 +201,34 @@ test("live clients and their offline values end with their browser session", asy
   ])
     assert.match(await tabs[1].evaluate(`outcome(connectLive({ ${options} }))`), expected);
 });
+
+for (const cause of ["a null token", "a call of signOut()"])
+  test(`${cause} signs a session's client out without the engine, also after a reload`, async (t) => {
+    const { site, visit } = await newUser(t);
+    const first = await visit({ path: "/lazy" });
+    await first.evaluate(followInSession);
+    await hasStored(first, SAVED_CART);
+    await first.close();
+    const resume = async () => {
+      await start();
+      await connectLive({ offline: true, session });
+      follow("cart");
+    };
+
+    site.engine = "silent";
+    const second = await visit({ path: "/lazy", isOffline: true });
+    await second.evaluate(resume);
+    await second.evaluate(cause === "a null token" ? "token = null" : "lib.signOut(live)");
+    await becomes(second, () => states.cart, "SignedOutError");
+    await second.close();
+
+    site.recover();
+    const third = await visit({ path: "/lazy", isOffline: true });
+    await third.evaluate(resume);
+    await becomes(third, () => states.cart, "ClosedError");
+    await becomes(third, () => session.db.keys("session:live*"), []);
+    await becomes(third, () => Object.keys(localStorage).filter((key) => key.includes("offline")), []);
+  });
 
 test("offline values are erased if their session expires while no tab is open", async (t) => {
   const { visit } = await newUser(t);

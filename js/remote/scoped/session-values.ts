@@ -3,13 +3,17 @@
 //
 //   session:live:NAME        a hash. A field is [owner, key] in JSON, and its value is a `StoredReply[]` in JSON
 //   session:live-owner:NAME  the user whose values may be read
+import { traitsOf } from "../../client/backend.js";
+import type { EndpointTraits } from "../../client/core/endpoint.js";
 import type { AsyncClient } from "../../client/portable.js";
 import { toBase64 } from "../../resp/bytes.js";
+import { ErasureMark } from "./erasure-mark.js";
 import { MAX_KEYS, type OfflineValues, PendingReads, type Replies, type SavedReply, warn } from "./offline.js";
 
 type StoredReply = [id: string, base64: string, expiresAt: number | null];
 
 interface BrowserSession {
+  readonly id?: string;
   readonly db: AsyncClient;
   readonly signal: AbortSignal;
 }
@@ -22,10 +26,13 @@ export class SessionValues implements OfflineValues {
   readonly #signal: AbortSignal;
   readonly #valuesKey: string;
   readonly #ownerKey: string;
+  readonly #mark: ErasureMark;
   readonly #reads = new PendingReads();
   /** The owner of the values that this client has seen. */
   #owner: string | undefined;
   #maySave = false;
+  /** False after an erasure or close, so that a store reports the reason without waiting for the database. */
+  #mayRead = true;
 
   constructor(name: string, session: BrowserSession) {
     this.#db = connections.get(session) ?? session.db.client();
@@ -33,11 +40,14 @@ export class SessionValues implements OfflineValues {
     this.#signal = session.signal;
     this.#valuesKey = `session:live:${name}`;
     this.#ownerKey = `session:live-owner:${name}`;
+    this.#mark = new ErasureMark(name, session.id);
+    if (this.#mark.isSet) this.erase();
   }
 
   readonly #warn = (error: unknown): undefined => (this.#signal.aborted ? undefined : warn(error));
 
   get(key: string, id: string): Promise<SavedReply | undefined> {
+    if (!this.#mayRead) return Promise.resolve(undefined);
     return this.#reads.add(this.#read(key, id).catch(this.#warn));
   }
 
@@ -46,7 +56,7 @@ export class SessionValues implements OfflineValues {
     if (owner === null || owner !== (this.#owner ??= owner)) return undefined;
     const text = await this.#db.hget(this.#valuesKey, JSON.stringify([owner, key]));
     const reply = (JSON.parse(text ?? "[]") as StoredReply[]).find(([storedId]) => storedId === id);
-    if (!reply || owner !== this.#owner) return undefined;
+    if (!reply || owner !== this.#owner || this.#mark.isSet) return undefined;
     const [, base64, expiresAt] = reply;
     return {
       bytes: Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)),
@@ -85,7 +95,7 @@ export class SessionValues implements OfflineValues {
   claim(owner: string): boolean {
     const hasChanged = (this.#owner ?? owner) !== owner;
     this.#owner = owner;
-    this.#maySave = true;
+    this.#maySave = this.#mayRead = true;
     this.#db
       .getset(this.#ownerKey, owner)
       .then((previous) => ((previous ?? owner) === owner ? 0 : this.#db.del(this.#valuesKey)))
@@ -99,15 +109,27 @@ export class SessionValues implements OfflineValues {
 
   close(): void {
     this.abandonReads();
-    this.#maySave = false;
+    this.#maySave = this.#mayRead = false;
   }
 
   async destroy(): Promise<void> {
     this.close();
+    const deleting = this.#delete();
+    const { isStarting }: EndpointTraits = traitsOf(this.#db);
+    if (isStarting?.() && this.#mark.isSet) deleting.catch(this.#warn);
+    else await deleting;
+  }
+
+  async #delete(): Promise<void> {
+    // The end of a session erases its whole database.
+    if (this.#signal.aborted) return;
+    const removeMark = this.#mark.set();
     try {
       await this.#db.del(this.#valuesKey, this.#ownerKey);
+      await this.#db.durable();
     } catch (error) {
       if (!this.#signal.aborted) throw error;
     }
+    removeMark();
   }
 }
