@@ -19,6 +19,8 @@ export interface EntryHandle {
   readonly name: string;
   /** Whether the engine has yet to arrive, so that only `wrap()` responds. */
   isStarting?(): boolean;
+  /** Until the engine arrives, reports this cache object's changes to the entry. Returns a function that stops. */
+  watchEarly?(listener: (cached: { value: unknown } | undefined) => void): () => void;
   /** Reads the entry without writing anything. */
   peek(options: EntryOptions | Duration): Promise<CachedValue | undefined>;
   /** Calls `wrap()`. Unless the value `isUncached`, it is now in the cache or has already been invalidated. */

@@ -181,8 +181,12 @@ export class Cache {
       client: this.#client,
       name: store.keysOf(key).entry,
       isStarting: () => this.#startup.isActive,
+      watchEarly: (listener) => this.#startup.watch(key, (found) => listener(found && this.#toHit(key, found))),
       peek: async (options) => {
-        const contents = await this.#read(key, this.#merge("wrap", options));
+        const hints = this.#merge("wrap", options);
+        // A queued read would miss the loads and writes that follow it before the engine arrives.
+        if (this.#startup.isActive) await store.read(key, hints);
+        const contents = await this.#startup.inOrder(() => this.#read(key, hints));
         const hit = this.#toHit(key, contents);
         return hit && { value: hit.value, isFresh: hit.isFresh, tags: store.keysOf(key, contents.record!.stamps).tags };
       },
@@ -266,6 +270,8 @@ export class Cache {
     const startup = this.#startup;
     if (startup.isActive && !startup.isCold) await startup.waitForEngine(timeoutOf(this.#options.timeout));
     if (startup.isActive) return this.#wrapEarly(key, load, options);
+    const storing = startup.whenStored(key);
+    if (storing) await storing;
     const store = this.#store;
     let lease: Load | undefined;
     let found: Acquired | undefined;
@@ -338,7 +344,7 @@ export class Cache {
   }
 
   #newLease(key: string, stale?: string): Load {
-    const id = crypto.randomUUID();
+    const id = this.#startup.dated(crypto.randomUUID());
     return { key, id, stale, lock: encode({ kind: "lock", body: String(this.#loadTimeout), id }) };
   }
 
@@ -436,7 +442,7 @@ export class Cache {
     if (serialized?.text === undefined) return undefined;
     const extra = fresh === Infinity ? 0 : milliseconds(stale, "stale");
     // A refresh replaces the entry only if it is unchanged, so an equal value that was set meanwhile must differ.
-    const id = extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined;
+    const id = this.#startup.dated(extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined);
     return {
       text: encode({ kind: serialized.format, body: serialized.text, stale: extra, stamps, id }),
       px: finite(Math.max(Math.round(fresh * (1 - jitter * Math.random())), 1) + extra),

@@ -4,7 +4,7 @@
 //
 //   STALE   how many of the key's last milliseconds the value is stale
 //   STAMPS  the record's tags, each with the stamp that it had before the value was loaded
-//   ID      distinguishes records with the same body
+//   ID      distinguishes records with the same body. Clients of openSharedLazy() end it with "@" and the Unix time in ms
 //
 //   KIND  BODY
 //   1     a value, as JSON
@@ -34,10 +34,13 @@ const JSON_HEADER = "[0,[1]]\n";
 
 export function encode({ kind, body, stale = 0, stamps, id }: CacheRecord): string {
   const tagged = stamps && Object.keys(stamps).length > 0 ? [stamps] : [];
-  if (kind === "plain" && stale === 0 && tagged.length === 0) return `\n${body}`;
+  if (kind === "plain" && stale === 0 && tagged.length === 0 && id === undefined) return `\n${body}`;
   const about = kind === "plain" ? (stamps ?? {}) : [KINDS.indexOf(kind), ...tagged];
   return `${JSON.stringify(id === undefined ? [stale, about] : [stale, about, id])}\n${body}`;
 }
+
+/** When the record was created, if its ID says so. */
+export const timeOf = ({ id }: CacheRecord): number | undefined => Number(id?.split("@")[1]) || undefined;
 
 /** Throws if the string is not a record. */
 export function decode(text: string): CacheRecord {

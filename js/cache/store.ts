@@ -240,15 +240,19 @@ export class Store {
     return undefined;
   }
 
-  /** Takes the lock if the key is empty or holds this caller's `previous` lock. Returns the stamps if it did. */
-  async claim({ key, lock }: Lease, tagging: Tagging, previous: string | undefined): Promise<Stamps | undefined> {
+  /** Takes the lock if the key is empty or holds this caller's `previous` lock. `text` is what the key then holds. */
+  async claim(
+    { key, lock }: Lease,
+    tagging: Tagging,
+    previous: string | undefined,
+  ): Promise<{ text: string; stamps: Stamps }> {
     const name = this.#entryKey(key);
     const steps: Step[] = this.#stampCommands(tagging);
     if (previous) steps.push({ key: name, expected: previous });
-    steps.push(["SET", name, lock, "NX", "PX", this.#lockTtl]);
+    steps.push(["SET", name, lock, "NX", "GET", "PX", this.#lockTtl]);
     // A repetition would run after invalidations that were requested later.
     const replies = checked(await this.#requests.send(steps, { isOnce: true }));
-    return replies.at(-1) ? stampsFrom(tagging, steps, replies) : undefined;
+    return { text: (replies.at(-1) as string | null) ?? lock, stamps: stampsFrom(tagging, steps, replies) };
   }
 
   /** Keeps a lock from expiring, until the returned function is called. If this fails, the loaded value is not stored. */

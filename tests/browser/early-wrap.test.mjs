@@ -5,7 +5,15 @@ import assert from "node:assert/strict";
 import { sampledTest } from "../memory/support/selection.mjs";
 import { becomes, readStored, startSite } from "./faulty-site.mjs";
 
-const test = sampledTest(/repeat visit/, /in order/, /deleteByTag.*leader/, /^useWrap\(\) shows/, /session ends/);
+const test = sampledTest(
+  /repeat visit/,
+  /in order/,
+  /deleteByTag.*leader/,
+  /^useWrap\(\) shows/,
+  /session ends/,
+  /goes back.*nothing/,
+  /follows its cache/,
+);
 
 /** Runs in a page. Its engine downloads once `release()` is called. */
 async function openHeld() {
@@ -187,4 +195,59 @@ test("useWrap() keeps its value if the engine is missing, and onError gets the r
   assert.deepEqual(await tab.evaluate(() => window.shown), ["loading", "load 1"]);
   site.engine = "healthy";
   await becomes(tab, () => cache.get("key").then(Boolean, () => false), true);
+});
+
+const MEANWHILE = {
+  nothing: [() => {}, ["load 1"]],
+  "an unrelated deletion": [() => cache.delete("other"), ["load 1", "load 2"]],
+  "a write": [() => cache.set("key", "newer"), ["load 1", "newer"]],
+  "a write of the same value": [() => cache.set("key", "old"), ["load 1", "old"]],
+};
+
+for (const [name, [operation, expected]] of Object.entries(MEANWHILE)) {
+  test(`useWrap() never goes back to an older entry after ${name} in another tab`, async (t) => {
+    const site = await startSite(t);
+    const first = await site.open(openHeld, "/lazy");
+    await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
+    const leader = await site.open(openHeld, "/lazy");
+    const tab = await site.open(openHeld, "/lazy");
+    await tab.evaluate(() => void (window.cache = lib.createCache(db, { timeout: "1s" })));
+    await tab.evaluate(render);
+    await shows(tab, "load 1");
+    await Promise.all([leader.evaluate(operation), leader.evaluate(() => window.release())]);
+    await becomes(tab, () => cache.get("key"), expected.at(-1));
+    await becomes(tab, () => window.shown.filter((text) => text !== "loading"), expected);
+  });
+}
+
+test("an early result replaces an undated entry, and another tab's older result", async (t) => {
+  const site = await startSite(t);
+  const first = await site.open(openHeld, "/lazy");
+  await first.evaluate(() => (window.release(), db.set("cache:k:key", '\n"old"').then(() => db.close())));
+  const tabs = [await site.open(openHeld, "/lazy"), await site.open(openHeld, "/lazy")];
+  for (const [index, tab] of tabs.entries()) {
+    await tab.evaluate((n) => (window.cache = lib.createCache(db, { timeout: "1s" })).wrap("key", () => n), index);
+  }
+  assert.notEqual(await stored(tabs[0]), "old");
+  assert.equal(await stored(tabs[1]), 1);
+});
+
+test("useWrap() follows its cache's writes, invalidations and TTL without the engine", async (t) => {
+  const tab = await (await startSite(t)).open(openHeld, "/lazy");
+  await tab.evaluate(render);
+  await shows(tab, "load 1");
+  for (const [operation, expected] of [
+    [() => void cache.delete("key"), "load 2"],
+    [() => void cache.deleteByTag("tag"), "load 3"],
+    [() => void cache.clear(), "load 4"],
+    [() => void cache.set("key", "brief", "100ms"), "load 5"],
+    [() => void cache.set("key", "set", { tags: ["tag"] }), "set"],
+  ]) {
+    await tab.evaluate(operation);
+    await shows(tab, expected);
+  }
+  await tab.evaluate(() => void (window.shown = ["set"]));
+  assert.equal(await stored(tab), "set");
+  await tab.evaluate(() => cache.set("key", "last"));
+  await becomes(tab, () => [window.shown, loads, errors], [["set", "last"], 5, []]);
 });

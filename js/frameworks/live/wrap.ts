@@ -23,6 +23,8 @@ interface Load {
   cancel?: () => void;
   /** Whether refresh() is still deleting the entry, so that a read may find the old value. */
   isDeleting?: boolean;
+  /** Whether the entry was invalidated during the load, before the engine arrived. */
+  isInvalid?: boolean;
   /** Resolves when the load has settled. */
   done?: Promise<void>;
 }
@@ -70,6 +72,7 @@ export class WrapStore<T> extends BaseStore<T> {
   #pausesLoad = false;
   /** Whether the state's error is that of a read rather than a load. */
   #hasReadError = false;
+  #unwatchEarly: (() => void) | undefined;
 
   constructor(cache: Cache, key: string, load: () => T | Promise<T>, options: WrapOptions<T>) {
     if (typeof cache?.[OPEN_ENTRY] !== "function") throw new TypeError("expected a cache from createCache()");
@@ -100,6 +103,7 @@ export class WrapStore<T> extends BaseStore<T> {
   /** The first read waits for the engine, unlike `wrap()`. */
   protected override started(): void {
     if (!this.#entry.isStarting?.()) return;
+    this.#unwatchEarly = this.#entry.watchEarly?.((cached) => this.#changedEarly(cached));
     soon(() => {
       if (!this.feed || this.feed.hasEnded || this.#load) return;
       this.#revalidates = false;
@@ -107,7 +111,15 @@ export class WrapStore<T> extends BaseStore<T> {
     });
   }
 
+  #changedEarly(cached: { value: unknown } | undefined): void {
+    if (!this.feed || this.feed.hasEnded || this.#load?.isDeleting) return;
+    if (cached) this.#hit({ value: cached.value, isFresh: true, tags: new Map() });
+    else if (this.#load) this.#load.isInvalid = true;
+    else if (this.#loadsOnMiss) this.#scheduleLoad();
+  }
+
   protected override stopped(): void {
+    this.#unwatchEarly?.();
     this.#followTags(new Map());
     if (this.#load) this.#entry.detach();
     this.#abandonLoad();
@@ -218,6 +230,7 @@ export class WrapStore<T> extends BaseStore<T> {
       // The entry may have been replaced or invalidated during the load. The engine's arrival causes a read anyway.
       if (this.feed && !isUncached && !this.#entry.isStarting?.()) void this.readAgain();
       this.update({ data: value as T, error: undefined, loading: false });
+      if (load.isInvalid && this.#entry.isStarting?.()) this.#changedEarly(undefined);
     } catch (error) {
       this.#loadFailed(load, error);
     }
