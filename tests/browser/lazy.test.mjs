@@ -6,7 +6,15 @@ import { sampledTest } from "../memory/support/selection.mjs";
 import { until } from "../support/wait.mjs";
 import { becomes, lazyBundle, readStored, startSite } from "./faulty-site.mjs";
 
-const test = sampledTest(/bundle/, /first visit/, /expired session/, /0.2.0 has extended/, /0.2.0 leader can/);
+const test = sampledTest(
+  /bundle/,
+  /first visit/,
+  /expired session/,
+  /0.2.0 has extended/,
+  /0.2.0 leader can/,
+  /signOut.* (another tab|one tick)/,
+  /activity.*silent.*arrives/,
+);
 
 const user = () => session?.user;
 
@@ -201,3 +209,68 @@ test("a session that began without an engine continues under a leader of 0.2.0",
   await becomes(old, user, "bob");
   assert.equal(await tab.evaluate(() => session.db.get("cart")), null);
 });
+
+const INTERRUPTIONS = [
+  ["session.signOut()", "ClosedError", undefined],
+  ["sessions.signIn('bob').then(() => {})", "ClosedError", "bob"],
+  ["window.clockOffset = 3_600_000", "new-token", "ada"],
+];
+
+for (const [code, result, remaining] of INTERRUPTIONS) {
+  for (const where of ["the same", "another"]) {
+    // Tabs share one clock.
+    if (remaining === "ada" && where === "another") continue;
+    test(`a pending signIn() is followed by ${code} in ${where} tab`, async (t) => {
+      const site = await visited(t, "silent");
+      const tab = await site.open(() => start(), "/lazy");
+      const other = where === "another" ? await site.open(() => start(), "/lazy") : tab;
+      await tab.evaluate(() => {
+        window.pending = sessions.signIn("ada", { data: "new-token" }).then(
+          ({ data }) => data,
+          ({ name }) => name,
+        );
+      });
+      await other.evaluate(code);
+      assert.equal(await tab.evaluate(() => window.pending), result);
+      site.recover();
+      assert.equal(await tab.evaluate(() => db.get("cart")), null);
+      await becomes(tab, user, remaining);
+    });
+  }
+}
+
+test("of a pending signIn() and a signOut() in one tick, the later call wins", async (t) => {
+  const tab = await (await visited(t, "healthy")).open(() => start().then(() => db.ping()), "/lazy");
+  await tab.evaluate(async () => void (await Promise.all([session.signOut(), sessions.signIn("ada")])));
+  assert.equal(await tab.evaluate(user), "ada");
+  const [name] = await tab.evaluate(() =>
+    Promise.all([sessions.signIn("ada", { data: 1 }).catch((error) => error.name), session.signOut()]),
+  );
+  assert.deepEqual([name, await tab.evaluate(user)], ["ClosedError", undefined]);
+});
+
+for (const engine of ["missing", "silent"]) {
+  for (const ending of ["the engine arrives", "the user is idle"]) {
+    test(`activity counts in all tabs while the engine is ${engine}, until ${ending}`, async (t) => {
+      const site = await visited(t, engine);
+      const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
+      const setClock = (minutes) =>
+        Promise.all(tabs.map((tab) => tab.evaluate((ms) => (window.clockOffset = ms), minutes * 60_000)));
+      for (const minutes of [20, 40, 60]) {
+        await setClock(minutes);
+        await tabs[1].mouse.click(5, 5);
+        for (const tab of tabs) await becomes(tab, () => sessions.get().expiresAt - Date.now() > 1_500_000, true);
+      }
+      tabs.push(await site.open(() => ((window.clockOffset = 3_600_000), start()), "/lazy"));
+      assert.equal(await tabs[2].evaluate(user), "ada");
+      if (ending === "the user is idle") {
+        await setClock(100);
+        for (const tab of tabs) await becomes(tab, () => sessions.get().endReason, "idle");
+        return becomes(tabs[0], () => localStorage.length, 0);
+      }
+      site.recover();
+      await becomes(tabs[0], () => outcome(session.db.get("cart")), "ada-cart");
+      await becomes(tabs[0], async () => Date.now() - (await db.get("session:active-at")) < 600_000, true);
+    });
+  }
+}

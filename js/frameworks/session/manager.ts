@@ -15,6 +15,7 @@ import type { AsyncClient } from "../../index.js";
 import { encodeValue } from "../../serializer/readable.js";
 import { isEqual } from "../live/equal.js";
 import { feedOf } from "../live/feed.js";
+import { clearPendingActivity, PENDING_PREFIX, pendingActivity, setPendingActivity } from "./activity.js";
 import { checkSignIn, lifetimeOf, warningMs } from "./options.js";
 import { readContents } from "./reader.js";
 import { ACTIVITY_KEY, expiryOf, REASON_KEY, RECORD_KEY, STATE_KEYS, type Stored, TAB_PREFIX } from "./record.js";
@@ -37,6 +38,9 @@ const MAX_REPLY_AGE_MS = 1_000;
 /** How long a sign-out waits for a command that it can do without. There may be no engine to run it. */
 const OPTIONAL_REPLY_MS = 2_000;
 
+/** How long an interrupted sign-in waits to learn why the database was wiped. A plain wipe() never says. */
+const WIPE_OUTCOME_MS = 2_000;
+
 const MAX_SIGN_IN_ATTEMPTS = 8;
 
 interface Current<Data> {
@@ -46,11 +50,12 @@ interface Current<Data> {
   /** The expiry time for which `onWarning` was last called. */
   warnedOf?: number;
   isExtending?: boolean;
-  /** How many extensions are waiting for the leader. */
-  extensions: number;
 }
 
 const reasonSeed = (reason: string | undefined): StringValues => (reason === undefined ? {} : { [REASON_KEY]: reason });
+
+const superseded = (): Error =>
+  new ClosedError("the user's session", new Error("it ended or was replaced while signing in"));
 
 function ignoreInterruption(error: unknown): undefined {
   if ((error as Error | undefined)?.name !== "InterruptedError") throw error;
@@ -81,6 +86,8 @@ export class SessionManager<Data> implements Sessions<Data> {
   #ended: { id: string | undefined; reason: string | undefined } | undefined;
   /** Set if the store may still hold a session that has ended. `generation` counts the clearings before that wipe. */
   #failedWipe: { generation: number } | undefined;
+  /** Shared by consecutive sign-ins of one user in this tab. A sign-out or another user's sign-in supersedes them. */
+  #intent: { user: string } | undefined;
   #wiping: Promise<void> | undefined;
   /** The last session that this tab has erased. */
   #erasedId: string | undefined;
@@ -134,11 +141,15 @@ export class SessionManager<Data> implements Sessions<Data> {
     const fields = { user, ...lifetimeOf(this.#options, options), data: options.data };
     // Data that cannot be serialized must fail before anything is erased.
     if (options.data !== undefined) encodeValue(options.data);
+    if (this.#intent?.user !== user) this.#intent = { user };
+    const intent = this.#intent;
     await this.#read();
-    for (let attempt = 0; attempt < MAX_SIGN_IN_ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < MAX_SIGN_IN_ATTEMPTS && intent === this.#intent; attempt++) {
       const previous = this.#current;
       if (previous?.session.user === user) {
-        if (await this.#continue(previous, options.data)) return previous.session;
+        if (await this.#untilCleared(this.#continue(previous, options.data))) return previous.session;
+        if (intent !== this.#intent) break;
+        if (previous !== this.#current) await this.#checkSuccessor(user);
         continue;
       }
       const id = crypto.randomUUID();
@@ -148,7 +159,7 @@ export class SessionManager<Data> implements Sessions<Data> {
       if (session?.id === id) return session;
       if (wasCreated && session && session.user !== user) break;
     }
-    throw new ClosedError("the user's session", new Error("it expired or was replaced while signing in"));
+    throw superseded();
   };
 
   readonly close = (): void => {
@@ -161,6 +172,7 @@ export class SessionManager<Data> implements Sessions<Data> {
 
   /** Erases the database and stores a new session. Returns false if another tab has interfered. */
   async #create(record: Omit<Stored["record"], "startedAt">): Promise<boolean> {
+    const intent = this.#intent;
     const keysAt = (startedAt: number) => ({
       [RECORD_KEY]: encodeValue({ ...record, startedAt }),
       [ACTIVITY_KEY]: String(startedAt),
@@ -170,9 +182,44 @@ export class SessionManager<Data> implements Sessions<Data> {
       const outcome = await this.#startup.replace(keysAt(Date.now())).catch(() => "unavailable");
       if (outcome !== "unavailable") return outcome === "replaced";
     }
+    if (intent !== this.#intent) throw superseded();
     await this.#erase(undefined);
+    if (intent !== this.#intent) throw superseded();
+    const clears = clearsOf(this.#db)!;
+    const generation = clears.count;
     // If two tabs sign in after the same wipe, only one creates the record. The other starts over.
-    return Boolean(await this.#client.msetnx(keysAt(Date.now())).catch(ignoreInterruption));
+    const wasCreated = await this.#untilCleared(this.#client.msetnx(keysAt(Date.now())).catch(ignoreInterruption));
+    if (generation !== clears.count) {
+      // A reason from before this sign-in says nothing about that wipe.
+      this.#endReason = undefined;
+      this.#publish();
+      await this.#checkSuccessor(record.user);
+    }
+    return Boolean(wasCreated);
+  }
+
+  /** Resolves with undefined as soon as the database is cleared, even if `work` is waiting for an engine. */
+  #untilCleared<T>(work: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      const stop = feedOf(this.#db).whenCleared(() => resolve(undefined));
+      void work.then(resolve, reject).finally(stop);
+    });
+  }
+
+  /** Rejects a sign-in that a wipe has interrupted, unless the cause was expiry or a sign-in of the same user. */
+  async #checkSuccessor(user: string): Promise<void> {
+    let mayRetry = false;
+    let stop!: () => void;
+    const known = new Promise<void>((resolve) => {
+      stop = this.subscribe(({ session, endReason }) => {
+        mayRetry = session ? session.user === user : endReason === "idle" || endReason === "absolute";
+        if (session || endReason !== undefined) resolve();
+      });
+    });
+    this.#readSoon();
+    await atMost(WIPE_OUTCOME_MS, known);
+    stop();
+    if (!mayRetry) throw superseded();
   }
 
   /** Signs the current user in again. Returns false if the session changed or ended meanwhile. */
@@ -182,10 +229,7 @@ export class SessionManager<Data> implements Sessions<Data> {
     const isStored =
       replacement === text ||
       (await this.#client.set(RECORD_KEY, replacement, { ifeq: text }).catch(ignoreInterruption));
-    const extending = this.#extend(current);
-    // Like other activity, this is stored once the engine has arrived.
-    if (this.#startup?.values) extending.catch(() => {});
-    else await extending;
+    await this.#extend(current);
     return Boolean(isStored) && current === this.#current;
   }
 
@@ -201,6 +245,11 @@ export class SessionManager<Data> implements Sessions<Data> {
     };
     for (const type of this.#options.activityEvents ?? ACTIVITY_EVENTS)
       addEventListener(type, () => this.#noteActivity(), options);
+    addEventListener(
+      "storage",
+      ({ key }) => key?.startsWith(PENDING_PREFIX) && this.#startup?.values && this.#readSoon(),
+      options,
+    );
     addEventListener("pagehide", (event) => event.persisted && leave(), options);
     addEventListener("pageshow", (event) => event.persisted && comeBack(), options);
     document.addEventListener("freeze", leave, options);
@@ -214,10 +263,7 @@ export class SessionManager<Data> implements Sessions<Data> {
     const clears = clearsOf(this.#db)!;
     const [generation, askedAt] = [clears.count, Date.now()];
     const absence = this.#absence?.isOver ? this.#absence : undefined;
-    const { stored, isCorrupt, endReason, summary } = await readContents(
-      this.#client,
-      this.#awaitsExtension ? undefined : this.#startup,
-    );
+    const { stored, isCorrupt, endReason, summary } = await readContents(this.#client, this.#startup);
     this.#open.signal.throwIfAborted();
     // An engine that arrives during an erasure may still report the old session. A second wipe could hit the next one.
     if (this.#startup?.replacing) return this.#startup.replacing.then(() => this.#read());
@@ -234,21 +280,26 @@ export class SessionManager<Data> implements Sessions<Data> {
       if (!hasEnded && isExpired && askedAt < expiry.expiresAt) return this.#read();
       const reason = isExpired && !hasEnded ? expiry.reason : hasEnded ? this.#ended?.reason : undefined;
       if (!summary || hasEnded) return this.#erase(reason, stored?.record.id, summary !== undefined);
-      await this.#startup!.replace(reasonSeed(reason));
+      const outcome = await this.#startup!.replace(reasonSeed(reason));
+      if (stored && outcome === "replaced") clearPendingActivity(stored.record.id);
       return this.#read();
     }
 
     if (absence === this.#absence) this.#absence = undefined;
     if (stored) (this.#current ??= this.#begin(stored)).stored = stored;
+    if (stored && !summary) this.#storePendingActivity(stored);
     this.#endReason = stored ? undefined : (endReason ?? this.#endReason);
     this.#publish();
   }
 
-  /** Whether the deadline has passed only because this tab's activity is not stored yet. The summary does not know that. */
-  get #awaitsExtension(): boolean {
-    if (!this.#current?.extensions) return false;
-    const { reason, expiresAt } = expiryOf(this.#current.stored);
-    return reason === "idle" && expiresAt <= Date.now();
+  /** The entry in localStorage remains, because another tab may be about to compare it with an older reply. */
+  #storePendingActivity({ activeAt, pendingAt = 0 }: Stored): void {
+    // After a failure, the next read tries again.
+    if (pendingAt > activeAt) this.#client.set(ACTIVITY_KEY, pendingAt, { ifeq: activeAt }).catch(() => {});
+  }
+
+  get #lacksEngine(): boolean {
+    return Boolean(this.#startup?.values ?? (traitsOf(this.#db) as EndpointTraits).isStarting?.());
   }
 
   /** Reads in the background, until that succeeds. */
@@ -304,7 +355,7 @@ export class SessionManager<Data> implements Sessions<Data> {
       extend: () => this.#extend(current),
       signOut: (reason) => this.#signOut(current, reason),
     };
-    const current: Current<Data> = { session, scope, stored, extensions: 0 };
+    const current: Current<Data> = { session, scope, stored };
     // Signing in has wiped the store.
     this.#failedWipe = undefined;
     return current;
@@ -312,11 +363,11 @@ export class SessionManager<Data> implements Sessions<Data> {
 
   #noteActivity(): void {
     const current = this.#current;
-    if (!current || current.isExtending) return;
-    const { record, activeAt } = current.stored;
+    if (!current || (current.isExtending && !this.#lacksEngine)) return;
+    const { record, activeAt, pendingAt = 0 } = current.stored;
     if (record.idleMs === Infinity) return;
     const interval = Math.min((record.idleMs - warningMs(this.#options, record)) / 10, MAX_ACTIVITY_INTERVAL_MS);
-    if (Math.abs(Date.now() - activeAt) < interval) return;
+    if (Math.abs(Date.now() - Math.max(activeAt, pendingAt)) < interval) return;
     current.isExtending = true;
     // After a failure, the next event tries again.
     this.#extend(current)
@@ -329,11 +380,15 @@ export class SessionManager<Data> implements Sessions<Data> {
     if (confirming) await confirming;
     if (current !== this.#current) return;
     const { activeAt } = current.stored;
-    current.extensions++;
-    const wasSet = await this.#client
-      .set(ACTIVITY_KEY, Date.now(), { ifeq: activeAt })
-      .catch(ignoreInterruption)
-      .finally(() => current.extensions--);
+    const { id } = current.session;
+    const now = Date.now();
+    // An entry from before the clock was set back must not prolong the session.
+    if (this.#lacksEngine || pendingActivity(id) > now) setPendingActivity(id, now);
+    if (this.#lacksEngine) {
+      current.stored = { ...current.stored, pendingAt: now };
+      return this.#publish();
+    }
+    const wasSet = await this.#client.set(ACTIVITY_KEY, now, { ifeq: activeAt }).catch(ignoreInterruption);
     await this.#read();
     // This tab's view was out of date, as after a freeze.
     if (!wasSet && current.stored.activeAt !== activeAt) this.#noteActivity();
@@ -346,6 +401,7 @@ export class SessionManager<Data> implements Sessions<Data> {
       if (this.#wiping) return this.#wiping;
       return current.session.id === this.#erasedId ? undefined : this.#recover();
     }
+    this.#intent = undefined;
     if (this.#absence) {
       const recovering = this.#recover();
       await atMost(
@@ -368,6 +424,7 @@ export class SessionManager<Data> implements Sessions<Data> {
     try {
       await (this.#wiping = wiping).finally(() => (this.#wiping = undefined));
       this.#erasedId = id;
+      if (id !== undefined) clearPendingActivity(id);
       this.#failedWipe = undefined;
     } catch (error) {
       this.#failedWipe = { generation };
@@ -386,6 +443,7 @@ export class SessionManager<Data> implements Sessions<Data> {
   #end(reason: string | undefined): void {
     const current = this.#current;
     if (current) this.#ended = { id: current.session.id, reason };
+    if (current && !this.#open.signal.aborted) clearPendingActivity(current.session.id);
     this.#current = undefined;
     current?.scope.end();
     this.#publish();

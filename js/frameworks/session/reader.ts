@@ -1,6 +1,7 @@
 // Reads the session's keys from the leader, or from the store's summary while there is no engine.
 import type { StartupAccess, StringValues } from "../../client/core/endpoint.js";
 import type { AsyncClient } from "../../index.js";
+import { pendingActivity } from "./activity.js";
 import { type Contents, contentsOf, STATE_KEYS } from "./record.js";
 
 export interface Reading extends Contents {
@@ -8,8 +9,13 @@ export interface Reading extends Contents {
   readonly summary?: StringValues;
 }
 
+export async function readContents(db: AsyncClient, startup: StartupAccess | undefined): Promise<Reading> {
+  const { stored, ...rest } = await readKeys(db, startup);
+  return { ...rest, stored: stored && { ...stored, pendingAt: pendingActivity(stored.record.id) } };
+}
+
 /** Uses whichever is available first. */
-export function readContents(db: AsyncClient, startup: StartupAccess | undefined): Promise<Reading> {
+function readKeys(db: AsyncClient, startup: StartupAccess | undefined): Promise<Reading> {
   const fromLeader = () => db.mget(STATE_KEYS).then(contentsOf);
   if (!startup) return fromLeader();
   return new Promise((resolve, reject) => {

@@ -30,6 +30,8 @@ export interface Stored {
   /** The encoded record, for compare-and-set. */
   readonly text: string;
   readonly activeAt: number;
+  /** The time of activity that may not be in the database yet: see activity.ts. */
+  readonly pendingAt?: number;
 }
 
 export interface Contents {
@@ -62,7 +64,7 @@ function decodeRecord(text: string): SessionRecord | undefined {
 }
 
 /** When and why the session expires without further activity. */
-export function expiryOf({ record, activeAt }: Stored): SessionWarning {
-  const [idle, absolute] = [activeAt + record.idleMs, record.startedAt + record.absoluteMs];
+export function expiryOf({ record, activeAt, pendingAt = 0 }: Stored): SessionWarning {
+  const [idle, absolute] = [Math.max(activeAt, pendingAt) + record.idleMs, record.startedAt + record.absoluteMs];
   return idle < absolute ? { reason: "idle", expiresAt: idle } : { reason: "absolute", expiresAt: absolute };
 }
