@@ -127,6 +127,9 @@ pub(super) const NO_MEMORY: &str = "ERR not enough memory";
 /// Bytes that each buffer of [`Words`] may retain between calls.
 const RETAINED: usize = 16 << 10;
 
+/// Enough arguments for a command with one large value and its options.
+const MAX_STACK_SPANS: usize = 16;
+
 /// An upper bound for the total length of the current call's arguments as strings.
 pub(super) fn argument_size(machine: &Machine) -> usize {
     const MAX_NUMBER_LENGTH: usize = 32;
@@ -267,10 +270,23 @@ impl Engine {
     }
 
     /// Runs a command for a script, with its admission checks and side effects. The reply goes to `words`.
+    #[inline(always)]
     fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
         self.memory.call_in_use = words.heap_bytes();
-        let args = Args::new(&words.bytes, &words.spans);
+        if words.bytes.len() <= crate::memory::RESERVE || words.spans.len() > MAX_STACK_SPANS {
+            return self.run_for_script(run, Args::new(&words.bytes, &words.spans), &mut words.reply);
+        }
+        // The list cannot move during the command, so in the heap it could divide the only gap for a large value.
+        let mut stack = [Span { start: 0, len: 0 }; MAX_STACK_SPANS];
+        let spans = &mut stack[..words.spans.len()];
+        spans.iter_mut().zip(std::mem::take(&mut words.spans)).for_each(|(slot, span)| *slot = span);
+        let result = self.run_for_script(run, Args::new(&words.bytes, spans), &mut words.reply);
+        words.spans = spans.to_vec();
+        result
+    }
+
+    fn run_for_script(&mut self, run: &mut Run, args: Args, out: &mut Vec<u8>) -> Result<(), Fault> {
         let command = find_command(&self.table, args)?;
         let (spec, id) = (command.spec, run.session);
         if !spec.takes(args.len()) || matches!(command.run, Runs::Container) {
@@ -320,7 +336,7 @@ impl Engine {
             tracks.caching = run.caching;
         }
         self.effects.mute(run.muted);
-        self.run_inside(id, command, args, &mut words.reply, OnWait::Refuse);
+        self.run_inside(id, command, args, out, OnWait::Refuse);
         self.effects.mute(0);
         Ok(())
     }

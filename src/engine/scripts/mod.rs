@@ -359,8 +359,25 @@ fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
     };
     engine.metrics.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
     let found = found.inspect_err(|_| engine.show_monitors(call.session, call.spec, call.args, false));
-    let handled = found.and_then(|script| engine.begin_script(&mut scripts, &mut call, script, keys));
+    let is_large = args.size() > crate::memory::RESERVE;
+    let handled = match found {
+        Ok(script) if is_large => return run_on_stack(engine, scripts, &mut call, script, keys),
+        Ok(script) => engine.begin_script(&mut scripts, &mut call, script, keys),
+        Err(fault) => Err(fault),
+    };
     engine.scripts.put(scripts);
+    handled
+}
+
+/// Runs a script with large arguments. A running interpreter cannot move, so in the heap it could divide the only gap
+/// for a copy of them.
+#[cold]
+#[inline(never)]
+fn run_on_stack(engine: &mut Engine, boxed: Box<Interpreter>, call: &mut Call, script: Script, keys: usize) -> Handled {
+    // The block frees the box now, rather than at the end of the function.
+    let mut scripts = *{ boxed };
+    let handled = engine.begin_script(&mut scripts, call, script, keys);
+    engine.scripts.put(Box::new(scripts));
     handled
 }
 
