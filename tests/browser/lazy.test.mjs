@@ -239,6 +239,22 @@ for (const [code, result, remaining] of INTERRUPTIONS) {
   }
 }
 
+test("a pending first signIn() with large data does not replace a later user", async (t) => {
+  const site = await startSite(t);
+  site.engine = "silent";
+  const [tab, other] = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
+  await other.evaluate(async () => void (await sessions.signIn("eve")));
+  await becomes(tab, user, "eve");
+  await tab.evaluate(() => {
+    window.pending = sessions.signIn("ada", { data: "x".repeat(9000) }).catch(({ name }) => name);
+  });
+  await becomes(other, () => Boolean(window.session), false);
+  await other.evaluate(async () => void (await sessions.signIn("bob")));
+  site.recover();
+  assert.equal(await tab.evaluate(() => window.pending), "ClosedError");
+  await becomes(tab, user, "bob");
+});
+
 test("of a pending signIn() and a signOut() in one tick, the later call wins", async (t) => {
   const tab = await (await visited(t, "healthy")).open(() => start().then(() => db.ping()), "/lazy");
   await tab.evaluate(async () => void (await Promise.all([session.signOut(), sessions.signIn("ada")])));
