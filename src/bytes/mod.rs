@@ -1,6 +1,7 @@
 //! Utilities for byte strings: number parsing and formatting, glob patterns, hash functions, hash slots and random
 //! numbers.
 
+mod arrays;
 mod big;
 pub mod c_text;
 pub mod constant;
@@ -19,6 +20,7 @@ mod slots;
 pub mod vector;
 pub mod xxh3;
 
+pub use arrays::as_arrays;
 pub use c_text::c_text;
 pub use crc16::key_slot;
 pub use hash::hash_bytes;

@@ -226,10 +226,10 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
     let Context { keys, reply, room, .. } = ctx;
     let list = keys.lend(args.at(1), |keys, value| {
         if let Some(value) = value.filter(|_| !plan.unsorted) {
-            want_values(keys, plan.by.as_slice(), &mut elements(value.view(), 0, false))?;
+            want_values(keys, &plan, plan.by.as_slice(), &mut elements(value.view(), 0, false))?;
         }
         let chosen = value.map_or(Ok(Vec::new()), |value| choose(keys, &plan, value.view()))?;
-        want_values(keys, &plan.gets, &mut chosen.iter().copied())?;
+        want_values(keys, &plan, &plan.gets, &mut chosen.iter().copied())?;
         match plan.store {
             None => write_result(keys, reply, &plan.gets, &chosen).map(|()| None),
             Some(_) => build_list(keys, *room, &plan.gets, &chosen).map(Some),
@@ -265,8 +265,13 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
     }
 }
 
-/// Fails unless the stored values that the patterns name are loaded. The engine then loads them and repeats the command.
-fn want_values(keys: &mut Keys, patterns: &[Pattern], elements: &mut dyn Iterator<Item = Item>) -> Result<(), Fault> {
+/// Fails unless the stored keys and values that the patterns name are loaded. The engine then loads them and repeats the command.
+fn want_values(
+    keys: &mut Keys,
+    plan: &Plan,
+    patterns: &[Pattern],
+    elements: &mut dyn Iterator<Item = Item>,
+) -> Result<(), Fault> {
     let (mut name, mut is_loaded) = (Vec::new(), true);
     if !keys.space().stored.is_active() || patterns.is_empty() {
         return Ok(());
@@ -274,7 +279,7 @@ fn want_values(keys: &mut Keys, patterns: &[Pattern], elements: &mut dyn Iterato
     for element in elements {
         for pattern in patterns.iter().filter(|pattern| matches!(pattern, Pattern::Key { .. })) {
             pattern.key(element, &mut name)?;
-            is_loaded &= keys.want_value(&name);
+            is_loaded &= keys.want_key(&name, plan.store.is_some()) && keys.want_value(&name);
         }
     }
     is_loaded.then_some(()).ok_or(Fault::NO_MEMORY).inspect_err(|_| note_shortage(Need::default(), 0))

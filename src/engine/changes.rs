@@ -15,7 +15,7 @@ impl Engine {
         self.persist.changes += changes.dirty;
         changes.dirty = 0;
         let quiet = changes.touched.is_empty() && changes.woken.is_empty() && !changes.whole;
-        if quiet && changes.events.is_empty() && changes.removals.is_empty() {
+        if quiet && changes.events.is_empty() && changes.removals.is_empty() && !self.keyspace.paging.must_log {
             return;
         }
         self.settle_recorded();
@@ -24,6 +24,7 @@ impl Engine {
     #[cold]
     #[inline(never)]
     fn settle_recorded(&mut self) {
+        self.record_pages();
         let changes = &mut self.keyspace.changes;
         (changes.eviction_bytes, changes.removed_bytes) = (0, 0);
         self.persist.note_evictions(&mut changes.evictions);

@@ -35,6 +35,7 @@ const SUBCOMMANDS: &[(&str, &str)] = &[
     ("SEGFAULT", "Alias of PANIC."),
     ("SET-ACTIVE-EXPIRE (0|1)", "Disables or enables background deletion of expired keys."),
     ("SLEEP <seconds>", "Blocks the server for the given time."),
+    ("UNLOAD-KEYS", "With maxstorage, moves all keys out of memory."),
     ("UNLOAD-VALUES", "With maxstorage, moves the values of all keys out of memory."),
     ("HELP", "Lists the subcommands."),
 ];
@@ -138,7 +139,8 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             let mut reply = call.reply();
             reply.array(args.len() - 2);
             for key in args.iter_from(2) {
-                let digest_in = |space: &Keyspace| space.find(db, key).map(|entry| digest::of_value(space, db, entry));
+                engine.hold_key(db, key)?;
+                let digest_in = |space: &Keyspace| space.find(db, key).map(|entry| digest::of_value(space, entry));
                 let mut value = digest_in(&engine.keyspace);
                 if STORES_VALUES && matches!(value, Some(Err(_))) {
                     // Unlike the digest, loading makes room for a stored value.
@@ -175,6 +177,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;
+            engine.hold_key(db, args.at(2))?;
             engine.load_value(engine.keyspace.handle(db, args.at(2)), true, Eviction::NONE)?;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
@@ -236,6 +239,10 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             })?;
             call.reply().ok();
         }
+        (b"unload-keys", 2) if STORES_VALUES => {
+            engine.unload_all_keys();
+            call.reply().ok();
+        }
         (b"unload-values", 2) if crate::keyspace::STORES_VALUES => {
             engine.unload_all();
             call.reply().ok();
@@ -268,6 +275,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let db = engine.sessions.caller(call.session).db;
+    engine.hold_key(db, call.args.at(2))?;
     engine.load_value(engine.keyspace.handle(db, call.args.at(2)), true, Eviction::NONE)?;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
@@ -300,6 +308,7 @@ fn populate(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let mut keys = engine.keyspace.keys(db);
     for number in 0..count {
         let key = [prefix, b":", number.to_string().as_bytes()].concat();
+        crate::rdb::pages::load_key(keys.space(), db, &key).map_err(crate::rdb::pages::to_fault)?;
         if keys.exists(&key) {
             continue;
         }

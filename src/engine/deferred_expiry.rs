@@ -32,6 +32,9 @@ const LOG_BYTES_PER_TICK: usize = 256 << 10;
 /// Expired fields of one hash that are removed before their effects are passed on.
 const FIELDS_PER_BATCH: usize = 2000;
 
+/// A command that counts keys waits for this many steps through the pages. As in Redis, it may count further expired keys.
+const PAGED_STEPS: usize = 32;
+
 /// The state of deferred expiration.
 #[derive(Debug)]
 pub(super) struct Deferral {
@@ -78,7 +81,8 @@ impl Engine {
         };
         let is_due = deferral.is_sweep_due(&self.memory, &self.metrics, first, self.keyspace.now());
         // All chunks are loaded first, so that their deletions share a write of the log.
-        let has_more = is_due && (!self.pauses.is_active() && self.load_expired() || self.expire_for_one_write());
+        let has_more = is_due
+            && (!self.pauses.is_active() && self.load_expired() || self.expire_for_one_write() | self.expire_paged());
         let (commands, bytes) = (self.metrics.stats.commands, self.memory.data_bytes());
         if let Some(deferral) = &mut self.expiry.deferral {
             deferral.is_sweeping = has_more;
@@ -112,6 +116,8 @@ impl Engine {
         let has_timed_fields = |engine: &Engine, db| engine.keyspace.database(db).timed() > 0;
         if spec.is_marked(marks::COUNTS_KEYS) {
             self.remove_expired(&|_| true);
+            let may_remove = self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses);
+            _ = may_remove && (0..PAGED_STEPS).all(|_| self.expire_paged());
         } else if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE | marks::OTHER_DATABASE) {
             if (0..self.keyspace.databases()).any(|db| has_timed_fields(self, db)) {
                 self.remove_loaded_expired(&|_| true);

@@ -7,6 +7,7 @@ use super::value_loading::read_value;
 use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
 use crate::bytes::sha1::{hex, sha1};
 use crate::keyspace::{Entry, Keyspace, Value, ValueRef};
+use crate::rdb::pages::{to_fault, visit_all};
 use crate::resp::Fault;
 use crate::structures::listpack::Item;
 use crate::structures::stream::StreamId;
@@ -45,20 +46,24 @@ pub(super) fn of_all(space: &Keyspace) -> Result<Digest, Fault> {
             continue;
         }
         all.mix(&(number as u32).to_be_bytes());
-        for entry in database.iter() {
+        let mut result = Ok(());
+        let visit = &mut |entry: &Entry| {
             let mut digest = Digest::default();
             digest.mix(entry.key());
-            mix_value(&mut digest, space, number, entry)?;
+            if result.is_ok() {
+                result = mix_value(&mut digest, space, entry);
+            }
             all.join(&digest.0);
-        }
+        };
+        visit_all(space, number, visit).map_err(to_fault).and(result)?;
     }
     Ok(all)
 }
 
 /// The digest of a key's value, and of whether it has a TTL. O(bytes).
-pub(super) fn of_value(space: &Keyspace, db: usize, entry: &Entry) -> Result<Digest, Fault> {
+pub(super) fn of_value(space: &Keyspace, entry: &Entry) -> Result<Digest, Fault> {
     let mut digest = Digest::default();
-    mix_value(&mut digest, space, db, entry).map(|()| digest)
+    mix_value(&mut digest, space, entry).map(|()| digest)
 }
 
 /// Formats a score with the fewest digits that parse back to the same number.
@@ -71,9 +76,9 @@ fn score_text(score: f64) -> Vec<u8> {
     text
 }
 
-fn mix_value(digest: &mut Digest, space: &Keyspace, db: usize, entry: &Entry) -> Result<(), Fault> {
+fn mix_value(digest: &mut Digest, space: &Keyspace, entry: &Entry) -> Result<(), Fault> {
     let kind = |digest: &mut Digest, number: u32| digest.mix(&number.to_be_bytes());
-    let stored = if entry.is_unloaded() { read_value(space, db, entry.key())? } else { None };
+    let stored = if entry.is_unloaded() { read_value(space, entry)? } else { None };
     match stored.as_ref().map_or_else(|| entry.value(), Value::view) {
         ValueRef::Stored(_) => unreachable!("the value is not loaded"),
         ValueRef::Str(text) => {

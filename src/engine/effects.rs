@@ -7,6 +7,10 @@
 //! The append-only log, the replicas and the host each consume the stream as an [`EffectReader`]. [`readers`] lists
 //! them.
 
+mod pages;
+
+pub(super) use pages::{restore_effect, unlogged_page_bytes, PAGE_TABLES};
+
 use super::replication::Replication;
 use super::Engine;
 use crate::keyspace::{Effect, EffectReader, Words};
@@ -139,6 +143,12 @@ impl EffectStream {
 
     /// Adds an effect that only the log receives, even if it is muted.
     pub(super) fn record_for_log(&mut self, persist: &mut Persistence, now: i64, db: usize, words: Words) {
+        self.append_for_log(persist, now, db, words);
+        persist.effects_added(now);
+    }
+
+    /// The same for an effect that must be in one frame with the next.
+    fn append_for_log(&mut self, persist: &mut Persistence, now: i64, db: usize, words: Words) {
         let Some(log) = &mut persist.log.buffer else { return };
         // The host shares the log's bit, so an open unit cannot begin for the log alone.
         let is_own_unit = self.begun & LOG == 0 && (self.depth == 0 || self.host.is_some());
@@ -151,7 +161,6 @@ impl EffectStream {
             false => self.begun |= LOG,
         }
         self.last += 1;
-        persist.effects_added(now);
     }
 
     /// Continues the numbering of a log that was loaded from a store.
@@ -233,12 +242,26 @@ impl Engine {
         self.refresh_listeners();
     }
 
+    /// Logs the keys that have left their pages, which must precede the effects on them.
+    #[inline(always)]
+    pub(super) fn record_pages(&mut self) {
+        if crate::keyspace::STORES_VALUES && self.keyspace.paging.must_log {
+            self.make_room_for_effects(unlogged_page_bytes(&self.keyspace));
+            self.effects.log_pages((&mut self.keyspace, &mut self.persist, &self.table), None);
+        }
+    }
+
     /// Passes a command's effects to their readers. `args` is the effect if the command recorded none of its own, or
     /// the first one if it is spliced. `deletes_keys` says that the command does nothing but delete whole keys.
     #[inline(never)]
     pub(super) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
+        self.record_pages();
         // Engines that share a log would diverge if a script could hide its writes.
         let muted = if self.shared.is_enabled() { 0 } else { self.effects.muted };
+        // Logged page tables name their database, so the log must know when one is replaced.
+        let has_pages =
+            self.keyspace.changes.whole && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.has_pages);
+        let muted = if has_pages { muted & !LOG } else { muted };
         let changes = &mut self.keyspace.changes;
         if muted == LOG | REPLICAS {
             changes.effects.clear();

@@ -21,6 +21,9 @@ use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
 
+/// Explains an OOM that `maxstorage` would otherwise have prevented.
+const TAG_FULL: Fault = Fault::Text("OOM too many keys have the same hash tag to move to storage, and memory is full");
+
 impl Table {
     /// Finds the command that `args` name, or its subcommand if it has any, and checks the arity.
     #[inline]
@@ -154,13 +157,17 @@ impl Engine {
     ) -> Handled {
         if self.persist.on_demand.is_some() {
             self.load_for(db, command, args)?;
+        }
+        let has_loaded_keys = self.keyspace.stored.is_active() && self.load_keys(db, command, args)?;
+        if self.persist.on_demand.is_some() {
             self.loading.collect_reads(&mut self.keyspace, &mut self.persist, db, command, args);
+            self.record_pages();
         }
         if self.expiry.may_defer() {
             self.remove_expired_for(db, command, args);
         }
         if self.keyspace.stored.is_active() {
-            self.load_and_admit((id, db), command, args)?;
+            self.load_and_admit((id, db), command, args, has_loaded_keys)?;
             self.memory.note_start();
         }
         match command.run {
@@ -210,6 +217,9 @@ impl Engine {
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
+        let tag_full = TAG_FULL;
+        let fault =
+            if fault.is_out_of_memory() && self.memory.has_full_directory(&self.keyspace) { &tag_full } else { fault };
         self.metrics.count_error(fault.code());
         let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

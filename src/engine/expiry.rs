@@ -129,7 +129,7 @@ impl Engine {
             self.expiry.behind = has_more.then(|| expiring_keys(&self.keyspace));
             return has_more;
         }
-        let has_unloaded = !self.pauses.is_active() && self.load_expired();
+        let has_unloaded = (!self.pauses.is_active() && self.load_expired()) | self.expire_paged();
         let created = behind.map_or(0, |before| expiring_keys(&self.keyspace).saturating_sub(before));
         for _ in 0..=created.saturating_mul(VISITS_PER_NEW_KEY) / self.expiry.budget {
             if !self.expiry.run_slice(&mut self.keyspace, &self.memory, &mut self.metrics) {

@@ -12,6 +12,9 @@ use crate::keyspace::{Ledger, Victims};
 /// application's own.
 const HEADROOM_SHARE: u64 = 64;
 
+/// The same applies to pages, up to this size, because the log must take the name of each evicted key.
+const MAX_PAGE_HEADROOM: u64 = 1 << 20;
+
 /// A rewrite must free this fraction of the space that it replaces. Otherwise every few writes could cause another.
 const MIN_GAIN_SHARE: u64 = 9;
 
@@ -52,8 +55,9 @@ impl Engine {
     /// of that suffices, this evicts the part, so that the other values can move out after the rewrite.
     fn fit_snapshot(&mut self, max_bytes: u64) -> bool {
         let surplus = |engine: &Engine| (engine.resident_bytes() as u64).saturating_sub(max_bytes);
-        let is_stuck =
-            self.persist.awaits_space && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.live == 0);
+        let is_stuck = self.persist.awaits_space
+            && self.keyspace.stored.ledger().is_some()
+            && self.keyspace.stored.live_bytes() == 0;
         let excess = if is_stuck && self.may_evict_now() { self.excess_after(0) as u64 } else { 0 };
         if (1..excess).contains(&surplus(self)) && self.load_all().is_ok() {
             self.keyspace.free_garbage();
@@ -73,10 +77,10 @@ impl Engine {
     pub fn free_storage(&mut self, bytes: u64) -> bool {
         self.persist.awaits_space = false;
         let Some(ledger) = self.reclaimable().filter(|ledger| ledger.last_id > 0) else { return false };
-        let goal = goal(bytes, ledger);
+        let goal = goal(bytes, ledger) + (self.keyspace.stored.paged().bytes / HEADROOM_SHARE).min(MAX_PAGE_HEADROOM);
         let mut freed = self.keyspace.delete_released_now();
         if self.may_sweep() {
-            freed += self.keyspace.finish_sweep();
+            freed += self.keyspace.finish_sweep(crate::rdb::pages::list_ids);
         }
         // A value that the log reads becomes an orphan, and frees space only with the next sweep or rewrite.
         let has_enough_orphans = |engine: &Engine| engine.keyspace.stored.orphaned_bytes() >= goal;
@@ -84,7 +88,7 @@ impl Engine {
         let mut has_evicted = false;
         for _ in 0..MAX_BULK {
             let is_enough = freed >= goal || victims == Victims::Stored && has_enough_orphans(self);
-            if is_enough || !self.may_evict_now() || !self.evict_stored(victims) {
+            if is_enough || !self.may_evict_now() || !self.evict_for_space(victims) {
                 break;
             }
             has_evicted = true;
@@ -100,6 +104,13 @@ impl Engine {
         self.memory.retry_store();
         self.persist.log.retry_now();
         true
+    }
+
+    /// Evicts a value or a page, whichever kind takes more of the store.
+    fn evict_for_space(&mut self, victims: Victims) -> bool {
+        let stored = &self.keyspace.stored;
+        let prefers_pages = stored.paged().stored_bytes > stored.live_bytes() / 2;
+        prefers_pages && self.evict_page() || self.evict_stored(victims) || self.evict_page()
     }
 
     /// The totals of the stored values, unless a script is unfinished, whose effects cannot be stored yet.

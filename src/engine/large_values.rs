@@ -85,7 +85,7 @@ pub(crate) fn fill(engine: &mut Engine, rng: &mut Rng) {
 pub(crate) fn contents(engine: &mut Engine) -> Vec<String> {
     let mut all = Vec::new();
     for entry in engine.keyspace.database(0).iter() {
-        let digest = super::digest::of_value(&engine.keyspace, 0, entry).unwrap().text();
+        let digest = super::digest::of_value(&engine.keyspace, entry).unwrap().text();
         all.push(format!("{} {digest} {:?}", entry.key().escape_ascii(), entry.expire_at()));
         let crate::keyspace::ValueRef::Stream(stream) = entry.value() else { continue };
         let log = &stream.log;

@@ -1,9 +1,16 @@
-//! Evicts keys when the stored values exceed `maxstorage`, or when the store is full before that. Only keys whose values
-//! are in the store are evicted, because no other key would free any of it.
+//! Evicts keys when the stored data exceeds `maxstorage`, or when the store is full before that. Only keys that count towards
+//! the limit are evicted, because no other key would free any of it.
 
 use super::memory::{Cause, Choice, MAX_BULK};
 use super::Engine;
-use crate::keyspace::Victims;
+use crate::keyspace::{Counts, Victims, SEGMENTS};
+use crate::rdb::pages::{load_victims, release_dead_pages, Victim};
+
+/// The number of paged keys that are sampled for each eviction. A page is a random sample.
+const PAGED_SAMPLES: usize = 8;
+
+/// Eviction gives up after this many samples of pages without a result.
+const MAX_FUTILE_SAMPLES: usize = 16;
 
 impl Engine {
     /// Evicts a batch of keys because the stored values exceed `maxstorage`. Returns false if none can be evicted.
@@ -12,6 +19,7 @@ impl Engine {
         if self.expiry.may_defer() {
             self.remove_expired(&|engine| engine.keyspace.stored.is_full());
         }
+        self.expire_paged();
         if !self.may_evict_now() {
             return !self.keyspace.stored.is_full() || self.evicts() || self.replication.leaves_eviction();
         }
@@ -23,7 +31,8 @@ impl Engine {
             if !is_for_write && !self.has_stored_candidates() {
                 break;
             }
-            if !self.evict_stored(Victims::Stored) {
+            let keys_count = self.keyspace.stored.counted_key_bytes() > 0;
+            if !self.evict_stored(if keys_count { Victims::StoredOrPaged } else { Victims::Stored }) {
                 return false;
             }
         }
@@ -32,13 +41,49 @@ impl Engine {
 
     /// Evicts one key. Returns false if there is none, loaded or not.
     pub(super) fn evict_stored(&mut self, victims: Victims) -> bool {
-        self.load_stored_candidates();
+        let stored = &self.keyspace.stored;
+        if stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes) {
+            self.load_stored_candidates();
+        }
+        while self.loading.paged_candidates < PAGED_SAMPLES && self.sample_page(&mut Victim::Best(victims)).is_some() {}
+        self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(PAGED_SAMPLES);
+        let mut samples = 0..MAX_FUTILE_SAMPLES;
         while self.evict(Cause::Storage(victims), Choice::One) == 0 {
-            if !self.load_stored_sample() {
+            if !samples.any(|_| self.sample_page(&mut Victim::Best(victims)).is_some()) && !self.load_stored_sample() {
                 return false;
             }
         }
         self.settle_changes();
         true
+    }
+
+    /// Evicts all keys of a random page, and releases it. A full store has no space to rewrite a page without its coldest keys.
+    pub(super) fn evict_page(&mut self) -> bool {
+        let mut names = Vec::new();
+        let found = (0..MAX_FUTILE_SAMPLES).find_map(|_| self.sample_page(&mut Victim::WholePage(&mut names)));
+        let Some(position) = found else { return false };
+        for key in &names {
+            self.evict(Cause::Storage(Victims::StoredOrPaged), Choice::Named(position / SEGMENTS, key));
+        }
+        let is_released = release_dead_pages(&mut self.keyspace, position).is_ok();
+        self.settle_changes();
+        is_released
+    }
+
+    /// Loads victims from a random page, and returns the position of its segment.
+    fn sample_page(&mut self, wanted: &mut Victim) -> Option<usize> {
+        self.keyspace.has_pages().then_some(())?;
+        let needs = (wanted.needs_value(), self.keyspace.policy().volatile_only);
+        let position = self.keyspace.draw_page_table(&|_, counts: &Counts| match needs {
+            (true, true) => counts.volatile_values,
+            (true, false) => counts.values,
+            (false, true) => counts.volatile,
+            (false, false) => counts.keys,
+        })?;
+        self.load_segment(position).ok()?;
+        let mut count = 0;
+        self.read_pages(&mut |space| load_victims(space, position, wanted).map(|seen| count = seen)).ok()?;
+        self.loading.paged_candidates += if matches!(wanted, Victim::Best(_)) { count } else { 0 };
+        (count > 0).then_some(position)
     }
 }

@@ -30,6 +30,7 @@ impl Engine {
         // Notes (records of which keys were read) cost nothing extra in a write that happens anyway.
         if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
             self.loading.write_notes(&mut self.keyspace, &mut self.persist);
+            self.record_pages();
         }
         if self.keyspace.stored.is_active() && !self.effects.is_in_unit() {
             delete_released(&mut self.keyspace, &mut self.persist);

@@ -13,9 +13,10 @@ use crate::resp::{Args, Fault};
 
 /// Deletes the released values whose deletion is durable in the log. All changes must have been recorded.
 pub(super) fn delete_released(space: &mut Keyspace, persist: &mut Persistence) {
-    // A replica's snapshot may still contain them.
-    if !persist.log.is_on() || space.tracker.has_other_cuts() {
+    if !persist.log.is_on() {
         space.stored.orphan_released();
+    } else if space.tracker.has_other_cuts() {
+        space.stored.orphan_for_cuts();
     }
     if let Some(durable) = space.stored.has_released().then(|| persist.durable_for_deletions()).flatten() {
         space.stored.delete_released(persist.log.last(), durable);
@@ -33,7 +34,7 @@ impl Engine {
         if stored.is_active() || self.persist.store().is_some_and(|store| !store.holds_output) {
             stored.check_store()?;
         }
-        let live = stored.ledger().filter(|_| stored.limit() == 0).map_or(0, |ledger| ledger.live);
+        let live = if stored.limit() == 0 { stored.live_bytes() } else { 0 };
         if live == 0 {
             return Ok(());
         }
@@ -46,6 +47,11 @@ impl Engine {
 
     fn take_values_back(&mut self) -> Result<(), Fault> {
         self.load_all()?;
+        // Paged keys get only copies, which shows that they fit. Ticks then make them resident.
+        (0..self.keyspace.databases() * SEGMENTS).try_for_each(|position| self.load_table(position, false))?;
+        if self.keyspace.has_pages() && (1..self.memory.data_bytes()).contains(&self.memory.limit()) {
+            return Err(Fault::NO_MEMORY);
+        }
         for position in 0..self.keyspace.databases() * SEGMENTS {
             let (db, segment, mut from) = (position / SEGMENTS, position % SEGMENTS, Some(0));
             while let Some(at) = from {
@@ -54,6 +60,7 @@ impl Engine {
                 let keys: Option<Vec<_>> = stored.map(Entry::key).map(crate::memory::copy_sparing).collect();
                 for key in keys.ok_or(Fault::NO_MEMORY)? {
                     self.load_value(self.keyspace.handle(db, &key), true, Eviction::NONE)?;
+                    self.make_resident(db, &key)?;
                     self.keyspace.take_back(db, &key);
                     // Keys would otherwise be evicted for the values.
                     if (1..self.memory.data_bytes()).contains(&self.memory.limit()) {
@@ -79,6 +86,7 @@ impl Engine {
             state.count_value_reads(position, bytes, &mut self.keyspace);
         }
         end_use(&mut self.keyspace, db, command.spec, args, has_changed);
+        self.keyspace.unpin_keys();
         if self.effects.mutes(LOG) || !self.persist.log.is_on() {
             self.keyspace.stored.orphan_released();
         }

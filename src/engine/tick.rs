@@ -42,6 +42,8 @@ impl Engine {
         more |= !self.pauses.is_stepping_down() && self.drop_some();
         more |= self.keyspace.free_some(2000);
         self.loading.tick_notes(&mut self.keyspace, &mut self.persist);
+        self.record_pages();
+        self.keep_up_pages();
         self.sweep_values();
         self.prepare_checkpoint();
         let commands = self.metrics.stats.commands;
@@ -86,6 +88,7 @@ impl Engine {
             self.pauses.next_deadline(),
             self.loading.history.due(),
             self.persist.next_tick(now),
+            self.next_page_upkeep(),
             self.next_value_sweep().map(|at| at.max(now + 1)),
             self.replication.next_tick(self.keyspace.now()),
             self.cluster.next_tick(),

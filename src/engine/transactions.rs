@@ -119,7 +119,8 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     // A watched key that has expired meanwhile counts as written.
     let watched = std::mem::take(&mut engine.sessions.caller(call.session).watched);
     let has_expired = watched.iter().any(|(db, key)| {
-        engine.keyspace.keys(*db).expire_or_hide(key) && !engine.watches.was_expired(call.session, *db, key)
+        engine.load_paged(*db, key).is_err()
+            || engine.keyspace.keys(*db).expire_or_hide(key) && !engine.watches.was_expired(call.session, *db, key)
     });
     let session = engine.sessions.caller(call.session);
     session.watched = watched;

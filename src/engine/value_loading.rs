@@ -9,6 +9,7 @@ use crate::commands::strings::reads_old_value;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
 use crate::memory::{push_sparing, Need, RESERVE};
 use crate::persist::Failure;
+use crate::rdb::pages::visit_all;
 use crate::rdb::{describe_unreadable, StoredError, ValueLoader};
 use crate::resp::{Args, Fault};
 
@@ -103,10 +104,9 @@ fn resume(space: &Keyspace, loader: &mut ValueLoader) -> Result<Value, StoredErr
 }
 
 /// Reads a value without caching it or making room for it.
-pub(super) fn read_value(space: &Keyspace, db: usize, key: &[u8]) -> Result<Option<Value>, Unloadable> {
-    let key = space.handle(db, key);
-    let value = unloaded_at(space, key).map(|reference| resume(space, &mut ValueLoader::new(reference)));
-    value.transpose().map_err(|error| Unloadable::new(space, key, error))
+pub(super) fn read_value(space: &Keyspace, entry: &Entry) -> Result<Option<Value>, Unloadable> {
+    let value = entry.reference().map(|reference| resume(space, &mut ValueLoader::new(reference)));
+    value.transpose().map_err(|error| Unloadable { message: describe_unreadable(entry.key(), &error), error })
 }
 
 /// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
@@ -131,8 +131,13 @@ impl Engine {
         let mut provided = 0;
         // Making room can move an even larger value out.
         loop {
-            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
-            let largest = entries.filter_map(Entry::reference).map(Reference::memory).max();
+            let mut largest = self.keyspace.has_pages().then_some(RESERVE);
+            for db in 0..self.keyspace.databases() {
+                // The caller reports an unreadable page.
+                _ = visit_all(&self.keyspace, db, &mut |entry| {
+                    largest = largest.max(entry.reference().map(Reference::memory))
+                });
+            }
             let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
             self.memory.retry_store();
             self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
@@ -147,6 +152,7 @@ impl Engine {
         (id, db): (SessionId, usize),
         command: Command,
         args: Args,
+        has_loaded_keys: bool,
     ) -> Result<(), Fault> {
         let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
         let before = last_id(self);
@@ -162,7 +168,7 @@ impl Engine {
         if command.needs.keeps {
             self.check_growth(db, command.spec, args, 0)?;
         }
-        if loaded == 0 && last_id(self) == before || !command.needs.any {
+        if loaded == 0 && !has_loaded_keys && last_id(self) == before || !command.needs.any {
             return Ok(());
         }
         // The values occupy the room that writes leave for them, so this write need not leave it a second time.

@@ -67,7 +67,7 @@ impl Engine {
         let now = self.keyspace.now();
         let reason = if self.persist.log.is_on() { Reason::Rewrite } else { Reason::Save };
         let result = if self.keyspace.stored.is_sweeping() {
-            self.keyspace.sweep_some().map(|has_ended| {
+            self.keyspace.sweep_some(crate::rdb::pages::list_ids).map(|has_ended| {
                 if has_ended {
                     self.persist.log_ledger(now);
                 }

@@ -198,6 +198,11 @@ pub struct Changes {
 }
 
 impl Changes {
+    /// Whether the effects of all changes have been passed on.
+    pub fn is_recorded(&self) -> bool {
+        self.dirty == 0 && self.effects.is_empty() && self.removals.is_empty()
+    }
+
     /// Records that a key was evicted.
     pub(super) fn evicted(&mut self, db: usize, key: &[u8]) {
         let before = self.record_count();

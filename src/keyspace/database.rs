@@ -101,6 +101,8 @@ pub struct Database {
     pub(super) extended_streams: usize,
     /// The totals of the keys that are still in the store.
     pub(super) unloaded: Summary,
+    /// The keys that `maxstorage` has moved into pages.
+    pub pages: super::pages::DatabasePages,
     /// The largest number of keys, and of volatile keys, that sampling has seen in one segment.
     pub(super) largest_segment: [usize; 2],
     /// The keys that a writable replica must expire by itself.
@@ -117,10 +119,10 @@ pub(crate) fn place(seed: u64, key: &[u8]) -> Place {
 }
 
 impl Database {
-    /// How many keys it holds, including those that are unloaded, or expired but not yet removed.
+    /// How many keys it holds, including those that are unloaded, paged, or expired but not yet removed.
     #[inline]
     pub fn len(&self) -> usize {
-        self.len + self.unloaded.keys as usize
+        self.len + self.unloaded.keys as usize + self.absent_keys()
     }
 
     /// Whether it holds no key.
@@ -131,7 +133,7 @@ impl Database {
 
     /// The number of keys with a TTL.
     pub fn volatile(&self) -> usize {
-        self.volatile + self.unloaded.volatile as usize
+        self.volatile + self.unloaded.volatile as usize + self.absent_volatile()
     }
 
     /// The number of keys with a TTL, plus the number of hashes with field TTLs.

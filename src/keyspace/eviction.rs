@@ -67,6 +67,8 @@ pub enum Victims {
     Stored,
     /// Those of them whose values can be deleted without a sweep.
     Deletable,
+    /// The keys that are paged or have a stored value.
+    StoredOrPaged,
 }
 
 impl Victims {
@@ -75,7 +77,8 @@ impl Victims {
     }
 
     fn include(self, entry: &Entry) -> bool {
-        !self.are_stored() || entry.reference().is_some_and(|one| self == Victims::Stored || !one.is_read_by_log())
+        let has_value = entry.reference().is_some_and(|one| self != Victims::Deletable || !one.is_read_by_log());
+        !self.are_stored() || has_value || self == Victims::StoredOrPaged && entry.is_copy()
     }
 }
 
@@ -112,6 +115,13 @@ impl Eviction {
 
     pub(super) fn spares(&self, hash: u64) -> bool {
         self.spared.binary_search(&hash).is_ok()
+    }
+
+    /// Empties the pool if it was sampled from other keys.
+    fn pool_for(&mut self, victims: Victims) {
+        if STORES_VALUES && std::mem::replace(&mut self.pooled, victims) != victims {
+            self.pool.clear();
+        }
     }
 
     /// Puts a candidate into the pool, unless it is there or the pool is full of better ones.
@@ -173,9 +183,7 @@ impl Keyspace {
     /// Evicts one key of up to `max_key` bytes by the policy, or removes an expired one. Returns the number of keys
     /// examined, or 0 if none can be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
     pub fn evict_among(&mut self, victims: Victims, max_key: usize) -> usize {
-        if STORES_VALUES && std::mem::replace(&mut self.eviction.pooled, victims) != victims {
-            self.eviction.pool.clear();
-        }
+        self.eviction.pool_for(victims);
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut examined, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
@@ -192,6 +200,8 @@ impl Keyspace {
             let before = examined;
             if victims.are_stored() {
                 examined += self.sample_stored_into_pool(victims, volatile_only, order);
+                // The engine has sampled the paged keys.
+                examined += if self.has_pages() { self.eviction.pool.len() } else { 0 };
             } else {
                 for db in 0..self.databases.len() {
                     examined += self.sample_into_pool(db, volatile_only, order);
@@ -254,10 +264,11 @@ impl Keyspace {
     }
 
     /// Removes a key, and records that as an eviction or, if `is_due`, as an expiration.
-    fn evict(&mut self, db: usize, key: &[u8], is_due: bool) {
+    pub fn evict(&mut self, db: usize, key: &[u8], is_due: bool) {
         if self.eviction.log.is_on() {
             self.record_eviction(db, key);
         }
+        self.take_to_remove(db, key);
         let mut keys = self.keys(db);
         if is_due {
             keys.expire_now(key);
@@ -391,7 +402,8 @@ impl Keyspace {
         scan.begin();
         while !scan.is_done() && offered < wanted {
             scan.step(&self.databases, &mut |db, segment, entry| {
-                let is_evictable = entry.reference().is_some() && (!volatile || entry.deadline() != NEVER);
+                let is_evictable =
+                    entry.reference().is_some() && !entry.is_copy() && (!volatile || entry.deadline() != NEVER);
                 if is_evictable && victims.include(entry) {
                     let place = Place { segment, hash: hash_bytes(self.seed, entry.key()) };
                     let score = score(&self.access, entry, order, self.now, self.rng.next_u64() >> 1);
@@ -402,6 +414,18 @@ impl Keyspace {
             });
         }
         offered
+    }
+
+    /// Offers a key from a page to the pool. Returns whether it has entered, and must therefore be loaded.
+    pub fn offer_paged(&mut self, victims: Victims, db: usize, stored: &Entry) -> bool {
+        let Some(order) = self.eviction.policy.order else { return false };
+        let place = super::database::place(self.seed, stored.key());
+        // A copy has more recent access data.
+        let entry = self.databases[db].find(place, stored.key()).unwrap_or(stored);
+        let score = score(&self.access, entry, order, self.now, self.rng.next_u64() >> 1);
+        self.eviction.pool_for(victims);
+        self.eviction.offer(Candidate { score, db, place });
+        self.eviction.pool.iter().any(|held| held.place == place)
     }
 
     /// Offers a random sample of a database's keys to the pool. Returns the number of keys examined.

@@ -11,7 +11,7 @@
 //! write never copies a value.
 
 use super::key_copies::try_copy;
-use super::{Keyspace, SEGMENTS};
+use super::{Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
 use crate::bytes::{key_slot, SlotSet};
 use crate::memory::{allocated, is_room_for, promised, Mover, Relocate, RESERVE};
 use crate::structures::dict::Dict;
@@ -28,6 +28,8 @@ pub(super) struct Export {
     slots: SlotSet,
     /// The segment being scanned and the cursor in it. The segment is [`SEGMENTS`] once the scan is complete.
     walk: (usize, u64),
+    /// That cursor is an order, because the database has pages.
+    is_ordered: bool,
     /// Keys that the scan has found, which are sent next.
     found: Vec<Box<[u8]>>,
     /// Keys that were written after they were sent.
@@ -104,6 +106,8 @@ pub enum Next {
     Rest(Box<[u8]>),
     /// Nothing, until this many bytes are free for the names of keys.
     NoMemory(usize),
+    /// Nothing, until the caller has walked this segment from this order on. See [`Keyspace::walked_for_export`].
+    Walk(usize, u64),
 }
 
 impl Keyspace {
@@ -116,6 +120,7 @@ impl Keyspace {
             id,
             slots,
             walk: (0, 0),
+            is_ordered: false,
             found: Vec::new(),
             written: Dict::new(self.seed),
             written_bytes: 0,
@@ -203,6 +208,19 @@ impl Keyspace {
                 return None;
             }
             let is_wanted = export.slots.has_some(segment, SEGMENTS);
+            if is_wanted && (export.is_ordered || self.databases[0].has_pages()) {
+                if !std::mem::replace(&mut export.is_ordered, true) {
+                    export.walk.1 = 0;
+                }
+                let from = export.walk.1;
+                let is_exported = |number: &u64| export.slots.has((*number as usize * SEGMENTS + segment) as u16);
+                if let Some(number) = (from >> SLOT_SHIFT..ORDER_END >> SLOT_SHIFT).find(is_exported) {
+                    *budget = budget.saturating_sub(STEP);
+                    return Some(Next::Walk(segment, from.max(number << SLOT_SHIFT)));
+                }
+                export.walk = (segment + 1, 0);
+                continue;
+            }
             let entries = self.databases[0].segments.get(segment).filter(|_| is_wanted).map(|segment| &segment.entries);
             let Export { slots, found, walk, .. } = export;
             let (mut bytes, mut is_complete) = (0, true);
@@ -226,11 +244,25 @@ impl Keyspace {
         }
     }
 
-    /// The number of keys in some slots. O(N) in the keys of their segments.
+    /// Takes the keys of a step of [`Next::Walk`], and the order that follows them.
+    pub fn walked_for_export(&mut self, id: ExportId, mut keys: Vec<Box<[u8]>>, next: Option<u64>) {
+        let Some(export) = self.export(id) else { return };
+        let segment = export.walk.0;
+        keys.retain(|key| export.slots.has(key_slot(key)));
+        export.found = keys;
+        export.walk = next.map_or((segment + 1, 0), |next| (segment, next));
+        self.tracker.note_writes(segment);
+    }
+
+    /// The number of resident keys in some slots. O(N) in the keys of their segments.
     pub fn keys_in_slots(&self, slots: &SlotSet) -> usize {
         let database = self.database(0);
         let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
-        segments.map(|segment| database.segment(segment).filter(|entry| slots.has(key_slot(entry.key()))).count()).sum()
+        segments
+            .map(|segment| {
+                database.segment(segment).filter(|entry| !entry.is_copy() && slots.has(key_slot(entry.key()))).count()
+            })
+            .sum()
     }
 
     /// Deletes up to `max_keys` keys of some slots from a segment of database 0, and returns their number. There are no
@@ -239,6 +271,7 @@ impl Keyspace {
         let entries = self.databases[0].segment(segment).filter(|entry| slots.has(key_slot(entry.key())));
         let keys: Vec<Box<[u8]>> = entries.take(max_keys).map(|entry| entry.key().into()).collect();
         for key in &keys {
+            self.take_to_remove(0, key);
             let mut all = self.keys(0);
             let place = all.place(key);
             all.will_write(place, key);
@@ -255,7 +288,9 @@ impl Keyspace {
     /// About how many keys remain to be sent. At 0, the last batch completes the target's data.
     pub fn left_to_export(&self, id: ExportId) -> usize {
         let Some(export) = self.tracker.exports.iter().find(|export| export.id == id) else { return 0 };
-        let ahead: usize = (export.walk.0..SEGMENTS).map(|segment| self.databases[0].segment_len(segment)).sum();
+        let paged = |segment| self.page_table(segment).map_or(0, |table| table.counts.keys as usize);
+        let ahead: usize =
+            (export.walk.0..SEGMENTS).map(|segment| self.databases[0].segment_len(segment) + paged(segment)).sum();
         let flags = export.is_emptied as usize + export.current.is_some() as usize;
         let noted = export.found.len() + export.written.len() + flags;
         // The remaining keys may belong to other slots, but the scan has to visit them.

@@ -119,6 +119,7 @@ impl Keys<'_> {
 
     /// Removes an expired key, and records the expiration.
     pub(super) fn expire_now(&mut self, key: &[u8]) {
+        self.space.take_to_remove(self.db, key);
         let place = self.place(key);
         self.will_write(place, key);
         if let Some(old) = self.space.databases[self.db].remove(place, key) {

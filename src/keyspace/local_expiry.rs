@@ -33,6 +33,10 @@ impl Schedule {
         }
     }
 
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.0.as_ref().is_some_and(|keys| keys.score(key).is_some())
+    }
+
     fn first_due(&self) -> Option<i64> {
         self.0.as_ref()?.at(0).map(|(_, at)| at as i64)
     }

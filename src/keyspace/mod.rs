@@ -20,6 +20,7 @@ mod keys;
 mod lazy_free;
 mod local_expiry;
 mod old_entries;
+mod pages;
 #[cfg(feature = "fast-paths")]
 mod prefetch;
 mod readings;
@@ -40,6 +41,7 @@ pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;
 pub use keys::{Expiry, Keys};
+pub use pages::{order_of, Blob, CopyInfo, Counts, PageTable, TableError, Traits, ORDER_END, SLOT_SHIFT};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
 pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
@@ -131,6 +133,8 @@ pub struct Stats {
     pub memory_hits: u64,
     /// Uses that read it from the store.
     pub storage_hits: u64,
+    /// Keys that were loaded from pages.
+    pub key_loads: u64,
 }
 
 /// All databases, and the state that commands on them share.
@@ -170,6 +174,8 @@ pub struct Keyspace {
     pub tracker: Tracker,
     /// The values that `maxstorage` keeps in the store.
     pub stored: StoredValues,
+    /// The keys that it keeps there.
+    pub paging: pages::Paging,
     /// A string has grown since [`Keyspace::trim_strings`] last ran.
     pub(crate) has_spare_capacity: bool,
     /// Version counters, with which a host validates its read cache.
@@ -252,6 +258,7 @@ impl Keyspace {
             has_spare_capacity: false,
             tracker: Tracker::default(),
             stored: StoredValues::default(),
+            paging: Default::default(),
             libraries: Vec::new(),
             has_sorted_libraries: false,
             library_bytes: 0,
@@ -375,6 +382,7 @@ impl Keyspace {
         self.tracker.emptied(index);
         let old = std::mem::take(&mut self.databases[index]);
         let count = old.len();
+        self.count_paged();
         self.release_database(&old);
         if lazily {
             self.limit_garbage();
@@ -409,6 +417,7 @@ impl Keyspace {
         }
         if self.stored.is_active() {
             self.note_all_written();
+            self.count_paged();
             self.count_stored();
         }
         if self.stored.ledger().is_some() {
@@ -428,7 +437,7 @@ impl Keyspace {
             let (bytes, longest) = lengths.fold((0, 0), |(bytes, longest), one| (bytes + one, one.max(longest)));
             let mut need = Need::default();
             need.piece((touched.len() + database.len()) * size_of::<(usize, Box<[u8]>)>());
-            if need.blocks(bytes, longest).piece(longest).fits() {
+            if database.absent_keys() == 0 && need.blocks(bytes, longest).piece(longest).fits() {
                 touched.reserve_exact(database.len());
                 touched.extend(database.iter().map(|entry| (index, entry.key().into())));
             } else {
@@ -619,6 +628,9 @@ impl Relocate for Keyspace {
         self.databases.iter_mut().for_each(|database| mover.vector(&mut database.segments));
         self.tracker.relocate(mover);
         self.stored.relocate(mover);
+        if STORES_VALUES {
+            self.relocate_pages(mover);
+        }
         self.eviction.relocate(mover);
         self.access.auto.relocate(mover);
         mover.vector(&mut self.garbage);

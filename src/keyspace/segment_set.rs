@@ -16,9 +16,20 @@ impl SegmentSet {
         self.0[segment % SEGMENTS / 64] &= !(1 << (segment % 64));
     }
 
+    pub(super) fn contains(&self, segment: usize) -> bool {
+        self.0[segment % SEGMENTS / 64] >> (segment % 64) & 1 != 0
+    }
+
     /// The segments in ascending order.
     pub(super) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        let (mut index, mut bits) = (0, self.0[0]);
+        self.iter_from(0)
+    }
+
+    /// Those from `first` on.
+    #[inline(always)]
+    pub(super) fn iter_from(&self, first: usize) -> impl Iterator<Item = usize> + '_ {
+        let mut index = first % SEGMENTS / 64;
+        let mut bits = self.0[index] & u64::MAX << (first % 64);
         std::iter::from_fn(
             #[cfg_attr(feature = "fast-paths", inline(always))]
             move || {

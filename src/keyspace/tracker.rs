@@ -37,6 +37,9 @@ const PINNED: u16 = 1 << 10;
 /// The flag of a segment in which a value may be being read in parts.
 const BEING_READ: u16 = 1 << 11;
 
+/// The flag of a segment that may have copies of paged keys.
+const HAS_COPIES: u16 = 1 << 12;
+
 /// Above this size, the estimate of a copy's size is accurate to within an eighth.
 const LARGE_COPY: usize = 1 << 20;
 
@@ -81,6 +84,8 @@ struct CutState {
     crossed: bool,
     /// The current index of each database of the cut, after swaps. Empty if there has been no swap.
     places: Vec<usize>,
+    /// The encoded page tables as they were when it began. The store's snapshot has them in its manifest instead.
+    page_tables: Vec<u8>,
 }
 
 /// The open cuts, and the flags of all segments. A segment's position is its database's number times [`SEGMENTS`], plus
@@ -210,6 +215,15 @@ impl Tracker {
         self.set_flag(position, BEING_READ, is_being_read);
     }
 
+    pub(super) fn note_copies(&mut self, position: usize) {
+        self.set_flag(position, HAS_COPIES, true);
+    }
+
+    /// The encoded page tables as they were when a cut began.
+    pub fn page_tables(&self, cut: Cut) -> &[u8] {
+        &self.kept[cut.0].page_tables
+    }
+
     /// Whether a cut has not read the segment at `position` yet.
     pub fn wants(&self, cut: Cut, position: usize) -> bool {
         self.flags[position] & cut.flag() != 0
@@ -248,7 +262,9 @@ impl Tracker {
     /// Bytes currently held for cuts and readings. They do not count towards `maxmemory`, since evicting would only add
     /// copies.
     pub fn held(&self) -> usize {
-        self.held + self.readings.held() + self.kept.iter().map(|kept| kept.entries.heap_bytes()).sum::<usize>()
+        self.held
+            + self.readings.held()
+            + self.kept.iter().map(|kept| kept.entries.heap_bytes() + kept.page_tables.len()).sum::<usize>()
     }
 
     /// Frees the old entries of a cut.
@@ -352,6 +368,7 @@ impl Relocate for Tracker {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.flags);
         self.readings.relocate(mover);
+        self.kept.iter_mut().for_each(|kept| mover.vector(&mut kept.page_tables));
         if cfg!(feature = "cluster") {
             mover.vector(&mut self.exports);
             self.exports.iter_mut().for_each(|export| export.relocate(mover));
@@ -378,6 +395,11 @@ impl Keyspace {
     pub fn cut(&mut self) -> Option<Cut> {
         let cut = (1..=Cut::MORE).map(Cut).find(|cut| self.tracker.cuts & cut.flag() == 0)?;
         self.begin_cut(cut, &[(0, self.databases.len() * SEGMENTS)]);
+        self.stored.note_cut();
+        match self.encode_page_tables() {
+            Some(tables) => self.tracker.kept[cut.0].page_tables = tables,
+            None => self.tracker.kept[cut.0].lost = Some(Lost::Memory),
+        }
         Some(cut)
     }
 
@@ -463,7 +485,7 @@ impl Keyspace {
         let (mut entries, mut at) = (Vec::new(), from);
         while let Some((items, range)) = live.filter(|_| at < to).map(|live| live.table_at(at)) {
             let needs_no_check = kept.is_none() && from <= range.start && range.end <= to;
-            entries.extend(items.filter(|entry| {
+            entries.extend(items.filter(|entry| !entry.is_copy()).filter(|entry| {
                 needs_no_check || {
                     let hash = hash_bytes(self.seed, entry.key());
                     (from..to).contains(&(hash >> SHIFT)) && !kept.is_some_and(|kept| kept.contains(hash))
@@ -518,7 +540,7 @@ impl Keyspace {
                 continue;
             }
             if old.is_none() {
-                let there = || self.databases[position / SEGMENTS].all_at(place);
+                let there = || self.databases[position / SEGMENTS].all_at(place).filter(|entry| !entry.is_copy());
                 let bytes: usize = there().map(|entry| entry.own_footprint(0)).sum();
                 if kept.copy_limit.is_some_and(|limit| bytes > limit) {
                     kept.lost = Some(Lost::Large(position));
@@ -540,6 +562,9 @@ impl Keyspace {
             *held += list_bytes(&copies);
             segment.insert(place.hash, copies);
             *held += segment.heap_bytes() - before;
+        }
+        if super::STORES_VALUES && flags[position] & HAS_COPIES != 0 {
+            self.take_copy(position, place, key);
         }
     }
 }

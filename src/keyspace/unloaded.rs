@@ -49,7 +49,7 @@ pub struct Change {
     pub next_expiry: Option<i64>,
 }
 
-fn earliest(a: Option<i64>, b: Option<i64>) -> Option<i64> {
+pub(super) fn earliest(a: Option<i64>, b: Option<i64>) -> Option<i64> {
     a.into_iter().chain(b).min()
 }
 
@@ -163,7 +163,7 @@ impl Meter {
 
     fn measure(&mut self, databases: &[Database], key: (usize, Place), is_after: bool) -> Summary {
         let mut summary = Summary::default();
-        for entry in databases[key.0 / SEGMENTS].all_at(key.1) {
+        for entry in databases[key.0 / SEGMENTS].all_at(key.1).filter(|entry| !entry.is_copy()) {
             summary.add_sized(entry, self.memory_of(key, entry, is_after));
         }
         if summary.keys == 0 {

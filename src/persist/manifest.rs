@@ -109,6 +109,9 @@ pub(super) struct Manifest {
     /// The totals of the stored values, if the snapshot may refer to any.
     #[serde(skip)]
     pub ledger: Option<Ledger>,
+    /// The encoded page tables, only while the manifest is written or read. `None` if there was no memory for them.
+    #[serde(skip)]
+    pub page_tables: Option<Vec<u8>>,
 }
 
 /// The contents of the object named `manifest`.
@@ -141,6 +144,18 @@ impl Manifest {
         self.chunks.iter().filter_map(|chunk| chunk.summary).fold(0, |sum, summary| summary.memory.saturating_add(sum))
     }
 
+    pub(super) fn has_pages(&self) -> bool {
+        crate::keyspace::STORES_VALUES && self.ledger.is_some_and(|ledger| ledger.has_pages)
+    }
+
+    /// A copy of the fields that serde writes.
+    fn root(&self) -> Root {
+        let Manifest { snapshot, at, sequence, log, epoch, log_from, .. } = *self;
+        let chunks = self.chunks.clone();
+        let leaving = self.leaving.clone();
+        Root::Whole(Manifest { snapshot, at, sequence, log, epoch, log_from, chunks, leaving, ..Manifest::default() })
+    }
+
     fn part_names(snapshot: u64, parts: u32) -> Vec<String> {
         let mut to = Vec::new();
         part_names(&format!("{}{snapshot:012}.manifest", super::CHUNKS), parts, &mut to);
@@ -166,6 +181,11 @@ impl Manifest {
                     out.extend(self.chunks.iter().map(|chunk| u8::from(chunk.is_extended)));
                 }
                 frame::put_ledger(&mut out, start, self.ledger);
+                if self.has_pages() {
+                    let tables = self.page_tables.as_ref()?;
+                    reserve_urgently(&mut out, tables.len() + size_of::<u64>()).then_some(())?;
+                    frame::put_bytes(&mut out, tables);
+                }
                 let texts = self.libraries.iter().map(|code| code.len()).chain(self.position.as_ref().map(Vec::len));
                 let policy_bytes = if self.policy.is_empty() { 0 } else { self.policy.len() + size_of::<u64>() };
                 reserve_urgently(&mut out, texts.fold(policy_bytes, |sum, length| sum + length + size_of::<u64>()))
@@ -180,7 +200,7 @@ impl Manifest {
             frame::seal(&mut out, start);
             Some(out)
         };
-        let whole = framed(&Root::Whole(self.clone()))?;
+        let whole = framed(&self.root())?;
         if whole.len() <= limit {
             return Some(vec![(super::MANIFEST.into(), whole)]);
         }
@@ -221,6 +241,9 @@ impl Manifest {
                 }
             }
             manifest.ledger = frame::take_ledger(&mut body, version).ok_or(FrameError::Corrupt)?;
+            if manifest.has_pages() {
+                manifest.page_tables = copy_sparing(frame::take(&mut body).ok_or(FrameError::Corrupt)?);
+            }
         }
         let (mut libraries, mut position, mut policy) = (Vec::new(), None, Vec::new());
         while !body.is_empty() {
@@ -246,6 +269,7 @@ impl crate::memory::Relocate for Manifest {
         mover.vector(&mut self.leaving);
         mover.vector(&mut self.libraries);
         mover.vector(&mut self.policy);
+        self.page_tables.iter_mut().for_each(|tables| mover.vector(tables));
         self.position.iter_mut().for_each(|position| mover.vector(position));
     }
 }

@@ -50,6 +50,9 @@
 //! of format 6, with the `Ledger` after the chunks' flags and after the flag for notes. In S frames and in the payload of a
 //! logged RESTORE, type 200 is followed by a `Reference` instead of a value.
 //!
+//! Format 8 is written once `maxstorage` has moved keys into pages (see `keyspace::pages`). Its M frames have the encoded page
+//! tables after the `Ledger`, and its L frames have changes to them as the effect PAGETABLES.
+//!
 //! Snapshots are incremental: the next manifest refers again to each chunk whose segments have not changed. A log frame
 //! carries the number of its first effect, so recovery detects a gap, and applies a frame once even if it was written
 //! twice. It also carries an epoch, which changes whenever the log starts over, so frames of an earlier log are
@@ -111,3 +114,6 @@ const EXTENDED_VERSION: u8 = 6;
 
 /// The format of the manifests and log frames of a store that has values outside its snapshot and log.
 const STORED_VERSION: u8 = 7;
+
+/// The same for a store that has keys outside them too.
+const PAGED_VERSION: u8 = 8;

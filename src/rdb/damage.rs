@@ -79,6 +79,8 @@ pub enum Kind {
     Checksum,
     /// A function library failed to load, for this reason.
     Library(Box<str>),
+    /// The database's own store has failed, for this reason.
+    Store(Box<str>),
     /// Memory ran out. The input may be valid.
     NoMemory,
 }
@@ -99,6 +101,7 @@ impl fmt::Display for Kind {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Kind::Truncated => out.write_str("unexpected end of data"),
+            Kind::Store(reason) => out.write_str(reason),
             Kind::Length => out.write_str("invalid length"),
             Kind::StringEncoding(number) => write!(out, "string encoding {number} does not exist"),
             Kind::Compression => out.write_str("invalid compressed data"),

@@ -24,6 +24,7 @@ mod libraries;
 mod lzf;
 mod name;
 mod old;
+pub mod pages;
 mod parts;
 mod read;
 mod segment;
@@ -47,7 +48,7 @@ pub use name::Name;
 pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
-pub use stored::{describe_unreadable, reference_payload, restore_reference, store_value, StoredError, ValueLoader};
+pub use stored::{describe_unreadable, restore_reference, store_value, StoredError, ValueLoader};
 pub use text::{Length, Text};
 pub use write::Writer;
 

@@ -90,7 +90,7 @@ impl SegmentCursor {
     }
 
     /// Returns `None` if the piece can take another key.
-    fn write_entry(
+    pub(super) fn write_entry(
         &mut self,
         (space, cut, entry): (&Keyspace, Cut, &Entry),
         writer: &mut Writer,
@@ -140,7 +140,7 @@ impl SegmentCursor {
 
 /// Allocates the whole piece up front, because encoding cannot handle a failed allocation. A small instance
 /// grows the buffer as needed instead.
-fn reserve(writer: &mut Writer, limit: usize) -> bool {
+pub(super) fn reserve(writer: &mut Writer, limit: usize) -> bool {
     let (out, capacity) = (writer.buffer(), limit + UNIT + UNIT / 8);
     out.capacity() + UNIT / 16 >= capacity
         || certainly_fits(2 * capacity)

@@ -178,12 +178,8 @@ impl ValueLoader {
             let (used, wanted, needed) = (reader.position(), reader.wanted(), reader.needed());
             let has_more = self.bytes.left() > 0;
             match result.map_err(|damage| damage.kind.clone()) {
-                Ok(mut value) if !has_more && value.view().type_name() == self.bytes.reference.type_name() => {
-                    // No limit excludes a listpack of one element.
-                    if let (Value::List(list), false) = (&mut value, self.bytes.reference.is_compact()) {
-                        list.expand();
-                    }
-                    return Ok(value);
+                Ok(value) if !has_more && value.view().type_name() == self.bytes.reference.type_name() => {
+                    return Ok(restore_encoding(value, self.bytes.reference));
                 }
                 Err(Kind::Truncated) if has_more => {
                     let wanted = usize::try_from(wanted).unwrap_or(usize::MAX).max(self.input.bytes().len() + 1);
@@ -212,8 +208,16 @@ impl ValueLoader {
     }
 }
 
+/// Completes [`original_limits`], none of which excludes a listpack of one element.
+pub(super) fn restore_encoding(mut value: Value, reference: Reference) -> Value {
+    if let (Value::List(list), false) = (&mut value, reference.is_compact()) {
+        list.expand();
+    }
+    value
+}
+
 /// The limits under which a value gets the encoding that it had, whatever its size and the current settings.
-fn original_limits(reference: Reference, current: &EncodingLimits) -> EncodingLimits {
+pub(super) fn original_limits(reference: Reference, current: &EncodingLimits) -> EncodingLimits {
     let (size, mut limits) = (if reference.is_compact() { usize::MAX >> 8 } else { 0 }, *current);
     limits.hash = Limits { entries: size, value: size, ..limits.hash };
     limits.set = Limits { entries: size, value: size, ..limits.set };

@@ -34,6 +34,8 @@ pub struct Writer {
     pub(super) is_for_valkey: bool,
     /// Streams keep the times when their consumers were last active, which Redis reads from version 7.2 on.
     pub(super) keeps_active_times: bool,
+    /// Short strings are not compressed.
+    pub(super) is_uncompressed: bool,
 }
 
 impl Writer {
@@ -107,7 +109,7 @@ impl Writer {
                 return self.small(number);
             }
         }
-        if bytes.len() > MAX_UNCOMPRESSED && self.compressed(bytes) {
+        if bytes.len() > MAX_UNCOMPRESSED && !self.is_uncompressed && self.compressed(bytes) {
             return;
         }
         self.plain(bytes);

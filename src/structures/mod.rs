@@ -3,7 +3,7 @@
 //! They know nothing about the keyspace, the clock or replies. Methods document their time complexity.
 
 pub(crate) mod block;
-mod cursor;
+pub mod cursor;
 pub mod dict;
 pub mod geohash;
 pub mod hash;

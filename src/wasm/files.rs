@@ -110,6 +110,7 @@ impl Inner {
             }
             _ => {
                 self.reply = Vec::new();
+                engine.drop_excess_copies();
                 engine.make_room_for_part();
                 let export = self.export.as_mut();
                 self.reply = export.map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))?;

@@ -72,6 +72,12 @@ impl Door {
         STORES_VALUES && self.inner.engine.free_storage(bytes.into())
     }
 
+    /// With `maxstorage`, makes commands unload data while more than `bytes` of memory are in use. Unlike the memory limits,
+    /// this never evicts a key or refuses a write.
+    pub fn set_memory_target(&mut self, bytes: u32) {
+        self.inner.engine.memory.target = Some(bytes as usize);
+    }
+
     /// Must follow `end_recovery`. Throws if the stored values and `maxstorage` do not go together.
     pub fn open_stored_values(&mut self) -> Result<(), JsError> {
         if !STORES_VALUES {

@@ -3,20 +3,23 @@
 use crate::bytes::glob;
 use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{Context, Handled, Outcome};
-use crate::resp::Args;
+use crate::keyspace::{Entry, Keys};
+use crate::rdb::pages::{self, to_fault};
+use crate::resp::{Args, Fault};
 
 pub(super) fn keys(ctx: &mut Context, args: Args) -> Handled {
     let (pattern, now, db) = (args.at(1), ctx.keys.now(), ctx.keys.db());
     let all = pattern == b"*";
     let mark = ctx.reply.defer();
     let mut count = 0;
-    for entry in ctx.keys.space().database(db).iter() {
+    let visit = &mut |entry: &Entry| {
         let due = entry.expire_at().is_some_and(|at| at <= now);
         if !due && (all || glob::matches(pattern, entry.key(), false)) {
             ctx.reply.bulk(entry.key());
             count += 1;
         }
-    }
+    };
+    pages::visit_all(ctx.keys.space(), db, visit).map_err(to_fault)?;
     ctx.reply.fill_array(mark, count);
     Ok(Outcome::Done)
 }
@@ -33,7 +36,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let (mark, found, mut count) = (ctx.reply.defer(), &mut ctx.reply, 0);
     let mut due: Vec<Box<[u8]>> = Vec::new();
     let mut copier = ctx.keys.space().changes.key_copier();
-    let next = ctx.keys.space().scan_page(db, from, options.count, &mut |entry| {
+    let next = pages::scan(ctx.keys.space(), db, from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
             // Expired keys whose names cannot be copied are removed later.
             if copier.add(entry.key()) {
@@ -51,6 +54,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
             }
         }
     });
+    let next = next.map_err(to_fault)?;
     // Looking up an expired key removes it.
     for key in due {
         ctx.keys.exists(&key);
@@ -59,9 +63,28 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
 }
 
 pub(super) fn randomkey(ctx: &mut Context, _args: Args) -> Handled {
-    match ctx.keys.random_key()? {
+    match random_key(&mut ctx.keys)? {
         Some(key) => ctx.reply.bulk(&key),
         None => ctx.reply.null(),
     }
     Ok(Outcome::Done)
+}
+
+/// A random key that has not expired, whether it is in memory or not.
+fn random_key(keys: &mut Keys) -> Result<Option<Box<[u8]>>, Fault> {
+    let db = keys.db();
+    // As for the keys in memory, there may be only expired ones.
+    for _ in 0..100 {
+        let absent = keys.space().database(db).absent_keys();
+        if absent == 0 {
+            break;
+        }
+        let count = keys.space().database(db).len();
+        let is_paged = keys.space().rng.below(count) < absent;
+        let key = if is_paged { pages::random_key(keys.space(), db).map_err(to_fault)? } else { keys.random_key()? };
+        if key.is_some() {
+            return Ok(key);
+        }
+    }
+    keys.random_key()
 }

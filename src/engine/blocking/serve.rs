@@ -118,7 +118,9 @@ impl Engine {
             return;
         }
         let (kind, any_change) = (blocked.wait.kind, blocked.wait.any_change);
-        let fits = self.keyspace.keys(db).peek(key).is_some_and(|entry| entry.value().type_name() == kind);
+        // If the key cannot be loaded, the command finds room for it or reports the error.
+        let fits = crate::rdb::pages::load_key(&mut self.keyspace, db, key).is_err()
+            || self.keyspace.keys(db).peek(key).is_some_and(|entry| entry.value().type_name() == kind);
         if fits || any_change {
             self.retry(id);
             self.settle_changes();

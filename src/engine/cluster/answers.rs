@@ -23,7 +23,7 @@ pub(super) fn countkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
     let slot = parse_i64(call.args.at(2)).ok_or(Fault::NotInteger)?;
     let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).ok_or(Fault::Text("ERR Invalid slot"))?;
-    let count = engine.cluster.entries_of_slot(&engine.keyspace, slot).count();
+    let count = engine.cluster.visit_slot(&engine.keyspace, slot, usize::MAX, &mut |_| {})?;
     call.reply().count(count);
     Ok(Outcome::Done)
 }
@@ -35,11 +35,8 @@ pub(super) fn getkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).zip(usize::try_from(limit).ok());
     let (slot, limit) = slot.ok_or(Fault::Text("ERR Invalid slot or number of keys"))?;
     let mut reply = call.reply();
-    let (mark, mut count) = (reply.defer(), 0);
-    for entry in engine.cluster.entries_of_slot(&engine.keyspace, slot).take(limit) {
-        reply.bulk(entry.key());
-        count += 1;
-    }
+    let mark = reply.defer();
+    let count = engine.cluster.visit_slot(&engine.keyspace, slot, limit, &mut |entry| reply.bulk(entry.key()))?;
     reply.fill_array(mark, count);
     Ok(Outcome::Done)
 }

@@ -5,11 +5,11 @@
 use super::ClusterNode;
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;
-use crate::bytes::{key_slot, SlotSet};
+use crate::bytes::SlotSet;
 use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::session::{Link, Purpose};
 use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId, Sessions};
-use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::keyspace::{Entry, Keyspace};
 
 /// An address without its port.
 pub(super) fn host(address: &str) -> &str {
@@ -63,11 +63,21 @@ impl ClusterNode {
         false
     }
 
-    /// The entries of a slot. This scans the slot's whole segment, which 16 slots share.
-    pub(super) fn entries_of_slot<'a>(&self, keyspace: &'a Keyspace, slot: u16) -> impl Iterator<Item = &'a Entry> {
-        let entries = keyspace.database(0).segment(slot as usize % SEGMENTS);
-        let is_there = !self.drops_slot(slot);
-        entries.filter(move |entry| is_there && key_slot(entry.key()) == slot)
+    /// Visits up to `limit` entries of a slot, and returns their number. This scans the slot's whole segment.
+    pub(super) fn visit_slot(
+        &self,
+        keyspace: &Keyspace,
+        slot: u16,
+        limit: usize,
+        visit: &mut dyn FnMut(&Entry),
+    ) -> Result<usize, crate::resp::Fault> {
+        let mut count = 0;
+        let limit = if self.drops_slot(slot) { 0 } else { limit };
+        let visited = crate::rdb::pages::visit_slot(keyspace, slot, limit, &mut |entry| {
+            count += 1;
+            visit(entry);
+        });
+        visited.map(|()| count).map_err(crate::rdb::pages::to_fault)
     }
 
     /// Enables or disables cluster mode at startup.

@@ -90,7 +90,7 @@ pub(super) fn setslot(engine: &mut Engine, call: Call) -> Handled {
         return Err(Fault::made(format!("ERR Slot {slot} is being migrated. See CLUSTER GETSLOTMIGRATIONS")));
     }
     engine.inform_cluster();
-    let has_keys = engine.cluster.entries_of_slot(&engine.keyspace, slot).next().is_some();
+    let has_keys = engine.cluster.visit_slot(&engine.keyspace, slot, 1, &mut |_| {})? > 0;
     let cluster = require_mut(engine)?;
     match args.len() {
         4 if args.is(3, "stable") => cluster.settle_slot(slot),

@@ -40,7 +40,9 @@ use crate::cluster::{flag, SlotMap, ME};
 use crate::engine::memory::Eviction;
 use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{Entry, ExportId, Keyspace, Next, SEGMENTS};
+use crate::memory::{copy_sparing, push_sparing};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
+use crate::rdb::{pages, StoredError};
 use crate::resp::Fault;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
@@ -315,7 +317,17 @@ impl Engine {
                 }
                 Some(Next::Rest(key)) => Ok(key),
                 Some(Next::NoMemory(needed)) => Err(needed),
+                Some(Next::Walk(segment, from)) => match self.walk_for_export(id, segment, from) {
+                    Ok(()) => continue,
+                    Err(_) if out.len() > start => break,
+                    Err(fault) => return Err(fault),
+                },
             };
+            match key.as_ref().map_or(Ok(()), |key| self.hold_key(0, key)) {
+                Ok(()) => {}
+                Err(_) if out.len() > start => break,
+                Err(fault) => return Err(fault),
+            }
             let is_unloaded = |key: &[u8]| self.keyspace.find(0, key).is_some_and(Entry::is_unloaded);
             if let Some(key) = key.as_ref().ok().filter(|key| self.keyspace.stored.is_active() && is_unloaded(key)) {
                 self.unload_for(0);
@@ -342,6 +354,21 @@ impl Engine {
         Ok(())
     }
 
+    /// Finds the next keys of an export in a database with pages.
+    fn walk_for_export(&mut self, id: ExportId, segment: usize, from: u64) -> Result<(), Fault> {
+        self.drop_excess_copies();
+        self.read_pages(&mut |space| {
+            let mut keys = Vec::new();
+            let mut bytes = 0;
+            let mut is_complete = true;
+            let next = pages::walk(space, segment, from, &mut |entry| {
+                bytes += entry.key().len() + 4 * size_of::<Box<[u8]>>();
+                is_complete &= copy_sparing(entry.key()).and_then(|key| push_sparing(&mut keys, key.into())).is_some();
+            })?;
+            is_complete.then(|| space.walked_for_export(id, keys, next)).ok_or(StoredError::NoMemory(bytes))
+        })
+    }
+
     /// Pauses or resumes commands on `slots`. Writes without keys, and scripts that may write, are paused as well.
     pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
         self.cluster.set_held(&mut self.sessions, slots, holds);
@@ -358,9 +385,7 @@ impl Engine {
                 continue;
             }
             // The keys stay hidden, and a later call or restart deletes them.
-            if self.load_segment(segment).is_err() {
-                return false;
-            }
+            let Ok(has_paged) = self.load_dropped(segment) else { return false };
             // Scanning a key counts as a sixteenth of deleting one.
             let looked = self.keyspace.database(0).segment_len(segment) / 16;
             // A batch ends once it is full, or before a long name that there is no memory to copy.
@@ -372,17 +397,25 @@ impl Engine {
             if refused == Some(0) && copier.has_refused {
                 return false;
             }
-            left -= (self.drop_from(segment, refused.map_or(left, |count| count.max(1))) + looked + 1).min(left);
+            left -=
+                (self.drop_from(segment, refused.map_or(left, |count| count.max(1)), has_paged) + looked + 1).min(left);
         }
         self.cluster.is_dropping()
     }
 
-    /// Deletes up to `limit` keys of dropped slots from a segment, and returns their number.
-    fn drop_from(&mut self, segment: usize, limit: usize) -> usize {
-        let is_loaded = self.load_segment(segment).is_ok();
-        let Some(dropped) = self.cluster.handover.dropped.as_mut().filter(|_| is_loaded) else { return 0 };
+    /// Loads keys of dropped slots in a segment. Returns whether its pages may have more.
+    fn load_dropped(&mut self, segment: usize) -> Result<bool, Fault> {
+        match self.cluster.handover.dropped.as_ref().filter(|_| self.keyspace.has_pages()).cloned() {
+            Some(dropped) => self.load_to_delete(segment, &dropped),
+            None => self.load_segment(segment).map(|()| false),
+        }
+    }
+
+    /// Deletes up to `limit` loaded keys of dropped slots from a segment, and returns their number.
+    fn drop_from(&mut self, segment: usize, limit: usize, has_paged: bool) -> usize {
+        let Some(dropped) = self.cluster.handover.dropped.as_mut() else { return 0 };
         let count = self.keyspace.delete_without_events(segment, dropped, limit);
-        if count < limit {
+        if count < limit && !has_paged {
             (segment..crate::bytes::crc16::SLOTS as usize)
                 .step_by(SEGMENTS)
                 .for_each(|slot| dropped.set(slot as u16, false));
@@ -399,8 +432,10 @@ impl Engine {
 
     /// Finishes dropping a slot at once, because it is about to receive keys again.
     pub(super) fn take_slot_back(&mut self, slot: u16) {
-        if self.cluster.drops_slot(slot) {
-            self.drop_from(slot as usize % SEGMENTS, usize::MAX);
+        let segment = slot as usize % SEGMENTS;
+        while self.cluster.drops_slot(slot) {
+            let Ok(has_paged) = self.load_dropped(segment) else { return };
+            self.drop_from(segment, usize::MAX, has_paged);
         }
     }
 }

@@ -8,6 +8,7 @@ use crate::commands::spec::{flags, Spec};
 use crate::engine::session::ClusterFlags;
 use crate::engine::{Command, Engine, Session};
 use crate::keyspace::Keyspace;
+use crate::rdb::pages::{load_key, to_fault};
 use crate::resp::{Args, Fault};
 
 pub(in crate::engine) const CROSS_SLOT: Fault = Fault::Text("CROSSSLOT Keys in request don't hash to the same slot");
@@ -43,6 +44,9 @@ impl Keys {
                 let (to, from) = cluster.moves(slot);
                 self.is_moving = to.is_some() || from.is_some();
             }
+        }
+        if self.is_moving && !may_miss {
+            self.fault = load_key(keyspace, 0, key).err().map(to_fault);
         }
         self.count += 1;
         self.missing += (self.is_moving && !may_miss && !keyspace.keys(0).exists(key)) as usize;

@@ -91,6 +91,9 @@ impl Engine {
             return Err(CROSS_SLOT);
         }
         self.take_slot_back(slot);
+        if self.cluster.drops_slot(slot) {
+            return Err(Fault::Text("ERR cannot load the old keys of an imported slot to delete them"));
+        }
         match self.run_import_command(batch, command, args, key) {
             // A snapshot can restart more cheaply than a migration, so its memory is freed before the command is
             // retried.
@@ -107,6 +110,8 @@ impl Engine {
     /// Runs a command, which has no effect if it fails for lack of memory.
     fn run_import_command(&mut self, batch: &mut Batch, command: Command, args: Args, key: &[u8]) -> Result<(), Fault> {
         self.check_import_limits(batch, command, args)?;
+        self.load_segment(crate::keyspace::position_of(0, key))?;
+        self.hold_key(0, key)?;
         // If a partly imported key was evicted, its remaining pieces must not recreate a fragment of it.
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
@@ -125,7 +130,9 @@ impl Engine {
         let Err(fault) = self.check_memory(batch.session, command, args) else { return Ok(()) };
         // The source's last write may have exceeded `maxmemory`, and used the memory that writes normally leave free.
         let has_only_imports = *batch.has_only_imports.get_or_insert_with(|| {
+            let paged = self.keyspace.stored.paged().keys as usize;
             self.load_all().is_ok()
+                && crate::rdb::pages::count_in_slots(&self.keyspace, batch.slots).is_ok_and(|count| count == paged)
                 && self.keyspace.database(0).iter().all(|entry| batch.slots.has(key_slot(entry.key())))
         });
         if has_only_imports {

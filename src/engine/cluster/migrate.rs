@@ -16,6 +16,7 @@ use crate::engine::session::{ClientRef, Purpose, LINK_WAIT};
 use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
+use crate::rdb::pages::{load_key, to_fault};
 use crate::rdb::try_dump;
 use crate::resp::{Args, Fault, Reply, ReplyScanner};
 
@@ -172,6 +173,7 @@ impl Migration {
     ) -> Result<bool, Fault> {
         let (now, sent) = (keyspace.now(), out.len());
         let is_clustered = keyspace.is_clustered;
+        load_key(keyspace, self.db, key).map_err(to_fault)?;
         let mut keys = keyspace.keys(self.db);
         let Some(entry) = keys.peek(key) else { return Ok(false) };
         let ttl = entry.expire_at().map_or(0, |at| (at - now).max(1)).to_string();

@@ -9,7 +9,7 @@ pub(in crate::engine) const NO_VALUE_STORE: &str = "maxstorage requires files(),
 pub(super) fn check_limit(engine: &Engine, bytes: i64) -> Result<(), &'static str> {
     let (persist, stored) = (&engine.persist, &engine.keyspace.stored);
     match bytes {
-        0 if stored.limit() > 0 && stored.ledger().is_some_and(|ledger| ledger.live > 0) => {
+        0 if stored.limit() > 0 && stored.live_bytes() > 0 => {
             Err("values are stored outside memory. To load them back, restart without maxstorage")
         }
         0 => Ok(()),
@@ -24,6 +24,7 @@ pub(super) fn check_limit(engine: &Engine, bytes: i64) -> Result<(), &'static st
 pub(super) fn set_limit(engine: &mut Engine, bytes: u64) {
     if crate::keyspace::STORES_VALUES && bytes != engine.keyspace.stored.limit() {
         engine.keyspace.stored.set_limit(bytes);
+        engine.keyspace.stored.set_memory_size(engine.memory.data_limit());
         engine.memory.storage_limit = bytes;
         engine.keyspace.note_all_written();
         // A full browser store is cleared to make room, which would lose the values.

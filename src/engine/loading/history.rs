@@ -78,10 +78,13 @@ impl Loading {
         for name in keys.iter().flat_map(Dict::iter) {
             let (db, key) = name.split_first_chunk().expect("a database and a key");
             let db = u32::from_le_bytes(*db) as usize;
-            if let Some(access) = keyspace.find(db, key).map(|entry| entry.access()) {
-                persist.add_note(&Note::Used { key, access }, db, keyspace);
+            match keyspace.find(db, key).map(|entry| (entry.is_copy(), entry.access())) {
+                Some((true, access)) => keyspace.save_access(db, key, access),
+                Some((false, access)) => persist.add_note(&Note::Used { key, access }, db, keyspace),
+                None => {}
             }
         }
+        keyspace.paging.must_log |= keyspace.has_pages();
         if let Some(changes) = keyspace.take_policy_changes() {
             persist.add_note(&Note::Policy(&changes), 0, keyspace);
         }

@@ -76,7 +76,7 @@ fn divide(table: &Table, db: usize, args: Args, for_patch: bool) -> Option<Vec<P
 }
 
 impl Persistence {
-    fn count_filed_effect(&mut self, bytes: usize, time: i64) {
+    pub(super) fn count_filed_effect(&mut self, bytes: usize, time: i64) {
         if let Some(state) = self.on_demand.as_mut() {
             state.count_effect(bytes, time);
         }
@@ -115,6 +115,14 @@ impl Persistence {
             && with_args(&words.iter().collect::<Vec<_>>(), |args| {
                 self.file_effect(keyspace, table, now, db, args).is_some()
             }) == Ok(true)
+    }
+
+    /// Files an effect that moves keys of one segment into pages or out of them.
+    pub(in crate::engine) fn file_move(&mut self, keyspace: &mut Keyspace, table: &Table, db: usize, words: Words) {
+        let is_filed = self.on_demand.is_some() && self.file_words(keyspace, table, keyspace.now(), db, words);
+        if let Some(state) = self.on_demand.as_mut().filter(|_| !is_filed) {
+            state.pin(position_of(db, words.at(1)), keyspace);
+        }
     }
 
     /// Files the changes that are about to be logged, and adds their notes to the log. `own` is an effect that refers to

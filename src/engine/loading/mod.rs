@@ -49,6 +49,12 @@ pub struct Loading {
     stored_candidates: u64,
     /// Expiration loads no chunk before this time, because one failed to load.
     expiry_retry_at: i64,
+    /// The same for the background work on pages.
+    pub(super) pages_retry_at: i64,
+    /// The position at which the expiration of paged keys continues.
+    pub(super) next_due_table: usize,
+    /// The paged keys that eviction has sampled, and has not used up.
+    pub(super) paged_candidates: usize,
     /// No sweep of the stored values begins before this time.
     pub(super) next_sweep: i64,
     /// The last value's ID when an overdue sweep began. One that fails is not repeated before another value is stored.

@@ -125,7 +125,8 @@ impl Loading {
 
     /// No key or field expires before this time, whether it is loaded or not.
     pub(in crate::engine) fn first_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
-        keyspace.next_expiry().into_iter().chain(self.next_unloaded_expiry(keyspace, persist)).min()
+        let paged = keyspace.next_paged_expiry().map(|at| at.max(self.pages_retry_at));
+        [keyspace.next_expiry(), self.next_unloaded_expiry(keyspace, persist), paged].into_iter().flatten().min()
     }
 
     /// Picks a chunk to load if the loaded keys are too few to evict `bytes` from.
@@ -203,6 +204,17 @@ impl Persistence {
             memory.searched_in_vain += if timed > 0 { timed as u64 } else { chunk.keys };
         }
         true
+    }
+
+    /// Loads the chunk with the best keys to merge into pages. Returns whether it has loaded one.
+    pub(in crate::engine) fn load_dense_chunk(
+        &mut self,
+        keyspace: &mut Keyspace,
+        memory: &mut Memory,
+        table: &Table,
+    ) -> bool {
+        let index = self.on_demand.as_ref().and_then(|state| state.densest_unloaded(keyspace));
+        index.is_some_and(|index| self.try_load_chunk(keyspace, memory, table, index).is_ok())
     }
 
     fn try_load_chunk(

@@ -5,7 +5,7 @@
 //! loads on demand, its keys may not be in memory yet. It is then put aside in a journal, and runs when they arrive.
 //! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
-use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::effects::{LOG, PAGE_TABLES, REPLICAS};
 use crate::engine::value_sweep::SWEEP_INTERVAL_MS;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
@@ -136,6 +136,10 @@ impl Target for Engine {
                 None => note.restore(db, &mut self.keyspace),
             }
             return Ok(());
+        }
+        if self.keyspace.stored.is_active() && args.len() == 2 && args.at(0) == PAGE_TABLES {
+            self.persist.count_filed_effect(args.size(), time);
+            return Ok(self.keyspace.restore_page_tables(args.at(1))?);
         }
         self.set_clock(time.saturating_mul(1000));
         // Keys expire only through the logged deletions. A replica may have logged a renewal after the old deadline.

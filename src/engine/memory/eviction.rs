@@ -20,6 +20,8 @@ pub(in crate::engine) enum Choice<'a> {
     Many(usize, usize),
     /// One with an allocation above this size. With a database and a key, no other is considered.
     Large(usize, Option<(usize, &'a [u8])>),
+    /// This key of a database.
+    Named(usize, &'a [u8]),
 }
 
 impl Engine {
@@ -55,6 +57,10 @@ impl Engine {
         match (choice, cause) {
             (Choice::One, Cause::Storage(victims)) => self.keyspace.evict_among(victims, max_key),
             (Choice::One, _) => self.keyspace.evict_among(Victims::All, max_key),
+            (Choice::Named(db, key), _) => {
+                self.keyspace.evict(db, key, false);
+                1
+            }
             (Choice::Many(bytes, keys), _) => self.keyspace.evict_many(bytes.min(allowed), keys, max_key),
             (Choice::Large(bytes, only), _) => self.keyspace.evict_large(bytes, only, max_key).into(),
         }

@@ -126,6 +126,7 @@ impl Engine {
     /// Sets `maxmemory`, in bytes.
     pub(in crate::engine) fn set_memory_limit(&mut self, bytes: usize) {
         self.memory.limit = bytes;
+        self.keyspace.stored.set_memory_size(self.memory.data_limit());
         self.memory.tolerated_excess = self.excess();
         self.memory.evicting = self.memory.tolerated_excess > 0;
     }

@@ -16,6 +16,7 @@ mod compaction;
 mod figures;
 mod limit;
 mod offload;
+mod paging;
 mod paused_input;
 mod piece;
 mod eviction;

@@ -6,14 +6,14 @@
 
 use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::effects::LOG;
+use crate::engine::effects::{restore_effect, LOG};
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words, STORES_VALUES};
 use crate::memory::{
     can_allocate_block, copy_sparing, largest_stored, lower_largest_stored, push_sparing, Need, UNCHECKED,
 };
-use crate::persist::Note;
-use crate::rdb::{reference_payload, store_value, StoredError, UNIT};
+use crate::persist::{Note, Persistence};
+use crate::rdb::{store_value, StoredError, UNIT};
 use crate::resp::Args;
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
@@ -59,9 +59,34 @@ fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
 impl Memory {
     /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
     fn budget(&self) -> usize {
-        let half = self.usage().map_or(usize::MAX, |usage| usage.limit / 2);
+        let half = (self.capacity() / 2).min(self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded));
         // Staying below `maxmemory` keeps commands on the fast path.
         half.min(if self.limit > 0 { self.limit - self.room_for_keys() } else { usize::MAX })
+    }
+
+    /// `memoryLimit`, including the part that is set aside for unloaded chunks.
+    pub(super) fn capacity(&self) -> usize {
+        self.hard_limit().saturating_add(self.unloaded)
+    }
+
+    /// The lower of that and `maxmemory`.
+    pub(in crate::engine) fn data_limit(&self) -> usize {
+        self.capacity().min(if self.limit > 0 { self.limit } else { usize::MAX })
+    }
+
+    /// Whether small keys should leave memory before large values do. They cost more to move, so they may fill half of it.
+    fn has_too_many_keys(&self, space: &Keyspace) -> bool {
+        let budget = self.budget();
+        self.storage_limit > 0
+            && space.max_cached_bytes() <= budget / CACHE_SHARE
+            && space.pageable_bytes() > budget / 2
+    }
+
+    /// Pauses moving data out, because the store has refused some.
+    pub(super) fn note_store_failure(&mut self, space: &Keyspace, persist: &mut Persistence) {
+        self.store_failed_at = Some(space.now());
+        persist.awaits_space = space.stored.disk().is_some_and(|disk| disk.store.lacks_space());
+        self.is_store_full = persist.awaits_space;
     }
 
     /// The part of `maxmemory` that large values leave free.
@@ -227,11 +252,16 @@ impl Memory {
         staged: &mut Keyspace,
     ) -> Result<(), StoredError> {
         while owner.stored.is_active() && self.is_over_budget() {
-            if owner.drop_cached() {
+            if owner.drop_cached() || owner.stored.limit() > 0 && owner.drop_copies() {
                 continue;
             }
             let found = (owner.stored.limit() > 0).then(|| self.coldest(staged, usize::MAX, &|_, _| true)).flatten();
-            let Some((db, key)) = found else { break };
+            let Some((db, key)) = found else {
+                if self.has_too_many_keys(staged) && self.merge_staged(owner, staged)? {
+                    continue;
+                }
+                break;
+            };
             let reference = write_value(owner, Some(staged), db, &key)?;
             // No key of the current keyspace refers to it.
             owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
@@ -260,14 +290,47 @@ fn write_value(
 }
 
 impl Engine {
-    /// Frees some memory that is needed now. Returns false if all large values are unloaded, in use or in the working set.
+    /// Frees some memory that is needed now. Returns false if all data is unloaded, in use or unable to move.
     #[inline]
     pub(super) fn shed(&mut self, search: Search) -> bool {
+        self.keyspace.stored.is_active() && self.shed_anything(search)
+    }
+
+    #[inline(never)]
+    fn shed_anything(&mut self, search: Search) -> bool {
+        if self.shed_excess_keys() || self.shed_loaded() {
+            return true;
+        }
         // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
-        self.keyspace.stored.is_active()
-            && (self.shed_loaded()
-                || self.may_move_out()
-                    && self.persist.load_large_keys(&mut self.keyspace, &mut self.memory, &self.table, search))
+        if self.may_move_out()
+            && self.persist.load_large_keys(&mut self.keyspace, &mut self.memory, &self.table, search)
+        {
+            return true;
+        }
+        let min_bytes = if self.keyspace.has_pages() { 0 } else { Keyspace::PAGE_TABLE_BYTES };
+        let is_worth_merging = self.may_merge() && self.keyspace.pageable_bytes() > min_bytes;
+        self.memory.storage_limit > 0 && self.shed_keys(is_worth_merging)
+    }
+
+    fn shed_excess_keys(&mut self) -> bool {
+        self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge())
+    }
+
+    /// Pages cannot be staged, because the rest of the log may replace their tables.
+    fn may_merge(&self) -> bool {
+        self.may_move_out() && !self.keyspace.stored.is_staging()
+    }
+
+    /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.
+    pub fn drop_excess_copies(&mut self) {
+        let may_drop = self.keyspace.has_pages() && self.memory.storage_limit > 0;
+        while may_drop && self.memory.is_over_budget() && self.keyspace.drop_copies() {}
+    }
+
+    /// Moves out all keys that can be, with their values. It lets tests reach the pages with any data.
+    pub(in crate::engine) fn unload_all_keys(&mut self) {
+        self.shed_all_loaded();
+        while self.memory.storage_limit > 0 && self.shed_keys(self.may_merge()) {}
     }
 
     /// Returns to the budget during a recovery, by staging values. Returns whether it has freed any memory.
@@ -297,10 +360,15 @@ impl Engine {
             || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.keyspace.give_up_cuts()
     }
 
-    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out
-    /// or loading chunks.
+    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
     pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
         let budget = self.memory.budget();
+        // Timers may not run while requests keep arriving.
+        if let Some(position) =
+            self.keyspace.untidy_page_table().filter(|_| self.may_merge() && self.memory.queue_in_use == 0)
+        {
+            self.tidy_pages(position);
+        }
         if incoming > 0 {
             self.memory.working_set.shrink_to(self.memory.max_storable().saturating_sub(incoming));
         }
@@ -315,7 +383,7 @@ impl Engine {
             // References would take the room that a transaction has reserved in the log.
             let is_paused = is_paused || self.memory.queue_in_use > 0;
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
-            if !self.shed_one(max_visits, &accepts) {
+            if !(!is_paused && self.shed_excess_keys() || self.shed_one(max_visits, &accepts)) {
                 if !is_paused {
                     (self.memory.search_failed_at, self.memory.bytes_at_search) = (Some(now), self.memory.data_bytes());
                 }
@@ -339,14 +407,23 @@ impl Engine {
     /// Moves out every large value that is not in use. An import does this so that it displaces no cached values.
     pub(in crate::engine) fn move_out_all(&mut self) {
         while self.keyspace.stored.is_active() && self.move_out_one(usize::MAX, &|_, _| true) {}
+        while self.keyspace.stored.is_active()
+            && self.memory.is_over_budget()
+            && (self.shed_excess_keys()
+                || self.keyspace.pageable_bytes() > self.memory.budget() / 2 && self.drop_cached())
+        {}
     }
 
     /// Moves out all values that can be, however small, and drops the cached ones. It lets tests reach the store with any data.
     pub(in crate::engine) fn unload_all(&mut self) {
         self.memory.working_set.shrink_to(0);
         for db in 0..self.keyspace.databases() {
-            let can_store =
-                |entry: &&Entry| entry.reference().is_none() && !entry.value().is_timed() && entry.encoding() != "int";
+            let can_store = |entry: &&Entry| {
+                entry.reference().is_none()
+                    && !entry.is_copy()
+                    && !entry.value().is_timed()
+                    && entry.encoding() != "int"
+            };
             let keys = self.keyspace.database(db).iter().filter(can_store).filter(|entry| self.memory.may_store(entry));
             let mut names = Vec::new();
             _ = keys.map(Entry::key).try_for_each(|key| push_sparing(&mut names, copy_sparing(key)?));
@@ -374,9 +451,8 @@ impl Engine {
     }
 
     /// The effects of a change must be logged before its result, or a replay would apply them twice.
-    fn may_move_out(&self) -> bool {
-        let changes = &self.keyspace.changes;
-        changes.dirty == 0 && changes.effects.is_empty() && changes.removals.is_empty() && self.is_store_writable()
+    pub(in crate::engine) fn may_move_out(&self) -> bool {
+        self.keyspace.changes.is_recorded() && self.keyspace.paging.taken.is_empty() && self.is_store_writable()
     }
 
     fn is_store_writable(&self) -> bool {
@@ -398,9 +474,7 @@ impl Engine {
             Err(StoredError::NoMemory(_)) => {}
             Err(error) => {
                 self.config.log(3, format!("Cannot move a value to the store: {}", error.reason()).as_bytes());
-                self.memory.store_failed_at = Some(self.keyspace.now());
-                self.persist.awaits_space = self.keyspace.stored.disk().is_some_and(|disk| disk.store.lacks_space());
-                self.memory.is_store_full = self.persist.awaits_space;
+                self.memory.note_store_failure(&self.keyspace, &mut self.persist);
             }
         }
         false
@@ -409,20 +483,19 @@ impl Engine {
     /// Logs that a key refers to a stored value.
     fn log_reference(&mut self, db: usize, key: &[u8]) {
         let Some(entry) = self.keyspace.find(db, key).filter(|_| self.persist.log.is_on()) else { return };
-        let Some(payload) = entry.reference().map(reference_payload) else { return };
-        let (used, expire_at) = (self.keyspace.used(entry), entry.expire_at().map_or(0, |at| at.max(1)).to_string());
-        let option: &[u8] = if used.idle.is_some() { b"IDLETIME" } else { b"FREQ" };
-        let number = used.idle.or(used.frequency).unwrap_or(0).to_string();
-        let words = [b"RESTORE", key, expire_at.as_bytes(), &payload, b"REPLACE", b"ABSTTL", option, number.as_bytes()];
+        if entry.reference().is_none() {
+            return;
+        }
+        let words = restore_effect(&self.keyspace, entry);
         if self.persist.on_demand.is_some() {
             let access = entry.access();
-            self.persist.file_changes(&mut self.keyspace, &self.table, db, Some(Words::Borrowed(&words)), false);
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, Some(Words::Made(&words)), false);
             // FREQ restores only the level, so the key would count as used whenever its chunk is loaded.
             if self.keyspace.is_auto() {
                 self.persist.add_note(&Note::Used { key, access }, db, &mut self.keyspace);
             }
         }
-        self.effects.record_for_log(&mut self.persist, self.keyspace.now(), db, Words::Borrowed(&words));
+        self.effects.record_for_log(&mut self.persist, self.keyspace.now(), db, Words::Made(&words));
     }
 
     /// Whether a command has just overwritten all its keys with large values, and has changed nothing else.

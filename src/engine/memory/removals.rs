@@ -17,8 +17,13 @@ impl Engine {
         let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
         let size: Size =
             words.map(|word| &**word).chain(own.into_iter().flat_map(Words::iter)).map(<[u8]>::len).collect();
+        self.make_room_for_effects(size.as_effects());
+    }
+
+    /// The same for any effects of this size.
+    pub(in crate::engine) fn make_room_for_effects(&mut self, bytes: usize) {
         let mut need = Need::default();
-        need.effect_bytes = size.as_effects();
+        need.effect_bytes = bytes;
         if self.supply().grow_buffers(need.effect_bytes) {
             return;
         }

@@ -54,6 +54,8 @@ pub struct Memory {
     pub(in crate::engine) has_policy: bool,
     /// `maxstorage`, or 0.
     pub(in crate::engine) storage_limit: u64,
+    /// With `maxstorage`, the memory in use above which the host wants data to be unloaded.
+    pub target: Option<usize>,
     /// The settings have allowed long compact encodings at some time, so such values may exist.
     pub(super) has_long_forms: bool,
     /// The heap that holds the data, and the counters of its compaction.

@@ -56,6 +56,7 @@ impl Engine {
         segments.clone().try_for_each(|segment| self.load_segment(segment))?;
         for segment in segments {
             loop {
+                self.load_to_delete(segment, slots)?;
                 let entries = self.keyspace.database(0).segment(segment);
                 let batch = entries.filter(|entry| slots.has(key_slot(entry.key()))).take(BATCH);
                 let (count, bytes) = batch.fold((0, 0), |(count, bytes), entry| (count + 1, bytes + entry.key().len()));

@@ -292,7 +292,7 @@ impl Auto {
     }
 
     /// Begins the next tick if enough keys have been replaced or added. Returns whether it has.
-    fn advance(&mut self, keys: usize, evictable: usize) -> bool {
+    fn advance(&mut self, keys: usize, evictable: usize, max_ghosts: usize) -> bool {
         // Keys that are deleted or expire, such as locks, displace none. They only keep the clock from stopping.
         const TRANSIENT_SHARE: u32 = 32;
         let is_due = self.replaced.saturating_add((keys as u32).saturating_sub(self.keys)) > self.step / 2;
@@ -301,7 +301,7 @@ impl Auto {
         if is_due {
             (self.tick, self.replaced, self.keys) = ((self.tick + 1) & TICK_MASK, 0, keys as u32);
             self.adapt();
-            self.resize_ghosts(evictable);
+            self.resize_ghosts(evictable.min(max_ghosts));
         }
         is_due
     }
@@ -328,6 +328,8 @@ impl Keyspace {
 
     #[inline(never)]
     fn count_insertion(&mut self) {
+        // Paged keys take no memory of which their ghosts could be a share.
+        let max_ghosts = if self.has_pages() { self.stored.memory_size() / GHOST_SHARE } else { usize::MAX };
         let auto = &mut self.access.auto;
         if auto.is_frozen {
             return;
@@ -337,7 +339,7 @@ impl Keyspace {
             let count =
                 |(keys, volatile), database: &super::Database| (keys + database.len(), volatile + database.volatile());
             let (keys, volatile) = self.databases.iter().fold((0, 0), count);
-            if auto.advance(keys, if self.eviction.policy.volatile_only { volatile } else { keys }) {
+            if auto.advance(keys, if self.eviction.policy.volatile_only { volatile } else { keys }, max_ghosts) {
                 self.versions.recall();
             }
         }

@@ -73,6 +73,10 @@ const JSON: u8 = 15;
 /// The flag of a key that has an expiry.
 const EXPIRES: u8 = 16;
 
+/// The flags of a paged key's copy, and of one that has been used again. Both are cleared before any write.
+pub(super) const COPY: u8 = 32;
+pub(super) const REUSED: u8 = 64;
+
 const HEAD: usize = size_of::<u32>();
 const POINTER: usize = size_of::<*mut u8>();
 
@@ -180,7 +184,7 @@ impl Entry {
     }
 
     #[inline(always)]
-    fn has(&self, flag: u8) -> bool {
+    pub(super) fn has(&self, flag: u8) -> bool {
         self.head() as u8 & flag != 0
     }
 

@@ -15,6 +15,23 @@ pub(super) struct Stored {
 const _: () = assert!(align_of::<Stored>() == 1);
 
 impl Entry {
+    /// Creates an entry that belongs to no database. `deadline` is `i64::MAX` for none.
+    pub fn detached(key: &[u8], value: Value, deadline: i64, access: u32) -> Self {
+        Entry::new(key, Body::value(value, &mut Scratch::new()), deadline, access)
+    }
+
+    /// Whether it is only the copy of a key that is in a page.
+    #[inline(always)]
+    pub fn is_copy(&self) -> bool {
+        IS_BUILT && self.has(super::COPY)
+    }
+
+    /// Sets or clears the flags of a copy.
+    pub(in crate::keyspace) fn set_flag(&mut self, flags: u8, is_set: bool) {
+        debug_assert_eq!(flags & !(super::COPY | super::REUSED), 0, "other flags describe the layout");
+        self.set_head(self.head() & !u32::from(flags) | if is_set { flags.into() } else { 0 });
+    }
+
     /// The address of its [`Stored`], if it has one.
     #[inline(always)]
     fn stored(&self) -> Option<*mut Stored> {

@@ -21,8 +21,8 @@ const SAMPLES: usize = 16;
 /// Identifies a key without a copy of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handle {
-    pub(super) db: usize,
-    pub(super) place: Place,
+    pub(in crate::keyspace) db: usize,
+    pub(in crate::keyspace) place: Place,
 }
 
 impl Handle {
@@ -134,7 +134,11 @@ impl Keyspace {
         self.databases[key.db].all_at(key.place).find(|entry| test(entry))
     }
 
-    pub(super) fn entry_of_mut(&mut self, key: Handle, test: &dyn Fn(&Entry) -> bool) -> Option<&mut Entry> {
+    pub(in crate::keyspace) fn entry_of_mut(
+        &mut self,
+        key: Handle,
+        test: &dyn Fn(&Entry) -> bool,
+    ) -> Option<&mut Entry> {
         self.databases[key.db].segments.get_mut(key.place.segment)?.entries.find_hashed_mut(key.place.hash, test)
     }
 
@@ -164,6 +168,11 @@ impl Keyspace {
         cache.replay_bytes = replay_bytes;
         ((cache.in_use, cache.wanted, cache.opened), cache.is_paused) = (outer, was_paused);
         result
+    }
+
+    /// Whether the running command needs the value of a key.
+    pub(in crate::keyspace) fn is_value_in_use(&self, key: Handle) -> bool {
+        self.stored.cache.is_in_use(key)
     }
 
     /// The keys of [`Keyspace::begin_use`].
@@ -339,6 +348,7 @@ impl Keyspace {
     pub(in crate::keyspace) fn swap_cached(&mut self, a: usize, b: usize) {
         // A search may be between the two databases.
         self.note_all_written();
+        self.stored.restart_marking();
         for item in self.stored.cache.queue.iter_mut().filter(|item| item.key.db == a || item.key.db == b) {
             item.key.db = a + b - item.key.db;
         }

@@ -28,6 +28,7 @@ pub use cache::Handle;
 pub(super) use reference::Type;
 pub use reference::{Reference, REFERENCE_BYTES};
 
+use super::Counts;
 use serde::{Deserialize, Serialize};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -35,7 +36,7 @@ use std::rc::Rc;
 /// Whether this build can store values.
 pub const IS_BUILT: bool = cfg!(feature = "on-demand");
 
-/// Smaller values always stay in memory.
+/// Smaller values are stored only together with their keys, see `keyspace::pages`.
 pub const MIN_STORED: usize = 1024;
 
 /// The host's store for values, which are byte strings with ascending IDs. Every call is synchronous, and an error is the
@@ -74,6 +75,9 @@ pub struct Ledger {
     pub orphaned: u64,
     /// The totals may be wrong, or a whole database was deleted, so a sweep is due at once.
     pub needs_sweep: bool,
+    /// Keys have been paged. The format version records this.
+    #[serde(skip)]
+    pub has_pages: bool,
 }
 
 /// The store and its ledger, which the keyspace shares with the log and with running exports.
@@ -97,6 +101,10 @@ pub struct StoredValues {
     is_full: bool,
     /// The IDs up to this one are taken, even if the ledger is gone.
     last_id: u64,
+    /// The totals of the paged keys of all databases.
+    paged: Counts,
+    /// The lower of the memory limits.
+    memory_size: usize,
     cache: cache::Cache,
     residents: residents::Search,
     /// Finds the keys with stored values that the policy may evict.
@@ -112,7 +120,7 @@ impl StoredValues {
         IS_BUILT && self.is_active
     }
 
-    /// Whether the stored values exceed `maxstorage`.
+    /// Whether the stored values and keys exceed `maxstorage`.
     #[inline(always)]
     pub fn is_full(&self) -> bool {
         IS_BUILT && self.is_full
@@ -127,6 +135,44 @@ impl StoredValues {
     pub fn set_limit(&mut self, bytes: u64) {
         self.limit = bytes;
         self.set_ledger(self.ledger());
+    }
+
+    /// The totals of the paged keys of all databases.
+    #[inline(always)]
+    pub fn paged(&self) -> &Counts {
+        &self.paged
+    }
+
+    pub(super) fn set_paged(&mut self, counts: Counts) {
+        self.paged = counts;
+        self.set_ledger(self.ledger());
+    }
+
+    /// The lower of the memory limits.
+    pub fn memory_size(&self) -> usize {
+        self.memory_size
+    }
+
+    /// See [`StoredValues::memory_size`].
+    pub fn set_memory_size(&mut self, bytes: usize) {
+        self.memory_size = bytes;
+        self.set_ledger(self.ledger());
+    }
+
+    /// The bytes of paged keys that count towards `maxstorage`. Those that would fit in memory do not, so paging never lowers
+    /// the capacity of a database.
+    pub fn counted_key_bytes(&self) -> u64 {
+        self.paged.bytes.saturating_sub(self.memory_size as u64)
+    }
+
+    /// The size of the values, pages and directories that are in use.
+    pub fn live_bytes(&self) -> u64 {
+        self.ledger().map_or(0, |ledger| ledger.live.saturating_add(self.paged.stored_bytes))
+    }
+
+    /// The last ID that was used.
+    pub fn last_id(&self) -> u64 {
+        self.last_id
     }
 
     /// The store, if the host has provided one.
@@ -150,7 +196,8 @@ impl StoredValues {
         let Some(disk) = self.disk() else { return };
         disk.ledger.set(ledger);
         self.is_active = self.limit > 0 || ledger.is_some();
-        self.is_full = self.limit > 0 && ledger.is_some_and(|ledger| ledger.live > self.limit);
+        self.is_full =
+            self.limit > 0 && ledger.is_some_and(|ledger| ledger.live + self.counted_key_bytes() > self.limit);
         self.last_id = self.last_id.max(ledger.map_or(0, |ledger| ledger.last_id));
     }
 
@@ -172,7 +219,8 @@ impl StoredValues {
         let Some(disk) = self.disk() else { return Ok(()) };
         let (last, size, ledger) = (disk.store.last()?, disk.store.size()?, self.ledger().unwrap_or_default());
         self.last_id = self.last_id.max(last);
-        if size.map_or(last > ledger.last_id, |size| size > ledger.live + ledger.orphaned) {
+        self.note_persisted();
+        if size.map_or(last > ledger.last_id, |size| size > self.live_bytes() + ledger.orphaned) {
             self.request_sweep();
         }
         Ok(())

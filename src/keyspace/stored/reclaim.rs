@@ -6,9 +6,11 @@
 //!
 //! A *sweep* deletes orphans, and anything that a crash has left behind. It begins with a snapshot that replaces the whole
 //! log. Once that is stored, it lists the store and deletes each value that no key has referred to since the snapshot began.
+//!
+//! The pages and directories of paged keys are deleted in the same way.
 
 use super::{Reference, StoredValues};
-use crate::keyspace::{Database, Keyspace};
+use crate::keyspace::{Blob, Database, Keyspace};
 use crate::memory::{push_sparing, room_for, Mover, Relocate};
 
 /// A sweep is due when the orphans have this fraction of the size of the live values.
@@ -20,6 +22,12 @@ const OVERDUE_BYTES: u64 = 8 << 20;
 /// The most values that one step of a sweep deletes.
 const DELETIONS: usize = 128;
 
+/// The most page tables whose IDs one step of a sweep reads.
+const MARKED_TABLES: usize = 8;
+
+/// Visits the IDs that the page table at a position leads to.
+type ListIds = fn(&Keyspace, usize, &mut dyn FnMut(u64)) -> Result<(), String>;
+
 /// The most IDs that a sweep compares with the keys at once, and the number that it tries if memory is short.
 const PAGE_SIZES: [usize; 3] = [1 << 18, 1 << 14, 1 << 10];
 
@@ -30,6 +38,10 @@ pub(super) struct Reclaim {
     /// How many of them wait for the log to reach the effect with this number.
     waiting: (usize, u64),
     sweep: Option<Sweep>,
+    /// No snapshot or log refers to a page with a higher ID.
+    persisted_id: u64,
+    /// No replica's snapshot refers to a higher ID.
+    cut_id: u64,
 }
 
 struct Sweep {
@@ -44,6 +56,14 @@ struct Sweep {
     next: Option<u64>,
     /// The listed values that remain to be deleted.
     dead: Vec<f64>,
+    /// While that list still has live IDs, which are negated as they are found: the position of the next page table.
+    marking: Option<usize>,
+}
+
+/// Marks an ID as live, if it is in the list.
+fn mark(ids: &mut [f64], id: u64) {
+    let at = ids.partition_point(|other| other.abs() < id as f64);
+    ids.get_mut(at).filter(|other| **other == id as f64).into_iter().for_each(|other| *other = -*other);
 }
 
 impl Relocate for Reclaim {
@@ -57,7 +77,8 @@ impl Relocate for Reclaim {
 }
 
 fn stored_bytes(database: &Database) -> u64 {
-    database.iter().filter_map(|entry| entry.reference()).map(|one| u64::from(one.length())).sum()
+    let references = database.iter().filter(|entry| !entry.is_copy()).filter_map(|entry| entry.reference());
+    references.map(|one| u64::from(one.length())).sum::<u64>() + database.pages.counts.value_bytes
 }
 
 impl StoredValues {
@@ -73,10 +94,53 @@ impl StoredValues {
         self.update(|ledger| ledger.needs_sweep = true);
     }
 
+    /// Records that the log or a snapshot may refer to every page so far.
+    pub fn note_persisted(&mut self) {
+        self.reclaim.persisted_id = self.last_id;
+    }
+
+    pub(in crate::keyspace) fn note_cut(&mut self) {
+        self.reclaim.cut_id = self.last_id;
+    }
+
+    /// Keeps a running sweep from deleting an ID.
+    pub(in crate::keyspace) fn spare_from_sweep(&mut self, id: u64) {
+        let sweep = self.reclaim.sweep.as_mut().filter(|sweep| id <= sweep.began_with.last_id);
+        if sweep.is_some_and(|sweep| push_sparing(&mut sweep.spared, id).is_none()) {
+            self.request_sweep();
+        }
+    }
+
+    /// Makes a sweep visit all page tables again, because they have changed places.
+    pub(super) fn restart_marking(&mut self) {
+        self.reclaim.sweep.iter_mut().flat_map(|sweep| &mut sweep.marking).for_each(|position| *position = 0);
+    }
+
+    /// Deletes something that nothing has ever referred to, outside memory.
+    pub fn delete_now(&mut self, id: u64) {
+        if self.disk().is_some_and(|disk| disk.store.delete(id).is_err()) {
+            self.request_sweep();
+        }
+    }
+
     /// Leaves the newly released values to a sweep, because the log does not record that their keys are gone.
     pub fn orphan_released(&mut self) {
+        self.orphan_up_to(u64::MAX);
+    }
+
+    /// The same for those that a replica's snapshot may still contain.
+    pub fn orphan_for_cuts(&mut self) {
+        self.orphan_up_to(self.reclaim.cut_id);
+    }
+
+    fn orphan_up_to(&mut self, last_id: u64) {
         let Reclaim { released, waiting, .. } = &mut self.reclaim;
-        let bytes: u64 = released.drain(waiting.0..).map(|one| u64::from(one.length())).sum();
+        let mut bytes = 0;
+        for at in (waiting.0..released.len()).rev() {
+            if released[at].id() <= last_id {
+                bytes += u64::from(released.swap_remove(at).length());
+            }
+        }
         if bytes > 0 {
             self.update(|ledger| ledger.orphaned += bytes);
         }
@@ -117,17 +181,16 @@ impl StoredValues {
     pub fn is_sweep_due(&self, snapshot_bytes: u64) -> bool {
         self.reclaim.sweep.is_none()
             && self.ledger().is_some_and(|ledger| {
-                let is_unused = ledger.live == 0 && self.limit == 0;
+                let is_unused = self.live_bytes() == 0 && self.limit == 0;
                 ledger.needs_sweep
                     || is_unused
-                    || ledger.orphaned > (ledger.live / ORPHAN_SHARE).max(snapshot_bytes / 2)
+                    || ledger.orphaned > (self.live_bytes() / ORPHAN_SHARE).max(snapshot_bytes / 2)
             })
     }
 
     /// Whether there are so many orphans that a sweep should not wait for timers.
     pub fn is_sweep_overdue(&self, snapshot_bytes: u64) -> bool {
-        let limit = |ledger: super::Ledger| (2 * ledger.live / ORPHAN_SHARE).max(snapshot_bytes) + OVERDUE_BYTES;
-        self.ledger().is_some_and(|ledger| ledger.orphaned > limit(ledger))
+        self.orphaned_bytes() > (2 * self.live_bytes() / ORPHAN_SHARE).max(snapshot_bytes) + OVERDUE_BYTES
     }
 
     /// Whether a sweep has values to look at or to delete.
@@ -158,16 +221,26 @@ impl Keyspace {
         if self.replays {
             return;
         }
-        let (stored, bytes) = (&mut self.stored, u64::from(reference.length()));
-        let is_prompt = !reference.is_read_by_log() && push_sparing(&mut stored.reclaim.released, reference).is_some();
-        stored.update(|ledger| {
-            ledger.live = ledger.live.saturating_sub(bytes);
-            ledger.orphaned += if is_prompt { 0 } else { bytes };
-        });
-        if stored.reclaim.sweep.as_mut().is_some_and(|sweep| push_sparing(&mut sweep.spared, reference.id()).is_none())
-        {
-            stored.request_sweep();
+        self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.length().into()));
+        self.delete_later(reference);
+    }
+
+    /// Records that a page or a directory has been replaced.
+    pub fn release_blob(&mut self, blob: Blob) {
+        let Reclaim { persisted_id, cut_id, .. } = self.stored.reclaim;
+        if blob.id > persisted_id.max(cut_id) {
+            self.stored.delete_now(blob.id);
+        } else if blob.exists() {
+            self.delete_later(Reference::to_blob(blob));
         }
+    }
+
+    fn delete_later(&mut self, reference: Reference) {
+        let stored = &mut self.stored;
+        if reference.is_read_by_log() || push_sparing(&mut stored.reclaim.released, reference).is_none() {
+            stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+        }
+        stored.spare_from_sweep(reference.id());
     }
 
     /// Deletes the released values without waiting for the log, and returns their size. See `Engine::free_storage`.
@@ -182,7 +255,7 @@ impl Keyspace {
     }
 
     /// Deletes all values that no key refers to. All keys must be loaded, and no snapshot or log may be left in the store.
-    pub fn delete_unused_now(&mut self) {
+    pub fn delete_unused_now(&mut self, list_ids: ListIds) {
         if self.tracker.has_other_cuts() {
             self.give_up_cuts();
         }
@@ -190,14 +263,14 @@ impl Keyspace {
         self.stored.reclaim.sweep = None;
         self.begin_sweep(0);
         self.stored.end_snapshot(0, true);
-        self.finish_sweep();
+        self.finish_sweep(list_ids);
     }
 
     /// Runs the remaining steps of a sweep whose snapshot is stored, and returns the size of its orphans.
-    pub fn finish_sweep(&mut self) -> u64 {
+    pub fn finish_sweep(&mut self, list_ids: ListIds) -> u64 {
         let before = self.stored.orphaned_bytes();
         while self.stored.is_sweeping() {
-            if self.sweep_some().is_err() {
+            if self.sweep_some(list_ids).is_err() {
                 self.stored.request_sweep();
             }
         }
@@ -206,13 +279,13 @@ impl Keyspace {
 
     /// Records that a database has been flushed. The sweep counts the values of its unloaded keys.
     pub(in crate::keyspace) fn release_database(&mut self, old: &Database) {
-        if self.stored.ledger().is_none() || self.replays || old.is_empty() {
+        if self.stored.ledger().is_none() || self.replays || old.is_empty() && !old.has_pages() {
             return;
         }
         let bytes = if self.key_count() == 0 { u64::MAX } else { stored_bytes(old) };
         self.stored.request_sweep();
         self.stored.update(|ledger| {
-            ledger.orphaned += bytes.min(ledger.live);
+            ledger.orphaned += bytes.min(ledger.live) + old.pages.counts.stored_bytes;
             ledger.live = ledger.live.saturating_sub(bytes);
         });
     }
@@ -233,12 +306,19 @@ impl Keyspace {
             return;
         }
         self.count_stored();
-        let (began_with, spared, dead) = (self.stored.ledger().unwrap_or_default(), Vec::new(), Vec::new());
-        self.stored.reclaim.sweep = Some(Sweep { snapshot, is_stored: false, began_with, spared, next: Some(0), dead });
+        self.stored.reclaim.sweep = Some(Sweep {
+            snapshot,
+            is_stored: false,
+            began_with: super::Ledger { live: self.stored.live_bytes(), ..self.stored.ledger().unwrap_or_default() },
+            spared: Vec::new(),
+            next: Some(0),
+            dead: Vec::new(),
+            marking: None,
+        });
     }
 
     /// Runs a step of the sweep, and returns whether that has ended it. After an error, it must begin again.
-    pub fn sweep_some(&mut self) -> Result<bool, String> {
+    pub fn sweep_some(&mut self, list_ids: ListIds) -> Result<bool, String> {
         let (Some(disk), Some(mut sweep)) = (self.stored.disk().cloned(), self.stored.reclaim.sweep.take()) else {
             return Ok(false);
         };
@@ -252,18 +332,24 @@ impl Keyspace {
             ids.truncate(ids[..count].partition_point(|&id| id as u64 <= sweep.began_with.last_id));
             sweep.next = ids.last().filter(|_| ids.len() == size).map(|&last| last as u64 + 1);
             let entries = self.databases.iter().flat_map(Database::iter);
-            let live = entries.filter_map(|entry| entry.reference()).map(Reference::id);
-            for id in live.chain(sweep.spared.iter().copied()).filter(|&id| id >= first) {
-                // The sign marks an ID as live.
-                let at = ids.partition_point(|other| other.abs() < id as f64);
-                ids.get_mut(at).filter(|other| **other == id as f64).into_iter().for_each(|other| *other = -*other);
-            }
-            ids.retain(|&id| id > 0.0);
-            ids.reverse();
-            ids.shrink_to_fit();
+            entries.filter_map(|entry| entry.reference()).for_each(|reference| mark(&mut ids, reference.id()));
+            sweep.marking = (!ids.is_empty()).then_some(0);
             sweep.dead = ids;
         }
-        for _ in 0..DELETIONS {
+        if let Some(first) = sweep.marking {
+            let mut positions = self.page_tables().map(|(position, _)| position).filter(|&position| position >= first);
+            for position in positions.by_ref().take(MARKED_TABLES) {
+                list_ids(self, position, &mut |id| mark(&mut sweep.dead, id))?;
+            }
+            sweep.marking = positions.next();
+            if sweep.marking.is_none() {
+                sweep.spared.iter().for_each(|&id| mark(&mut sweep.dead, id));
+                sweep.dead.retain(|&id| id > 0.0);
+                sweep.dead.reverse();
+                sweep.dead.shrink_to_fit();
+            }
+        }
+        for _ in 0..if sweep.marking.is_none() { DELETIONS } else { 0 } {
             let Some(id) = sweep.dead.pop() else { break };
             disk.store.delete(id as u64)?;
         }

@@ -52,10 +52,28 @@ impl Reference {
         bytes[5..9].copy_from_slice(&length.to_le_bytes());
         let shift = memory.max(16).ilog2() - 3;
         let class = 8 * (shift as usize + 2) + memory.div_ceil(1 << shift);
-        let kind = TYPE_NAMES.iter().position(|&name| name == value.type_name()).unwrap_or(0) as u8;
-        let is_compact = matches!(value.encoding(), "listpack" | "intset" | "embstr");
-        bytes[9..].copy_from_slice(&[rdb_type, class.min(255) as u8, kind | if is_compact { COMPACT } else { 0 }]);
+        bytes[9..].copy_from_slice(&[rdb_type, class.min(255) as u8, Self::flags_of(value)]);
         Reference(bytes).noted()
+    }
+
+    /// The flags for the type and the encoding of a value.
+    pub fn flags_of(value: ValueRef) -> u8 {
+        let kind = TYPE_NAMES.iter().position(|&name| name == value.type_name()).unwrap_or(0) as u8;
+        let is_compact = matches!(value.encoding(), "listpack" | "listpackex" | "intset" | "embstr");
+        kind | if is_compact { COMPACT } else { 0 }
+    }
+
+    /// Describes how to decode a value that is not stored on its own.
+    pub fn describing(id: u64, rdb_type: u8, flags: u8) -> Self {
+        let [a, b, c, d, e, ..] = id.to_le_bytes();
+        Reference([a, b, c, d, e, 0, 0, 0, 0, rdb_type, 0, flags])
+    }
+
+    /// Refers to a page or a directory, which is read and deleted like a value.
+    pub fn to_blob(blob: crate::keyspace::Blob) -> Self {
+        let mut reference = Self::describing(blob.id, 0, 0);
+        reference.0[5..9].copy_from_slice(&blob.length.to_le_bytes());
+        reference
     }
 
     /// Reads the result of [`Reference::encode`].

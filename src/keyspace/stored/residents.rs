@@ -31,7 +31,7 @@ fn list(listed: &mut [Option<Handle>], key: Handle) -> bool {
 impl Entry {
     /// Whether its value is large enough to be stored, and is only in memory.
     pub fn is_large_resident(&self) -> bool {
-        self.reference().is_none() && self.is_storable()
+        self.reference().is_none() && !self.is_copy() && self.is_storable()
     }
 }
 

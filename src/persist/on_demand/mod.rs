@@ -207,6 +207,13 @@ impl OnDemand {
         chunks.map(|(index, chunk)| (index, chunk.summary.unwrap_or_default()))
     }
 
+    /// The unloaded chunk with the most keys for each of its segments.
+    pub fn densest_unloaded(&self, space: &Keyspace) -> Option<usize> {
+        let density =
+            |&(index, summary): &(usize, Summary)| summary.keys / positions(&self.chunks[index], space).len() as u64;
+        self.unloaded(space).max_by_key(density).map(|(index, _)| index)
+    }
+
     /// Tells the keyspace and the host how much is still unloaded.
     pub fn update_totals(&mut self, space: &mut Keyspace) {
         let (mut totals, mut size) = (vec![Summary::default(); space.databases()], 0u64);

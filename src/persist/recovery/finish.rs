@@ -39,6 +39,7 @@ impl Recovery {
         if self.is_deferred {
             self.report.keys = self.manifest.chunks.iter().filter_map(|chunk| chunk.summary).map(|one| one.keys).sum();
         }
+        self.report.keys += u64::from(space.stored.paged().keys);
         let needs_rewrite = space.end_staging() || !self.report.lost.is_empty();
         let mut manifest = self.manifest;
         // Numbers are never reused, so an old object that a listing still shows cannot be mistaken for a new one.

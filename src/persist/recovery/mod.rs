@@ -12,6 +12,7 @@ mod evict;
 mod finish;
 mod frames;
 mod keys;
+mod pages;
 mod replay;
 mod report;
 mod shortage;
@@ -483,6 +484,9 @@ impl Recovery {
             return Err(too_few_databases(target));
         }
         take_ledger(manifest.ledger, MANIFEST, target)?;
+        if manifest.has_pages() {
+            self.take_page_tables(manifest.page_tables.as_deref(), target)?;
+        }
         target.space().set_libraries(manifest.libraries.clone());
         target.space().restart_policy(manifest.at);
         target.space().restore_policy(&manifest.policy);
@@ -502,7 +506,7 @@ impl Recovery {
         if manifest.log {
             self.find_logs(manifest.log_from);
         }
-        self.manifest = Manifest { policy: Vec::new(), ..manifest };
+        self.manifest = Manifest { policy: Vec::new(), page_tables: None, ..manifest };
         Ok(true)
     }
 
@@ -557,6 +561,7 @@ impl Recovery {
             return Err(shortage.error());
         }
         self.evictor.finish(target);
+        self.salvage_pages(target.space());
         if self.evictor.has_evicted() {
             let Evictor { keys, records, .. } = self.evictor;
             let what = format!("evicted {keys} keys and skipped {records} log records to fit in memoryLimit");
@@ -661,7 +666,7 @@ fn take_ledger(ledger: Option<Ledger>, object: &str, target: &mut dyn Target) ->
 }
 
 fn newer(object: String, offset: u64, version: u8) -> Damaged {
-    if version == super::STORED_VERSION {
+    if matches!(version, super::STORED_VERSION | super::PAGED_VERSION) {
         return lacking(object, offset, "values of maxstorage");
     }
     unsupported(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))

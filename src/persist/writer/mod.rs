@@ -195,6 +195,7 @@ impl Persistence {
         let had_data = self.log.is_on() || self.snapshots.manifest.snapshot > 0;
         if space.stored.ledger().is_some() {
             // Their values were in the store.
+            space.forget_pages();
             space.drop_where(&|entry| entry.reference().is_some());
         }
         self.rewrite_objects(space);
@@ -212,7 +213,7 @@ impl Persistence {
         let interrupted = self.snapshots.running.as_ref().map(|running| (running.reason, running.plan.origin));
         self.rewrite_objects(space);
         if space.stored.is_active() {
-            space.delete_unused_now();
+            space.delete_unused_now(crate::rdb::pages::list_ids);
         }
         if let Some((reason, origin)) = interrupted {
             self.snapshots.queued = None;

@@ -110,6 +110,7 @@ impl Persistence {
             space.begin_sweep(self.snapshots.number);
         }
         let (log, log_from) = (self.log.is_on(), self.log.begin_snapshot(self.snapshots.number));
+        space.stored.note_persisted();
         let next = Manifest {
             snapshot: self.snapshots.number,
             at: space.now(),
@@ -122,6 +123,7 @@ impl Persistence {
             position: self.position.take().filter(|_| !log),
             policy: space.policy_state(),
             ledger: space.stored.ledger(),
+            page_tables: space.encode_page_tables(),
             ..Manifest::default()
         };
         let snapshots = &mut self.snapshots;

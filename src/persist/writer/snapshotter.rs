@@ -156,7 +156,7 @@ impl Snapshotter {
     /// Records the manifest that is now in the store.
     pub(super) fn set_manifest(&mut self, manifest: Manifest) {
         (self.stored_bytes, self.stored_memory) = (manifest.bytes(), manifest.data_memory());
-        self.manifest = Manifest { policy: Vec::new(), ..manifest };
+        self.manifest = Manifest { policy: Vec::new(), page_tables: None, ..manifest };
     }
 
     /// Counts a tick, and returns the bytes to encode in it, if any. `commands` is the number of commands so far.

@@ -5,11 +5,12 @@
 //! while it is being written.
 
 use super::super::parts::reserve_piece;
-use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
+use super::super::{crc64, estimated_size, pages, part_encoder, Progress, StoredError, Writer, UNIT};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
-use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
+use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS, STORES_VALUES};
 use crate::memory::{can_allocate_block, copy_sparing};
+use crate::structures::dict::CURSOR_BITS;
 use std::rc::Rc;
 
 /// A longer name is written in parts of this size, without compression.
@@ -26,6 +27,15 @@ pub enum ExportError {
     Unreadable(String),
 }
 
+impl From<StoredError> for ExportError {
+    fn from(error: StoredError) -> Self {
+        match error {
+            StoredError::NoMemory(_) => ExportError::NoMemory,
+            _ => ExportError::Unreadable(pages::describe(&error)),
+        }
+    }
+}
+
 /// Writes every key once, each with a value that it really had. If nothing is modified meanwhile, the file is a
 /// point-in-time snapshot.
 #[derive(Default)]
@@ -37,6 +47,8 @@ pub struct LiveWriter {
     is_complete: bool,
     /// The database, segment and hash position at which the walk continues.
     walk: (usize, usize, u64),
+    /// Once the database has pages, the segment is walked by order instead, without the keys below that hash position.
+    order: Option<u64>,
     /// Keys that the walk has passed but that did not fit into their piece, and their database.
     queue: Vec<Vec<u8>>,
     db: usize,
@@ -67,7 +79,7 @@ impl LiveWriter {
             } else if let Some(key) = self.queue.pop() {
                 self.begin_value(space, key)
             } else if self.walk.0 < space.databases() {
-                self.walk_on(space, full_at).ok_or(ExportError::NoMemory)
+                self.walk_on(space, full_at)
             } else {
                 self.writer.byte(ops::EOF);
                 (self.is_complete, is_last) = (true, true);
@@ -96,27 +108,42 @@ impl LiveWriter {
     }
 
     /// Writes the small keys of the next hash table while the piece has room, and queues the others.
-    fn walk_on(&mut self, space: &Keyspace, limit: usize) -> Option<()> {
+    fn walk_on(&mut self, space: &Keyspace, limit: usize) -> Result<(), ExportError> {
         let (db, segment, from) = self.walk;
-        let (entries, next) = space.entries_from(db, segment, from);
-        let (mut queue, start, keys) = (Vec::new(), self.writer.bytes().len(), self.keys.clone());
-        for entry in entries.into_iter().filter(|entry| is_live(space, entry)) {
-            if self.writer.bytes().len() >= limit || self.write_small(space, db, entry) != Some(true) {
-                let Some(key) = copy_sparing(entry.key()) else {
-                    self.writer.buffer().truncate(start);
-                    self.keys = keys;
-                    return None;
-                };
-                queue.push(key);
+        let order = self.order.or(space.database(db).has_pages().then_some(0)).filter(|_| STORES_VALUES);
+        let start = self.writer.bytes().len();
+        let keys = self.keys.clone();
+        let mut queue = Vec::new();
+        let mut is_complete = true;
+        let mut visit = |entry: &Entry| {
+            let is_new = from == 0 || space.hash_of(entry.key()) >> (64 - CURSOR_BITS) >= from;
+            if !is_complete || !is_new || !is_live(space, entry) {
+                return;
             }
-        }
+            if self.writer.bytes().len() >= limit || self.write_small(space, db, entry) != Some(true) {
+                is_complete = copy_sparing(entry.key()).map(|key| queue.push(key)).is_some();
+            }
+        };
+        let walked = match order {
+            Some(order) => pages::walk(space, db * SEGMENTS + segment, order, &mut visit).map_err(ExportError::from),
+            None => {
+                let (entries, next) = space.entries_from(db, segment, from);
+                entries.into_iter().for_each(visit);
+                Ok(next)
+            }
+        };
+        let next = if is_complete { walked } else { Err(ExportError::NoMemory) }.inspect_err(|_| {
+            self.writer.buffer().truncate(start);
+            self.keys = keys;
+        })?;
         (self.queue, self.db) = (queue, db);
+        self.order = order.and(next);
         self.walk = match next {
-            Some(next) => (db, segment, next),
+            Some(next) => (db, segment, if order.is_some() { from } else { next }),
             None if segment + 1 == SEGMENTS || space.database(db).is_empty() => (db + 1, 0, 0),
             None => (db, segment + 1, 0),
         };
-        Some(())
+        Ok(())
     }
 
     /// Writes a key unless its name or its value is large. Returns whether it did, or `None` if there is no memory.
@@ -146,6 +173,10 @@ impl LiveWriter {
     }
 
     fn begin_value(&mut self, space: &mut Keyspace, key: Vec<u8>) -> Result<(), ExportError> {
+        if let Err(error) = pages::load_key(space, self.db, &key) {
+            self.queue.push(key);
+            return Err(error.into());
+        }
         let Some(entry) = space.find(self.db, &key).filter(|entry| is_live(space, entry)) else { return Ok(()) };
         let written = self.write_small(space, self.db, entry);
         let Some(is_written) = written.filter(|&is_written| is_written || self.reserve(entry).is_some()) else {

@@ -296,6 +296,11 @@ impl FileReader {
     /// Continues to read a value, and stores it once it is complete.
     fn value(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<(), Damage> {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
+        match super::super::pages::load_key(space, self.db, self.last_string.bytes()) {
+            Ok(()) => {}
+            Err(super::super::StoredError::NoMemory(bytes)) => return reader.out_of_memory(bytes),
+            Err(error) => return reader.damage(Kind::Store(super::super::pages::describe(&error).into())),
+        }
         let from = reader.position();
         let value = decoder.resume(reader, &space.limits);
         let kind = self.payload[0];

@@ -19,7 +19,7 @@ const PADDING_OVERHEAD: u64 = 10;
 
 /// The oldest version that can hold a database.
 fn version_needed(database: &Database) -> u16 {
-    let mut version = if database.timed() > 0 { WRITTEN_FIELDS } else { WRITTEN };
+    let mut version = if database.timed() > 0 || database.pages.counts.timed > 0 { WRITTEN_FIELDS } else { WRITTEN };
     if cfg!(feature = "streams") {
         for entry in database.near_extended_streams() {
             if let ValueRef::Stream(one) = entry.value() {
@@ -42,6 +42,8 @@ pub struct FileWriter {
     at: Option<(usize, usize)>,
     /// The position within that segment, when writing a cut.
     cursor: SegmentCursor,
+    /// The paged keys follow all others, so that the cut can free its copies early.
+    pages: super::super::pages::CutPages,
     keys: KeyHeaders,
     /// Set if the file is for replicas: the database that is selected in the stream that follows, or -1 if the stream
     /// selects one itself.
@@ -183,7 +185,7 @@ impl FileWriter {
                 (db, segment) = (db + 1, 0);
             }
         }
-        let ended = db == space.databases() && self.pad(min_bytes)?;
+        let ended = db == space.databases() && self.paged_keys(space, min_bytes)? && self.pad(min_bytes)?;
         if ended {
             self.writer.byte(ops::EOF);
         }
@@ -196,6 +198,19 @@ impl FileWriter {
         let piece = self.writer.take();
         self.written += piece.len() as u64;
         Some(piece)
+    }
+
+    /// Writes the next paged keys of a cut. Returns whether all are written, or `None` if none can be.
+    fn paged_keys(&mut self, space: &Keyspace, min_bytes: usize) -> Option<bool> {
+        let FileWriter { writer, keys, pages, cut, .. } = self;
+        let Some(cut) = cut.filter(|_| crate::keyspace::STORES_VALUES) else { return Some(true) };
+        match pages
+            .write((space, cut), writer, min_bytes, &mut |writer, db, entry| keys.write(writer, space, db, entry))
+        {
+            Piece::Last => Some(true),
+            Piece::Partial | Piece::NoMemory if !writer.bytes().is_empty() => Some(false),
+            _ => None,
+        }
     }
 
     /// Pads the file with auxiliary fields that readers ignore. Returns whether only the trailer is missing, or `None`

@@ -1,0 +1,120 @@
+//! Loads the paged keys that a command needs, after their chunks and before their values, and keeps them in memory until it
+//! has run. `keyspace::pages` has the design. If a key cannot be loaded, the command returns the error and has changed no data.
+
+use super::effects::unlogged_page_bytes;
+use super::memory::Eviction;
+use super::table::Command;
+use super::Engine;
+use crate::commands::spec::{flags, marks};
+use crate::keyspace::{Entry, Keyspace};
+use crate::memory::{Need, RESERVE};
+use crate::rdb::pages::{load_key, to_fault};
+use crate::rdb::StoredError;
+use crate::resp::{Args, Fault};
+
+/// Reading pages fails after this many shortages.
+const MAX_ATTEMPTS: usize = 3;
+
+/// A `Fault::Text` would be retried.
+fn too_many() -> Fault {
+    Fault::made("OOM not enough memory to load the stored keys of this command. Use fewer keys, or raise memoryLimit")
+}
+
+impl Engine {
+    /// Loads and pins the keys that a command can access. Returns whether that has used memory, or room in the log.
+    #[inline(never)]
+    pub(super) fn load_keys(&mut self, db: usize, command: Command, args: Args) -> Result<bool, Fault> {
+        let spec = command.spec;
+        // The log has every key that its commands use, and the commands of a script load their own.
+        if self.keyspace.replays || spec.runs_script() {
+            return Ok(false);
+        }
+        let visit_keys = |visit: &mut dyn FnMut(&[u8])| {
+            spec.visit_keys(args, &mut |index, usage| {
+                args.get(index).filter(|_| usage != "not_key").map_or((), &mut *visit)
+            });
+        };
+        self.read_pages(&mut |space| space.pin_keys(visit_keys).map_err(StoredError::NoMemory))?;
+        if !self.keyspace.has_pages() {
+            return Ok(false);
+        }
+        let before = (self.effects.last(), self.keyspace.stats.key_loads);
+        let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..self.keyspace.databases() } else { db..db + 1 };
+        let mut result = Ok(());
+        visit_keys(&mut |key| {
+            for db in databases.clone() {
+                if result.is_ok() {
+                    result = self.use_key(db, key, spec.has(flags::WRITE), spec.is_marked(marks::BULK));
+                }
+            }
+        });
+        let wanted = std::mem::take(&mut self.keyspace.paging.wanted);
+        let must_take = self.keyspace.paging.must_take_wanted;
+        let result = result.and_then(|()| wanted.iter().try_for_each(|key| self.use_key(db, key, must_take, true)));
+        self.keyspace.paging.wanted = wanted;
+        result.map(|()| before != (self.effects.last(), self.keyspace.stats.key_loads))
+    }
+
+    fn use_key(&mut self, db: usize, key: &[u8], is_written: bool, is_bulk: bool) -> Result<(), Fault> {
+        match self.keyspace.check_copy(db, key, !is_bulk) {
+            Some(false) => return Ok(()),
+            Some(true) => {}
+            None => self.load_paged(db, key)?,
+        }
+        if is_written {
+            self.make_resident(db, key)?;
+        }
+        Ok(())
+    }
+
+    /// Loads a key whose segment is loaded, if it is paged. It stays only until memory is freed again.
+    pub(super) fn load_paged(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        if !self.keyspace.has_pages() {
+            return Ok(());
+        }
+        self.read_pages(&mut |space| load_key(space, db, key))
+    }
+
+    /// Loads and pins a single key, until the next call or the end of the next command.
+    pub(super) fn hold_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        if self.keyspace.stored.is_active() {
+            self.read_pages(&mut |space| space.pin_keys(|pin| pin(key)).map_err(StoredError::NoMemory))?;
+        }
+        self.load_paged(db, key)
+    }
+
+    /// Takes a key from its page if it has a copy, and logs that.
+    pub(super) fn make_resident(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        let Some(bytes) = self.keyspace.find(db, key).filter(|entry| entry.is_copy()).map(Entry::record_bytes) else {
+            return Ok(());
+        };
+        let mut need = Need::default();
+        need.effect_bytes = bytes + 3 * unlogged_page_bytes(&self.keyspace);
+        let fits = self.persist.is_room_in_log(need.effect_bytes)
+            || self.provide(&need, Eviction::NONE) && self.persist.is_room_in_log(need.effect_bytes);
+        if !fits {
+            return Err(too_many());
+        }
+        self.keyspace.take_key(db, key);
+        self.effects.log_pages((&mut self.keyspace, &mut self.persist, &self.table), None);
+        Ok(())
+    }
+
+    /// Runs work that reads pages, and repeats it after making room. Nothing is evicted for it.
+    pub(super) fn read_pages(
+        &mut self,
+        work: &mut dyn FnMut(&mut Keyspace) -> Result<(), StoredError>,
+    ) -> Result<(), Fault> {
+        for attempt in 1..=MAX_ATTEMPTS {
+            let needed = match work(&mut self.keyspace) {
+                Err(StoredError::NoMemory(needed)) => needed,
+                result => return result.map_err(to_fault),
+            };
+            self.memory.retry_store();
+            if !self.provide(Need::default().piece((needed + RESERVE / 4).saturating_mul(attempt)), Eviction::NONE) {
+                break;
+            }
+        }
+        Err(too_many())
+    }
+}

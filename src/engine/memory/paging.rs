@@ -1,0 +1,132 @@
+//! Frees the memory of small keys when `maxstorage` is set, by dropping copies and by merging resident keys into pages.
+//! `keyspace::pages` explains these states, and `offload.rs` decides when keys go instead of large values.
+
+use super::Memory;
+use crate::engine::effects::unlogged_page_bytes;
+use crate::engine::Engine;
+use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::memory::RESERVE;
+use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
+use crate::rdb::StoredError;
+
+/// A segment takes no more keys once its directory has this fraction of the memory limit, because each lookup reads all of it.
+const DIRECTORY_SHARE: usize = 64;
+
+impl Memory {
+    fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
+        space
+            .page_table(position)
+            .is_some_and(|table| table.directory.length as usize > self.capacity() / DIRECTORY_SHARE)
+    }
+
+    /// Whether keys cannot leave memory, because too many have the same hash tag.
+    pub(in crate::engine) fn has_full_directory(&self, space: &Keyspace) -> bool {
+        space.has_pages()
+            && !space.stored.is_full()
+            && space.page_tables().any(|(position, _)| self.is_directory_full(space, position))
+    }
+
+    /// The next segment that has `min_keys` resident keys, and can take them.
+    fn next_to_merge(&self, space: &mut Keyspace, min_keys: usize, left: &mut usize) -> Option<usize> {
+        loop {
+            let position = space.next_to_merge(min_keys, left)?;
+            if !self.is_directory_full(space, position) {
+                return Some(position);
+            }
+        }
+    }
+
+    /// Merges keys of a replica's next keyspace into the store of its current one. Returns whether any have left memory.
+    pub(super) fn merge_staged(&self, owner: &mut Keyspace, staged: &mut Keyspace) -> Result<bool, StoredError> {
+        let mut left = staged.databases() * SEGMENTS;
+        let min_keys = staged.mean_batch();
+        while let Some(position) = self.next_to_merge(staged, min_keys, &mut left) {
+            let size = |space: &Keyspace| space.page_table(position).map_or(0, |table| table.counts.stored_bytes);
+            let before = size(staged);
+            std::mem::swap(&mut owner.stored, &mut staged.stored);
+            let merged = merge(staged, position, true);
+            std::mem::swap(&mut owner.stored, &mut staged.stored);
+            // No table of the current keyspace refers to the pages, and only a snapshot will.
+            owner.count_paged();
+            owner.stored.update(|ledger| ledger.orphaned += size(staged).saturating_sub(before));
+            staged.take_table_changes();
+            if !merged?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+impl Engine {
+    /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the
+    /// latter save writes. Unless it `may_merge`, it only drops copies.
+    #[inline(never)]
+    pub(super) fn shed_keys(&mut self, may_merge: bool) -> bool {
+        let is_refusing_writes = self.keyspace.stored.is_full() && !self.memory.has_policy;
+        let prefers_copies = is_refusing_writes || self.keyspace.copy_count() > self.keyspace.resident_count();
+        prefers_copies && self.keyspace.drop_copies() || may_merge && self.merge_some() || self.keyspace.drop_copies()
+    }
+
+    /// Merges the keys of one segment, or loads the chunk of a better one. A short batch would write a page for each key.
+    pub(super) fn merge_some(&mut self) -> bool {
+        let min_keys = self.keyspace.mean_batch();
+        let merged = self.merge_next(min_keys).or_else(|| {
+            self.persist.load_dense_chunk(&mut self.keyspace, &mut self.memory, &self.table).then_some(true)
+        });
+        merged.or_else(|| self.merge_next(1)).unwrap_or(false)
+    }
+
+    /// Returns whether a merge has worked, or `None` if no segment has enough keys.
+    fn merge_next(&mut self, min_keys: usize) -> Option<bool> {
+        let mut left = self.keyspace.databases() * SEGMENTS;
+        loop {
+            let position = self.memory.next_to_merge(&mut self.keyspace, min_keys, &mut left)?;
+            match self.merge_segment(position, true) {
+                Ok(0) | Err(StoredError::Corrupt) => {}
+                result => return Some(result.is_ok()),
+            }
+        }
+    }
+
+    /// Writes the amendments of a page table to the store, and frees the space of its dead records.
+    pub(in crate::engine) fn tidy_pages(&mut self, position: usize) {
+        if self.merge_segment(position, false).is_err() && release_dead_pages(&mut self.keyspace, position).is_ok() {
+            self.settle_changes();
+        }
+        self.keyspace.postpone_tidying(position);
+    }
+
+    /// Returns the number of keys that have left memory.
+    fn merge_segment(&mut self, position: usize, moves_keys: bool) -> Result<usize, StoredError> {
+        let mut result = self.try_merge(position, moves_keys);
+        if let Err(StoredError::NoMemory(bytes)) = result {
+            // Without buffers for the pages, full memory could not be freed.
+            self.with_owners(|memory, owners| memory.compact_with_reserve(bytes + RESERVE / 2, owners));
+            result = self.try_merge(position, moves_keys);
+        }
+        match &result {
+            Ok(0) | Err(StoredError::NoMemory(_)) => {}
+            Ok(_) => self.memory.is_store_full = false,
+            Err(error @ StoredError::Corrupt) => self.config.log(3, describe(error).as_bytes()),
+            Err(StoredError::Store(reason)) => {
+                self.config.log(3, format!("Cannot move keys to the store: {reason}").as_bytes());
+                self.memory.note_store_failure(&self.keyspace, &mut self.persist);
+            }
+        }
+        result
+    }
+
+    fn try_merge(&mut self, position: usize, moves_keys: bool) -> Result<usize, StoredError> {
+        let Engine { keyspace, persist, table, effects, .. } = self;
+        let logged = unlogged_page_bytes(keyspace) + MAX_NAME_BYTES + MAX_NAME_BYTES / 8;
+        if !persist.is_room_in_log(logged) {
+            return Err(StoredError::NoMemory(logged));
+        }
+        let names = merge(keyspace, position, moves_keys)?;
+        if keyspace.paging.must_log {
+            effects.log_pages((keyspace, persist, table), Some((position / SEGMENTS, &names)));
+        }
+        Ok(names.len())
+    }
+}

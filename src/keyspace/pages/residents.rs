@@ -1,0 +1,152 @@
+//! Chooses the resident keys that a merge moves into pages.
+//!
+//! A merge rewrites each page that gets a key, so it takes all that a segment has, and the segments take turns. A hot key
+//! goes too, and costs one read to come back.
+
+use super::{order_of, PageTable, ORDER_END};
+use crate::bytes::hash_bytes;
+use crate::keyspace::database::Place;
+use crate::keyspace::{Entry, Handle, Keyspace, MIN_STORED, SEGMENTS};
+use crate::memory::room_for;
+use crate::structures::order::sort_by_key;
+
+/// The most keys of one merge, or of one step of a walk.
+const MAX_BATCH: usize = 512;
+
+/// The most memory of a paged key, without a stored value.
+const MAX_FOOTPRINT: usize = 10 << 10;
+
+/// The number of keys from which the memory of all is estimated.
+const SAMPLES: usize = 32;
+
+/// Keys with their orders, in ascending order.
+type Batch<'a> = Vec<(u32, &'a Entry)>;
+
+impl Entry {
+    /// About the size of a paged key in the log.
+    pub fn record_bytes(&self) -> usize {
+        self.reference().map_or_else(|| self.dump_bytes(), |_| self.own_footprint(0))
+    }
+
+    /// Whether it can be in a page. A large value must first move out, and be dropped from memory.
+    fn is_pageable(&self) -> bool {
+        if self.reference().is_some() {
+            return self.is_unloaded() && self.own_footprint(0) <= MAX_FOOTPRINT;
+        }
+        let value = self.value();
+        let is_small = !self.is_storable() && value.len() < MIN_STORED && self.footprint(0) <= MAX_FOOTPRINT;
+        is_small && !value.is_extended_stream()
+    }
+}
+
+impl Keyspace {
+    /// The memory that paging costs a database, however few keys it moves.
+    pub const PAGE_TABLE_BYTES: usize = SEGMENTS * size_of::<PageTable>();
+
+    /// The number of resident keys, including those of unloaded chunks.
+    pub fn resident_count(&self) -> usize {
+        self.databases.iter().map(|one| one.len - one.pages.copies + one.unloaded.keys as usize).sum()
+    }
+
+    /// The mean number of resident keys in a segment of the database that has the most.
+    pub fn mean_batch(&self) -> usize {
+        let counts = self.databases.iter().map(|one| one.len - one.pages.copies + one.unloaded.keys as usize);
+        counts.max().unwrap_or(0).div_ceil(SEGMENTS).clamp(1, MAX_BATCH)
+    }
+
+    /// An estimate of the memory that merging all keys and dropping all copies would free.
+    pub fn pageable_bytes(&self) -> usize {
+        let mut total = 0usize;
+        for database in self.databases.iter().filter(|database| !database.is_empty()) {
+            let first = self.paging.next_merge % SEGMENTS;
+            let segments =
+                database.occupied.iter_from(first).chain(database.occupied.iter().take_while(|&at| at < first));
+            let mut count = 0;
+            let mut bytes = 0;
+            for segment in segments {
+                // The keys of one hash tag may be all alike, and unlike the rest.
+                for entry in database.segment(segment).take(SAMPLES / 4) {
+                    count += 1;
+                    bytes += if entry.is_pageable() { entry.own_footprint(1) + 2 * size_of::<Entry>() } else { 0 };
+                }
+                if count >= SAMPLES {
+                    break;
+                }
+            }
+            let unloaded = database.unloaded.loaded_size().min(database.unloaded.keys * MIN_STORED as u64) as usize;
+            total = total.saturating_add((bytes / count.max(1)).saturating_mul(database.len)).saturating_add(unloaded);
+        }
+        total
+    }
+
+    /// The next segment in turn that has at least `min_keys` resident keys. `left` is the number of positions to try.
+    pub fn next_to_merge(&mut self, min_keys: usize, left: &mut usize) -> Option<usize> {
+        while *left > 0 {
+            let position = self.paging.next_merge % (self.databases.len() * SEGMENTS);
+            let database = &self.databases[position / SEGMENTS];
+            let step = if database.len == 0 { SEGMENTS - position % SEGMENTS } else { 1 };
+            *left = left.saturating_sub(step);
+            self.paging.next_merge = position + step;
+            let copies = self.page_table(position).map_or(0, |table| table.copies.len());
+            if database.segment_len(position % SEGMENTS) - copies >= min_keys {
+                return Some(position);
+            }
+        }
+        None
+    }
+
+    /// The first resident keys of a segment from the order `from` on that pass a test, each with its order, and the order up
+    /// to which that list is complete. The error is the size of an allocation that failed.
+    pub fn residents_in_order(
+        &self,
+        position: usize,
+        from: u64,
+        mut to: u64,
+        test: &dyn Fn(&Entry) -> bool,
+    ) -> Result<(Batch<'_>, u64), usize> {
+        let database = &self.databases[position / SEGMENTS];
+        let capacity = database.segment_len(position % SEGMENTS).min(2 * MAX_BATCH);
+        let mut found: Batch = room_for(capacity).ok_or(capacity * size_of::<(u32, &Entry)>())?;
+        for entry in database.segment(position % SEGMENTS).filter(|entry| !entry.is_copy()) {
+            let order = order_of(entry.key());
+            if !(from..to).contains(&order.into()) || !test(entry) {
+                continue;
+            }
+            found.push((order, entry));
+            if found.len() == 2 * MAX_BATCH {
+                sort_by_key(&mut found, |&(order, _)| order);
+                to = to.min((u64::from(found[MAX_BATCH].0) + 1).next_multiple_of(Self::ORDER_STEP));
+                found.retain(|&(order, _)| u64::from(order) < to);
+            }
+        }
+        sort_by_key(&mut found, |&(order, _)| order);
+        Ok((found, to))
+    }
+
+    /// Walks pause only at multiples of this order, so that a cursor of SCAN can hold their position.
+    pub const ORDER_STEP: u64 = 64;
+
+    /// The keys for a merge, in order.
+    pub fn keys_to_merge(&self, position: usize) -> Result<Batch<'_>, usize> {
+        let db = position / SEGMENTS;
+        let segment = position % SEGMENTS;
+        let database = &self.databases[db];
+        let can_move = |entry: &Entry| {
+            let key = Handle { db, place: Place { segment, hash: hash_bytes(self.seed, entry.key()) } };
+            entry.is_pageable() && !self.is_key_in_use(key, entry) && !database.local_expiry.contains(entry.key())
+        };
+        // A segment that exceeds a batch starts at an arbitrary key, which is probably where the keys are dense.
+        let is_large = database.segment_len(segment) >= 2 * MAX_BATCH;
+        let first =
+            database.segment(segment).take_while(|_| is_large).find(|entry| !entry.is_copy() && can_move(entry));
+        let from = first.map_or(0, |entry| order_of(entry.key()));
+        Ok(self.residents_in_order(position, from.into(), ORDER_END, &can_move)?.0)
+    }
+
+    /// Removes a key that a merge has stored. Its page now refers to its stored value, if it has one.
+    pub fn remove_merged(&mut self, db: usize, key: &[u8]) {
+        let place = self.handle(db, key).place;
+        self.will_write(db, place, key);
+        self.databases[db].remove(place, key);
+    }
+}

@@ -1,0 +1,79 @@
+//! Reads and writes the pages in which `maxstorage` keeps small keys. `keyspace::pages` has the design.
+//!
+//! The pages of a segment divide its keys by their order, and one directory lists them. Both are stored like values:
+//!
+//! ```text
+//! contents | CRC64 of the contents, starting from the ID, u64 LE
+//! ```
+
+mod directory;
+mod export;
+mod load;
+mod merge;
+mod record;
+mod salvage;
+mod walk;
+
+pub(super) use export::CutPages;
+pub use load::{load_due, load_key, load_slots, load_victims, load_where, Victim};
+pub use merge::{merge, release_dead_pages, MAX_NAME_BYTES};
+pub use record::restore_payload;
+pub use salvage::discard_corrupt;
+pub use walk::{count_in_slots, list_ids, random_key, scan, visit_all, visit_slot, walk};
+
+use super::stored::StoredBytes;
+use super::{crc64, StoredError};
+use crate::keyspace::{Blob, Keyspace, Reference};
+use crate::memory::{copy_sparing, room_for};
+use crate::resp::Fault;
+
+const CHECKSUM: usize = 8;
+
+type Outcome<T> = Result<T, StoredError>;
+
+/// The two kinds of stored objects. The last one of each is cached, because a lookup is often repeated at once.
+#[derive(Clone, Copy)]
+enum Kind {
+    Directory,
+    Page,
+}
+
+fn read(space: &Keyspace, blob: Blob, kind: Kind) -> Outcome<Vec<u8>> {
+    let no_memory = || StoredError::NoMemory(2 * blob.length as usize);
+    let last = &mut space.paging.last_read.borrow_mut()[kind as usize];
+    if last.0 != blob.id {
+        *last = Default::default();
+        let mut bytes = room_for(blob.length as usize).ok_or_else(no_memory)?;
+        let disk = space.stored.disk().ok_or(StoredError::Corrupt)?;
+        StoredBytes::new(Reference::to_blob(blob)).append(disk, usize::MAX, &mut bytes)?;
+        *last = (blob.id, bytes);
+    }
+    copy_sparing(&last.1).ok_or_else(no_memory)
+}
+
+fn write(space: &Keyspace, id: u64, parts: &[&[u8]]) -> Outcome<Blob> {
+    let store = &space.stored.disk().ok_or(StoredError::Corrupt)?.store;
+    let mut sum = id;
+    let mut length = CHECKSUM;
+    for part in parts {
+        sum = crc64(sum, part);
+        length += part.len();
+        store.write(id, part, false).map_err(StoredError::Store)?;
+    }
+    store.write(id, &sum.to_le_bytes(), true).map_err(StoredError::Store)?;
+    Ok(Blob { id, length: length as u32 })
+}
+
+/// The message for a page or directory that could not be read.
+pub fn describe(error: &StoredError) -> String {
+    let advice =
+        if matches!(error, StoredError::Corrupt) { ". To discard it, open with recover: \"salvage\"" } else { "" };
+    format!("cannot read a page of stored keys: {}{advice}", error.reason())
+}
+
+/// The reply for that. A handler that lacked memory is tried again.
+pub fn to_fault(error: StoredError) -> Fault {
+    let StoredError::NoMemory(bytes) = error else { return Fault::made(format!("IOERR {}", describe(&error))) };
+    crate::memory::note_shortage(crate::memory::Need::default().piece(bytes).clone(), 0);
+    Fault::NO_MEMORY
+}
