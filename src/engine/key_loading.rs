@@ -4,9 +4,10 @@
 use super::effects::unlogged_page_bytes;
 use super::memory::Eviction;
 use super::table::Command;
-use super::Engine;
-use crate::commands::spec::{flags, marks};
-use crate::keyspace::{Entry, Keyspace};
+use super::{Engine, SessionId};
+use crate::bytes::number::parse_i64;
+use crate::commands::spec::{flags, marks, Spec};
+use crate::keyspace::{position_of, Entry, Keyspace};
 use crate::memory::{Need, RESERVE};
 use crate::rdb::pages::{load_key, to_fault};
 use crate::rdb::StoredError;
@@ -20,7 +21,40 @@ fn too_many() -> Fault {
     Fault::made("OOM not enough memory to load the stored keys of this command. Use fewer keys, or raise memoryLimit")
 }
 
+fn visit_keys(spec: &Spec, args: Args, visit: &mut dyn FnMut(&[u8])) {
+    spec.visit_keys(args, &mut |index, usage| args.get(index).filter(|_| usage != "not_key").map_or((), &mut *visit));
+}
+
 impl Engine {
+    /// Makes the keys that a session's transaction writes resident, so that it does not stop halfway for one of them.
+    pub(super) fn load_queued_keys(&mut self, id: SessionId) -> Result<(), Fault> {
+        let session = self.sessions.caller(id);
+        let mut db = session.db;
+        let Some(transaction) = session.transaction.take_if(|queue| !session.watch_broken && !queue.is_aborted) else {
+            return Ok(());
+        };
+        let commands = || transaction.queue.iter().map(|(command, args)| (command.spec, args.args()));
+        let visit_written = |pin: &mut dyn FnMut(&[u8])| {
+            commands().filter(|(spec, _)| spec.has(flags::WRITE)).for_each(|(spec, args)| visit_keys(spec, args, pin));
+        };
+        let mut result = self.read_pages(&mut |space| space.pin_keys(visit_written).map_err(StoredError::NoMemory));
+        self.keyspace.keep_pins_for_queue();
+        for (spec, args) in commands() {
+            if spec.name == "select" {
+                let selected = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
+                db = selected.filter(|&number| number < self.keyspace.databases()).unwrap_or(db);
+            }
+            visit_keys(spec, args, &mut |key| {
+                if result.is_ok() && spec.has(flags::WRITE) {
+                    result = self.load_segment(position_of(db, key)).and_then(|()| self.use_key(db, key, true, false));
+                }
+            });
+        }
+        self.sessions.caller(id).transaction = Some(transaction);
+        self.sessions.note_buffers(id);
+        result
+    }
+
     /// Loads and pins the keys that a command can access. Returns whether that has used memory, or room in the log.
     #[inline(never)]
     pub(super) fn load_keys(&mut self, db: usize, command: Command, args: Args) -> Result<bool, Fault> {
@@ -29,19 +63,14 @@ impl Engine {
         if self.keyspace.replays || spec.runs_script() {
             return Ok(false);
         }
-        let visit_keys = |visit: &mut dyn FnMut(&[u8])| {
-            spec.visit_keys(args, &mut |index, usage| {
-                args.get(index).filter(|_| usage != "not_key").map_or((), &mut *visit)
-            });
-        };
-        self.read_pages(&mut |space| space.pin_keys(visit_keys).map_err(StoredError::NoMemory))?;
+        self.read_pages(&mut |space| space.pin_keys(|pin| visit_keys(spec, args, pin)).map_err(StoredError::NoMemory))?;
         if !self.keyspace.has_pages() {
             return Ok(false);
         }
         let before = (self.effects.last(), self.keyspace.stats.key_loads);
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..self.keyspace.databases() } else { db..db + 1 };
         let mut result = Ok(());
-        visit_keys(&mut |key| {
+        visit_keys(spec, args, &mut |key| {
             for db in databases.clone() {
                 if result.is_ok() {
                     result = self.use_key(db, key, spec.has(flags::WRITE), spec.is_marked(marks::BULK));

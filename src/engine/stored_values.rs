@@ -86,7 +86,7 @@ impl Engine {
             state.count_value_reads(position, bytes, &mut self.keyspace);
         }
         end_use(&mut self.keyspace, db, command.spec, args, has_changed);
-        self.keyspace.unpin_keys();
+        self.keyspace.unpin_keys(self.memory.queue_in_use > 0);
         if self.effects.mutes(LOG) || !self.persist.log.is_on() {
             self.keyspace.stored.orphan_released();
         }

@@ -192,3 +192,18 @@ test("a corrupt page fails only its own keys, and salvaging discards it", () => 
   assertNoLeak(place);
   assertSessions(place.wake());
 });
+
+test("a transaction on keys in the store runs completely or not at all", () => {
+  const { db } = sessions();
+  for (let count = 500; ; count += 500) {
+    const transaction = db.multi();
+    for (const at of range(count)) transaction.expire(name(at), count);
+    try {
+      assert.deepEqual(new Set(transaction.exec({ keepErrors: true })), new Set([1]));
+    } catch (error) {
+      assert.match(error.message, /^EXECABORT.*OOM/);
+      return assert.equal(db.ttl(name(0)), count - 500);
+    }
+    db.call("DEBUG", "UNLOAD-KEYS");
+  }
+});

@@ -11,6 +11,9 @@ import { DEBUG, MB, Place, range, text } from "./maxstorage/place.mjs";
 
 const KEYS = 1_000;
 
+/** A name that is too long for its key to leave memory. */
+const resident = (index) => text(index, 10_300);
+
 /** A database of 20 MB in 8 MB of memory. */
 function filled(options) {
   const place = new Place(options);
@@ -176,15 +179,15 @@ test("a large value stays readable when keys fill memory, whether it is stored o
     db.call("DEBUG", "UNLOAD-VALUES");
     assert.equal(place.size > 0, isStored);
     db = place.wake();
-    assert.throws(() => range(1e5).forEach((index) => db.set(`small:${index}`, text(index, 900))), /OOM/);
+    assert.throws(() => range(1e3).forEach((index) => db.set(resident(index), 1)), /OOM/);
     assert.equal(db.lpop("queue"), text(0, 1_000));
     assert.equal(place.wake().llen("queue"), length - 1);
   }
 });
 
-/** Adds small keys until a write is refused, and returns the memory in use. */
+/** Adds keys until a write is refused, and returns the memory in use. */
 function fillMemory(place) {
-  for (let index = place.db.dbsize(); attempt(place.db, "SET", `small:${index}`, text(index, 900));) index++;
+  for (let index = place.db.dbsize(); attempt(place.db, "SET", resident(index), 1);) index++;
   return place.info("used_memory");
 }
 
@@ -219,7 +222,7 @@ for (const policy of ["noeviction", "allkeys-lru"]) {
     addFields(db, 2_000);
     // A running snapshot holds memory until it ends.
     range(3).forEach(() => (fillMemory(place), place.pass()));
-    db.del(range(500).map((index) => `small:${index}`));
+    range(46).forEach((index) => db.del(resident(index)));
     place.pass();
     db.call("CONFIG", "SET", "maxmemory-policy", policy);
     assert.deepEqual([db.call("HSET", "large", "new", 1), place.info("evicted_keys")], [1, 0]);
@@ -241,7 +244,7 @@ test("DEBUG DIGEST makes room for stored values", () => {
   const [place, model] = [new Place(), openSync({ config: DEBUG })];
   for (const db of [place.wake(), model]) {
     for (const key of ["a", "b"]) range(2_200).forEach((index) => db.rpush(key, text(index, 1_000)));
-    range(2_600).forEach((index) => db.set(`small:${index}`, text(index, 900)));
+    range(233).forEach((index) => db.set(resident(index), 1));
     db.llen("a");
   }
   assert.equal(place.db.call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
@@ -268,23 +271,23 @@ for (const [maxmemory, policy, lengths] of [
   [0, "allkeys-lru", [2_000]],
   [0, "noeviction", [2_000]],
 ]) {
-  test(`busy values stay loaded when small ones fill memory (maxmemory ${maxmemory}, ${policy})`, () => {
+  test(`busy values stay loaded when keys fill memory (maxmemory ${maxmemory}, ${policy})`, () => {
     const place = new Place({ memoryLimit: 16 * MB, config: { maxmemory, "maxmemory-policy": policy } });
     const db = place.wake();
     for (const length of lengths) range(length).forEach((index) => db.rpush(`queue:${length}`, text(index, 1_000)));
     let count = 0;
-    const addSmall = () => attempt(db, "SET", `small:${count++}`, text(count, 800));
+    const addKey = () => attempt(db, "SET", resident(count++), 1);
     const use = (work) => lengths.forEach((length) => work(`queue:${length}`));
-    while (count < 20_000 && addSmall()) {
-      if (count % 500 > 0) continue;
+    while (count < 1_600 && addKey()) {
+      if (count % 40 > 0) continue;
       place.pass(1_000);
       use((key) => db.llen(key));
     }
-    if (policy === "noeviction") db.del(range(1_500).map((index) => `small:${index}`));
+    if (policy === "noeviction") range(212).forEach((index) => db.del(resident(index)));
     const rounds = (first, end) => {
       for (let round = first; round < end; round++) {
         use((key) => (round < 20 ? db.llen(key) : db.rpush(key, "job")));
-        assert.ok(addSmall());
+        assert.ok(addKey());
         place.pass(100);
       }
     };
@@ -300,7 +303,7 @@ test("a busy value makes way for another large one, and no key is evicted", () =
   const place = new Place({ memoryLimit: 32 * MB, config: { maxmemory: "16mb", "maxmemory-policy": "allkeys-lru" } });
   const db = place.wake();
   for (const key of ["a", "b"]) db.set(key, text(0, 7 * MB));
-  for (const index of range(10_000)) db.set(`small:${index}`, text(index, 800));
+  for (const index of range(800)) db.set(resident(index), 1);
   place.pass();
   assert.deepEqual([db.strlen("a"), db.append("b", "!"), place.info("evicted_keys")], [7 * MB, 7 * MB + 1, 0]);
 });
@@ -331,10 +334,10 @@ test("noeviction refuses writes at maxstorage, and a policy evicts without readi
   assert.ok(get === 0 && place.size > 9.9 * MB && place.size < 10.1 * MB, `${get} reads, ${place.size} bytes`);
 });
 
-test("small keys that fill maxmemory displace all values before any key is evicted", () => {
+test("keys that fill maxmemory displace all values before any key is evicted", () => {
   const place = filled({ config: { maxmemory: "3mb", "maxmemory-policy": "allkeys-random" } });
   for (let index = 0; place.info("evicted_keys") === 0; index++)
-    place.db.mset(Object.fromEntries(range(100).map((at) => [`small:${index}:${at}`, text(at, 200)])));
+    place.db.set(resident(index), 1);
   assert.equal(place.info("stored_values_cached_bytes"), 0);
 });
 
@@ -342,7 +345,7 @@ test("a stored string stays readable when keys fill memory", () => {
   const place = new Place({ config: { maxstorage: "1gb" } });
   const db = place.wake();
   db.set("large", text(0, MB));
-  assert.throws(() => range(1e6).forEach((index) => db.set(`small:${index}`, text(index, 500))), /OOM/);
+  assert.throws(() => range(1e3).forEach((index) => db.set(resident(index), 1)), /OOM/);
   assert.equal(place.info("stored_values_cached_bytes"), 0);
   assert.ok(db.get("large") === text(0, MB));
 });

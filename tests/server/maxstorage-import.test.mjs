@@ -9,8 +9,9 @@ import { exportRdb } from "../../dist/rdb.js";
 import { Raw, startServer } from "../clients/_server.mjs";
 import { range, text } from "../persistence/maxstorage/place.mjs";
 
-const KEYS = 2000;
-const commands = range(KEYS).map((at) => ["SET", `key:${at}`, text(at)]);
+/** Both the large values and the small keys exceed memory. */
+const KEYS = 16_000;
+const commands = range(KEYS).map((at) => ["SET", `key:${at}`, text(at, at % 8 ? 900 : 20_000)]);
 
 const source = openSync();
 for (const command of commands) source.call(...command);
@@ -35,7 +36,7 @@ async function startsWhole(directory, policy) {
   try {
     const client = await Raw.open(server.port);
     const values = await Promise.all(commands.map(([, key]) => client.call("GET", key)));
-    assert.equal(values.filter((value, at) => value === text(at)).length, KEYS);
+    assert.equal(values.filter((value, at) => value === commands[at][2]).length, KEYS);
     return /Loading Redis data/.test(server.output());
   } finally {
     await server.stop("SIGKILL");

@@ -185,6 +185,9 @@ impl Engine {
         if adds_wait && self.memory.usage().is_some_and(|usage| self.is_client_share_used(usage)) {
             return Err(Fault::NO_MEMORY);
         }
+        if executes.is_some() && self.keyspace.has_pages() {
+            self.load_queued_keys(id)?;
+        }
         match executes {
             Some(()) if !grows => {}
             Some(()) => self.admit_transaction(id)?,

@@ -316,9 +316,9 @@ impl Engine {
         self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge())
     }
 
-    /// Pages cannot be staged, because the rest of the log may replace their tables.
+    /// A recovery cannot stage pages, because the rest of the log may replace their tables.
     fn may_merge(&self) -> bool {
-        self.may_move_out() && !self.keyspace.stored.is_staging()
+        self.may_move_out() && (!self.keyspace.stored.is_staging() || self.loading.imports_at_start)
     }
 
     /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.

@@ -47,6 +47,7 @@ impl Keyspace {
     pub fn add_copy(&mut self, db: usize, key: &[u8], mut entry: Entry, info: CopyInfo) -> Result<(), usize> {
         let place = place(self.seed, key);
         debug_assert!(!self.tracker.is_unloaded(db * SEGMENTS + place.segment), "the segment is not loaded");
+        self.tracker.start(self.databases.len());
         let database = &mut self.databases[db];
         let first_bytes = database.unallocated_bytes();
         let table = &mut database.pages.tables[place.segment];
@@ -137,8 +138,16 @@ impl Keyspace {
         Ok(())
     }
 
+    /// Keeps the pinned keys in memory for all commands of a transaction.
+    pub fn keep_pins_for_queue(&mut self) {
+        self.paging.pinned_for_queue = std::mem::take(&mut self.paging.pinned);
+    }
+
     /// Ends a command's use of its keys.
-    pub fn unpin_keys(&mut self) {
+    pub fn unpin_keys(&mut self, is_in_transaction: bool) {
+        if !is_in_transaction {
+            self.paging.pinned_for_queue = Vec::new();
+        }
         self.paging.pinned.clear();
         if self.paging.pinned.capacity() > USUAL_KEYS || !self.paging.wanted.is_empty() {
             self.paging.pinned = Vec::new();
@@ -148,7 +157,9 @@ impl Keyspace {
 
     /// Whether the running command, or a reading, needs an entry in memory.
     pub(super) fn is_key_in_use(&self, key: Handle, entry: &Entry) -> bool {
-        self.paging.pinned.binary_search(&key.place.hash).is_ok()
+        [&self.paging.pinned, &self.paging.pinned_for_queue]
+            .iter()
+            .any(|hashes| hashes.binary_search(&key.place.hash).is_ok())
             || self.is_value_in_use(key)
             || self.tracker.readings.is_reading(key.db, entry.key(), self.now)
     }

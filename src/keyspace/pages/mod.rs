@@ -67,6 +67,8 @@ pub struct Paging {
     pub last_read: RefCell<[(u64, Vec<u8>); 2]>,
     /// The sorted hashes of the running command's keys.
     pinned: Vec<u64>,
+    /// The same for all keys that its transaction writes.
+    pinned_for_queue: Vec<u64>,
     /// The keys that its handler has asked for, beyond the declared ones.
     pub wanted: Vec<Vec<u8>>,
     /// It stores a result that depends on those.
@@ -273,6 +275,7 @@ impl Keyspace {
         }
         self.paging.last_read.get_mut().iter_mut().for_each(|(_, bytes)| mover.vector(bytes));
         mover.vector(&mut self.paging.pinned);
+        mover.vector(&mut self.paging.pinned_for_queue);
     }
 }
 

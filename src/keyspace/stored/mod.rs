@@ -205,6 +205,7 @@ impl StoredValues {
     pub fn update(&mut self, change: impl FnOnce(&mut Ledger)) {
         let mut ledger = Ledger { last_id: self.last_id, ..self.ledger().unwrap_or_default() };
         change(&mut ledger);
+        ledger.has_pages |= self.paged.stored_bytes > 0;
         self.set_ledger(Some(ledger));
     }
 

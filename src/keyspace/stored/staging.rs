@@ -33,6 +33,12 @@ impl StoredValues {
         self.staging.iter_mut().for_each(|staging| staging.has_values = true);
     }
 
+    /// Records that a merge has stored pages.
+    pub fn note_new_pages(&mut self) {
+        self.update(|ledger| ledger.has_pages = true);
+        self.staging.iter_mut().for_each(|staging| staging.has_values = true);
+    }
+
     pub(super) fn is_staged(&self, reference: Reference) -> bool {
         IS_BUILT && self.staging.is_some_and(|staging| reference.id() >= staging.first_id)
     }

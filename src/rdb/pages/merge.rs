@@ -169,7 +169,7 @@ impl Output {
     fn commit(&self, space: &mut Keyspace, position: usize) {
         let old_directory = space.page_table(position).map(|table| table.directory);
         let next = &self.table;
-        space.stored.update(|ledger| ledger.has_pages = true);
+        space.stored.note_new_pages();
         space.update_page_table(position, &mut |table| {
             table.replace_directory(next.directory);
             table.counts = Counts { stored_bytes: next.directory.length.into(), ..table.counts }.plus(&next.counts);

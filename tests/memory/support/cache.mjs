@@ -65,10 +65,15 @@ export class Cache {
     }
   }
 
-  /** Writes until keys are evicted. Then time passes, so that LRU prefers these keys to later ones. */
+  /** The keys that were evicted, or that `maxstorage` has moved to the store. */
+  get displaced() {
+    return this.evicted + Number(info(this.db, "persistence").stored_keys ?? 0);
+  }
+
+  /** Writes until keys leave memory. Then time passes, so that LRU prefers these keys to later ones. */
   async fill(commandOf, batch = 100) {
-    const { evicted } = this;
-    for (let first = 0; this.evicted === evicted; first += batch)
+    const { displaced } = this;
+    for (let first = 0; this.displaced <= displaced; first += batch)
       await this.load(batch, (at) => commandOf(first + at), batch);
     await this.settle(5000);
   }
