@@ -20,6 +20,7 @@ import { type Contents, type Entry, type Hints, type Lease, Store, type Tagging 
 export type { Duration } from "../errors/duration.js";
 export type { CacheOptions, EntryOptions } from "./options.js";
 export { betterAuthStorage, type BetterAuthStorage, type BetterAuthStorageOptions } from "./better-auth.js";
+export { type LockOptions, withLock } from "./lock.js";
 
 /** Counts of what happened in the calls of `wrap()`. */
 export interface CacheStats {

@@ -37,9 +37,9 @@ const isSwap = (step: Step): step is Swap => "expected" in step;
 /** By name rather than by class, because the client may come from the other module format's copy of the package. */
 export const isErrorReply = (reply: unknown): reply is ReplyError => (reply as Error | null)?.name === "ReplyError";
 
-const isReadOnly = (reply: Reply): boolean => isErrorReply(reply) && reply.code === "READONLY";
+export const isReadOnly = (reply: Reply): boolean => isErrorReply(reply) && reply.code === "READONLY";
 
-const isUnsupported = (reply: Reply): boolean =>
+export const isUnsupported = (reply: Reply): boolean =>
   isErrorReply(reply) && /^(?:NOPERM|ERR (?:syntax error|unknown command|.*scripting))/.test(reply.message);
 
 /** Returns the replies, or throws the first error among them. */
@@ -63,6 +63,8 @@ export interface SendOptions {
 export class Requests {
   readonly client: AsyncClient;
   readonly traits: ClientTraits & EndpointTraits;
+  /** Whether the engine that takes the writes runs in this thread. */
+  readonly isLocal: boolean;
   readonly #timeout: number;
   /** An in-process database cannot time out. It is also usable where timers are not, as in a Worker's global scope. */
   readonly #breaker: Breaker | undefined;
@@ -71,8 +73,8 @@ export class Requests {
     this.client = client;
     this.traits = traitsOf(client);
     this.#timeout = timeoutMs;
-    const isLocal = this.traits.reads === "in-process" && !this.traits.isServer;
-    this.#breaker = isLocal ? undefined : new Breaker(client, timeoutMs);
+    this.isLocal = this.traits.reads === "in-process" && !this.traits.isServer;
+    this.#breaker = this.isLocal ? undefined : new Breaker(client, timeoutMs);
   }
 
   /** Returns one reply for each step, errors included. Steps for the same key run in order. */

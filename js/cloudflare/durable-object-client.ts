@@ -5,6 +5,7 @@ export type { Region } from "./cluster/regions.js";
 export { openNextCache } from "./open-next/overrides.js";
 export type { OpenNextCache, OpenNextCacheOptions } from "./open-next/types.js";
 export type { ReadCacheOptions } from "./read-cache/options.js";
+export { regionalClient } from "./regional-client.js";
 export { stripPrefix } from "./strip-prefix.js";
 export { type SyncedClient, withSyncToken } from "./synced-client.js";
 export * from "../client/errors.js";

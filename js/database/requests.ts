@@ -14,7 +14,7 @@ export interface RequestContext {
 export const contextOf = (given: readonly unknown[]): RequestContext | undefined =>
   given.find((one): one is RequestContext => typeof (one as RequestContext | undefined)?.waitUntil === "function");
 
-const isWorkers = "WebSocketPair" in globalThis && !("Deno" in globalThis);
+export const isWorkers = "WebSocketPair" in globalThis && !("Deno" in globalThis);
 
 declare const WebSocketPair: new () => { 0: { readonly readyState: number } };
 

@@ -1,7 +1,8 @@
-// `cachelet/hono`: response cache and session middleware. It imports only types from Hono, and runs wherever the async
-// client does.
+// `cachelet/hono`: response cache, session and rate limit middleware. It imports only types from Hono, and runs wherever
+// the async client does.
 export type { Duration } from "../errors/duration.js";
 export { cache, type ResponseCacheOptions } from "./hono/cache.js";
 export type { Database } from "./hono/context.js";
+export { rateLimit, type RateLimitOptions } from "./hono/rate-limit.js";
 export { session, type SessionEnv, type SessionOptions } from "./hono/session-middleware.js";
 export type { Session } from "./hono/session.js";

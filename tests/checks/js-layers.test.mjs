@@ -18,6 +18,7 @@ const LAYERS = [
   "redis-files",
   "index.ts",
   "cache",
+  "rate-limit",
   "frameworks",
   "remote",
   "platform",

@@ -2,6 +2,7 @@
 // neither promises nor timers.
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/cacheable.js";
+import { declaredKeys } from "../../client/core/declared-keys.js";
 import { ReplyStore, type StoredEntry } from "../../client/core/reply-store.js";
 import { isRepeatable } from "../../client/core/traits.js";
 import { membersOf, word } from "../../client/names.js";
@@ -69,8 +70,9 @@ export function keysReadBy(commands: readonly Args[]): string[] | undefined {
 export function keysWrittenBy(commands: readonly Args[]): Set<string> | "all" {
   const keys = new Set<string>();
   for (const args of commands) {
-    if (mayChangeAnyKey(args)) return "all";
-    for (const arg of isRepeatable(args) ? [] : args.slice(1)) {
+    const declared = declaredKeys(args);
+    if (!declared && mayChangeAnyKey(args)) return "all";
+    for (const arg of declared ?? (isRepeatable(args) ? [] : args.slice(1))) {
       if (typeof arg !== "object") {
         if (String(arg).length <= MAX_KEY_LENGTH) keys.add(String(arg));
       } else if (arg.length <= 3 * MAX_KEY_LENGTH) keys.add(readText(arg, 0, arg.length));

@@ -139,8 +139,8 @@ class ResponseCache {
       const lifetime = freshnessLifetime(headers, receivedAt);
       expiresAt = lifetime === undefined ? receivedAt + this.#ttl : at + lifetime;
       if (expiresAt > receivedAt) {
-        // Headers from earlier middleware, such as a request ID or CORS, belong to this request only.
-        const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value);
+        // Headers from earlier middleware, such as a request ID or CORS, belong to this request only. So does its quota.
+        const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value && name !== "ratelimit");
         const storing = this.#store(c, write, { status: c.res.status, headers: own, at, vary: this.#vary });
         inBackground(
           c,

@@ -2,6 +2,8 @@
 import "./client.mjs";
 import "./uniform.mjs";
 import "./wrap.mjs";
+import "./rate-limit.mjs";
+import "./lock.mjs";
 import "./tracing.mjs";
 import "./live.mjs";
 import "./hono.mjs";

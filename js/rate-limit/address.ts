@@ -1,0 +1,56 @@
+// Turns IP addresses into identifiers.
+import { warnOnce } from "../errors/options.js";
+
+/** Some proxies append the port, which differs for each connection. */
+const IPV4 = /^(\d{1,3}(?:\.\d{1,3}){3})(?::\d+)?$/;
+const IPV6 = /^\[?([\da-f:.]+)(?:%[^\]]+)?(?:\](?::\d+)?)?$/i;
+
+/** IPv4 addresses as a dual-stack socket and NAT64 report them. Grouping these would merge all IPv4 visitors. */
+const EMBEDS_IPV4 = ["0:0:0:0:0:ffff", "64:ff9b:0:0:0:0"];
+
+const format = (groups: readonly number[]): string => groups.map((group) => group.toString(16)).join(":");
+
+/** Returns the shortest spelling of an IPv6 address, or throws if it is invalid. */
+const normalize = (address: string): string => new URL(`http://[${address}]`).hostname.slice(1, -1);
+
+/** Returns the eight groups of an IPv6 address, or undefined if it is invalid. */
+function parseIpv6(address: string): number[] | undefined {
+  try {
+    const halves = normalize(IPV6.exec(address)?.[1] ?? "").split("::");
+    const [head = [], tail = []] = halves.map((half) => (half === "" ? [] : half.split(":")));
+    const zeros = Array<string>(8 - head.length - tail.length).fill("0");
+    return [...head, ...zeros, ...tail].map((group) => Number.parseInt(group, 16));
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns the identifier for an IP address. IPv6 addresses are grouped by their first `ipv6Prefix` bits, because one
+ * subscriber has a whole network. Missing and invalid addresses share the identifier `"unknown"`, and cause a warning.
+ *
+ * @example
+ * ipKey("2001:db8:1:2ff::9"); // "2001:db8:1:200::/56"
+ */
+export function ipKey(address: string | null | undefined, ipv6Prefix = 56): string {
+  if (!Number.isInteger(ipv6Prefix) || ipv6Prefix < 1 || ipv6Prefix > 128)
+    throw new RangeError(`ipv6Prefix must be an integer from 1 to 128, got ${ipv6Prefix}`);
+  const text = address?.trim() ?? "";
+  const octets = IPV4.exec(text)?.[1]!.split(".").map(Number);
+  if (octets?.every((octet) => octet <= 255)) return octets.join(".");
+  const groups = parseIpv6(text);
+  if (!groups) {
+    warnOnce("a request has no valid IP address. All such requests share one rate limit");
+    return "unknown";
+  }
+  if (EMBEDS_IPV4.includes(format(groups.slice(0, 6))))
+    return groups
+      .slice(6)
+      .map((group) => `${group >> 8}.${group & 0xff}`)
+      .join(".");
+  const network = groups.map((group, at) => {
+    const bits = Math.min(Math.max(ipv6Prefix - 16 * at, 0), 16);
+    return group & ~(0xffff >> bits);
+  });
+  return `${normalize(format(network))}/${ipv6Prefix}`;
+}

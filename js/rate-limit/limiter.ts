@@ -1,0 +1,168 @@
+// Makes decisions: from a remembered refusal, by one call to the database, or by the fallback if that call fails.
+import { asyncClientOf } from "../cache/below.js";
+import { checked, type Command, isReadOnly, isUnsupported, Requests } from "../cache/requests.js";
+import { SESSIONS } from "../client/tracking-access.js";
+import { checkOptions, warnOnce } from "../errors/options.js";
+import type { AsyncClient, Cachelet, Reply } from "../index.js";
+import { keyOf } from "./key.js";
+import { checkAmount, type Settings } from "./options.js";
+import { type Decision, expectDecision, findRefusal, noteReset, refusalId } from "./refusals.js";
+import { DECIDE } from "./script.js";
+
+/** The state of one limit. */
+export interface LimitStatus {
+  limit: number;
+  /** The window in seconds. */
+  window: number;
+  remaining: number;
+  /** Seconds until `remaining` grows, or 0 if the quota is unused. */
+  refillAfter: number;
+}
+
+/** A rate limiter's decision. */
+export interface RateLimitResult {
+  allowed: boolean;
+  /** The lowest remaining quota among the limits. */
+  remaining: number;
+  /** Seconds until this cost can be allowed: 0 if it is, and `Infinity` if it exceeds a limit. It may be a fraction. */
+  retryAfter: number;
+  /** The state of each limit, in the order of the options. */
+  limits: LimitStatus[];
+  /** Set if the `fallback` option decided. The quota is then unknown, so `remaining` is 0 and `limits` is empty. */
+  failure?: "timeout" | "error";
+}
+
+/** Options of `limit()` and `check()`. */
+export interface CostOptions {
+  /** How much quota the request takes, as an integer. Default: 1. */
+  cost?: number;
+}
+
+/** The length of an outage is unknown, so this only keeps callers from retrying in a tight loop. */
+const FALLBACK_RETRY_SECONDS = 1;
+
+let hasWarned = false;
+
+/** The result of `rateLimiter()`. */
+export class RateLimiter {
+  readonly #requests: Requests;
+  readonly #settings: Settings;
+
+  /** @internal */
+  constructor(db: Cachelet | AsyncClient, settings: Settings) {
+    if (typeof db?.pipeline !== "function")
+      throw new TypeError("a rate limiter requires a Cachelet database or client");
+    this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs);
+    this.#settings = settings;
+  }
+
+  /**
+   * Decides whether a request is allowed, and counts it if so.
+   *
+   * @example
+   * const { allowed, retryAfter } = await limiter.limit(userId, { cost: 5 });
+   */
+  limit(id: string | number, options?: CostOptions): Promise<RateLimitResult> {
+    return this.#decide("limit", id, options);
+  }
+
+  /**
+   * Reports whether a request would be allowed, without counting it.
+   *
+   * @example
+   * const { remaining } = await limiter.check(userId);
+   */
+  check(id: string | number, options?: CostOptions): Promise<RateLimitResult> {
+    return this.#decide("check", id, options);
+  }
+
+  /**
+   * Restores an identifier's whole quota, or rejects if the database fails. Other isolates may still refuse the
+   * identifier for up to ten seconds.
+   *
+   * @example
+   * await limiter.reset(userId);
+   */
+  async reset(id: string | number): Promise<void> {
+    const pending = keyOf(this.#settings, id);
+    const key = typeof pending === "string" ? pending : await pending;
+    const remembered = this.#refusalId(key);
+    if (remembered) noteReset(remembered);
+    try {
+      // A repetition could erase requests that were counted after the first attempt.
+      checked(await this.#requests.send([["DEL", key]], { isRequired: true, isOnce: true }));
+    } finally {
+      if (remembered) noteReset(remembered);
+    }
+  }
+
+  async #decide(method: "limit" | "check", id: string | number, options: CostOptions = {}): Promise<RateLimitResult> {
+    if (typeof options !== "object") throw new TypeError(`${method}() takes the cost as an option: { cost }`);
+    checkOptions(method, options, { cost: 1 });
+    const cost = checkAmount("cost", options.cost ?? 1);
+    const pending = keyOf(this.#settings, id);
+    const key = typeof pending === "string" ? pending : await pending;
+    const remembered = this.#refusalId(key);
+    const refusal = remembered && findRefusal(remembered, cost);
+    if (refusal) return this.#resultOf(refusal.decision, cost, refusal.ageMs);
+
+    const remember = remembered && expectDecision(remembered, cost);
+    const counts = method === "limit" ? 1 : 0;
+    try {
+      const decision = await this.#run(["EVAL", DECIDE, 1, key, cost, counts, ...this.#settings.rules.flat()]);
+      // An outstanding SELECT may have sent the script to another database.
+      if (remember && remembered === this.#refusalId(key)) remember(decision);
+      return this.#resultOf(decision, cost, 0);
+    } catch (error) {
+      // A database that does not run scripts would otherwise never limit anything.
+      if (isUnsupported(error as Reply)) throw error;
+      return this.#fallBack(error, String(id));
+    }
+  }
+
+  /** A script whose reply is lost may have counted, so only one that a demoted master has refused is repeated. */
+  async #run(command: Command): Promise<Decision> {
+    const send = () => this.#requests.send([command], { isOnce: true });
+    const replies = await send();
+    const [reply] = checked(replies.some(isReadOnly) ? await send() : replies);
+    // A very large quota arrives as a bigint.
+    return (reply as Reply[]).map(Number) as [number, ...number[]];
+  }
+
+  /** Returns undefined for a closed client, and for an in-process database, where there is no call to save. */
+  #refusalId(key: string): string | undefined {
+    const { client, traits, isLocal } = this.#requests;
+    const database = isLocal ? undefined : client[SESSIONS]()?.source.database;
+    return database === undefined ? undefined : refusalId(traits.identity ?? client, database, key);
+  }
+
+  #resultOf([waitMs, ...quotas]: Decision, cost: number, ageMs: number): RateLimitResult {
+    const secondsLeft = (ms: number) => Math.max(ms - ageMs, 0) / 1000;
+    const limits = this.#settings.rules.map(([, limit, windowMs], at) => ({
+      limit,
+      window: windowMs / 1000,
+      remaining: quotas[2 * at]!,
+      refillAfter: secondsLeft(quotas[2 * at + 1]!),
+    }));
+    return {
+      allowed: waitMs === 0,
+      remaining: Math.min(...limits.map(({ remaining }) => remaining)),
+      retryAfter: limits.some(({ limit }) => cost > limit) ? Infinity : secondsLeft(waitMs),
+      limits,
+    };
+  }
+
+  #fallBack(error: unknown, id: string): RateLimitResult {
+    const { fallback, onError } = this.#settings;
+    if (onError) onError(error, id);
+    else if (!hasWarned) {
+      hasWarned = true;
+      warnOnce(
+        `the rate limiter failed and had to ${fallback} a request: ${error}. Pass onError to see further errors`,
+      );
+    }
+    const allowed = fallback === "allow";
+    const failure = (error as Error).name === "TimeoutError" ? "timeout" : "error";
+    return { allowed, remaining: 0, retryAfter: allowed ? 0 : FALLBACK_RETRY_SECONDS, limits: [], failure };
+  }
+}

@@ -1,0 +1,68 @@
+// The refusals that an isolate remembers, for all of its limiters. Only time or a reset frees quota, so the database
+// would repeat them. They are plain data, because the requests of a Worker can share neither promises nor timers.
+import { ReplyStore, type StoredEntry } from "../client/core/reply-store.js";
+
+/** The longest that a refusal is remembered, and so the longest that a reset by another isolate goes unnoticed. */
+const MAX_AGE_MS = 10_000;
+
+const LIMITS = { maxEntries: 5_000, maxBytes: Infinity };
+
+/** The reply of the script, which script.ts describes. */
+export type Decision = readonly [waitMs: number, ...quotas: number[]];
+
+interface Refusal extends StoredEntry {
+  readonly cost: number;
+  readonly decision: Decision;
+  readonly receivedAt: number;
+  readonly expiresAt: number;
+}
+
+const refusals = /* @__PURE__ */ new ReplyStore<Refusal>();
+
+/** The number of resets so far. A reply that was under way during a reset may be out of date. */
+let resets = 0;
+
+const serials = new WeakMap<object, number>();
+let lastSerial = 0;
+
+/** Names a key among all databases of the isolate, without keeping their clients alive. */
+export function refusalId(identity: string | object, database: number, key: string): string {
+  if (typeof identity === "object" && !serials.has(identity)) serials.set(identity, ++lastSerial);
+  // Unlike a template, this copies the key, which may be a slice that retains a much longer string.
+  return JSON.stringify([typeof identity === "object" ? serials.get(identity) : identity, database, key]);
+}
+
+/** Returns a refusal that still applies to this cost. */
+export function findRefusal(id: string, cost: number): { decision: Decision; ageMs: number } | undefined {
+  const refusal = refusals.get(id);
+  if (!refusal || cost < refusal.cost) return undefined;
+  const now = Date.now();
+  const ageMs = now - refusal.receivedAt;
+  // The age is negative if the clock was set back.
+  return ageMs >= 0 && now < refusal.expiresAt ? { decision: refusal.decision, ageMs } : undefined;
+}
+
+/** Call this before asking the database, and pass its decision to the returned function. */
+export function expectDecision(id: string, cost: number): (decision: Decision) => void {
+  const sentAt = Date.now();
+  const resetsBefore = resets;
+  return (decision) => {
+    const [waitMs] = decision;
+    // After a lower cost was allowed, a refusal would overstate the remaining quota.
+    if (waitMs === 0) return forget(id);
+    if (resets !== resetsBefore) return;
+    // Counting from the request means that a slow reply cannot prolong the refusal.
+    const expiresAt = sentAt + Math.min(waitMs, MAX_AGE_MS);
+    refusals.add({ id, keys: [], size: 0, cost, decision, receivedAt: Date.now(), expiresAt }, LIMITS);
+  };
+}
+
+export function noteReset(id: string): void {
+  resets++;
+  forget(id);
+}
+
+function forget(id: string): void {
+  const refusal = refusals.get(id);
+  if (refusal) refusals.delete(refusal);
+}

@@ -1,0 +1,86 @@
+// The script that makes a decision, by the database's clock. Times are in milliseconds.
+//
+//   KEYS[1]   the identifier's key
+//   ARGV      the cost, 1 to count it or 0 to check it, and then the algorithm, limit and window of each rule
+//   reply     the time until the cost fits (0 if it is allowed), and then for each rule the remaining quota and the
+//             time until that grows
+//
+// The key holds one list per rule, in MessagePack. One key makes several rules atomic on a cluster, and the single SET
+// means that a decision that fails has changed nothing.
+//
+//   sliding window   expiry, count, expiry, count, …   Oldest first. The requests of one slice of the window share an
+//                                                      entry, which expires with the last of them
+//   fixed window     expiry, count
+//   token bucket     time, used tokens, credit         Each millisecond earns `limit` credits, and a token costs
+//                                                      `window` of them, so no fractions are lost to rounding
+//
+// The source is sent with every call. EVALSHA would take a second call whenever a Durable Object has hibernated.
+import { WRITES_DECLARED_KEYS } from "../client/core/declared-keys.js";
+
+/** The algorithms' names in the script and in keys. A change of the stored lists needs new ones. */
+export const ALGORITHM_CODES = { "sliding-window": "s", "fixed-window": "f", "token-bucket": "b" } as const;
+
+/** Bounds the size of a sliding window. Quota returns late by at most one slice. */
+const SLICES = 60;
+
+export const DECIDE: string = `${WRITES_DECLARED_KEYS}local floor, max = math.floor, math.max
+local time = redis.call('TIME')
+local now = time[1] * 1000 + floor(time[2] / 1000)
+local cost = tonumber(ARGV[1])
+local stored = redis.call('GET', KEYS[1])
+local states = stored and cmsgpack.unpack(stored) or {}
+
+local function advance(rule, state)
+  if rule.kind == 'b' then
+    local since = state[1] or now
+    local credit = (state[3] or 0) + max(now - since, 0) * rule.limit
+    rule.used = max((state[2] or 0) - floor(credit / rule.window), 0)
+    return { max(now, since), rule.used, rule.used > 0 and credit % rule.window or 0 }
+  end
+  local first = 1
+  for at = 1, #state, 2 do
+    if state[at] > now then rule.used = rule.used + state[at + 1] else first = at + 2 end
+  end
+  return first == 1 and state or { unpack(state, first) }
+end
+
+local function timeToFree(rule, state, amount)
+  if amount > rule.used then return rule.window end
+  if rule.kind == 'b' then return state[1] - now + math.ceil((amount * rule.window - state[3]) / rule.limit) end
+  for at = 1, #state, 2 do
+    amount = amount - state[at + 1]
+    if amount <= 0 then return state[at] - now end
+  end
+end
+
+local function count(rule, state)
+  rule.used = rule.used + cost
+  local last, expiry, slice = #state - 1, now + rule.window, rule.window / ${SLICES}
+  if rule.kind ~= 's' then
+    state[1], state[2] = state[1] or expiry, rule.used
+  elseif last > 0 and floor(expiry / slice) <= floor(state[last] / slice) then
+    state[last], state[last + 1] = max(state[last], expiry), state[last + 1] + cost
+  else
+    state[last + 2] = expiry
+    state[last + 3] = cost
+  end
+end
+
+local rules, wait = {}, 0
+for i = 1, (#ARGV - 2) / 3 do
+  local rule = { kind = ARGV[3 * i], limit = tonumber(ARGV[3 * i + 1]), window = tonumber(ARGV[3 * i + 2]), used = 0 }
+  rules[i], states[i] = rule, advance(rule, states[i] or {})
+  local excess = cost - (rule.limit - rule.used)
+  if excess > 0 then wait = max(wait, 1, timeToFree(rule, states[i], excess)) end
+end
+local reply, ttl = { wait }, 0
+for i, rule in ipairs(rules) do
+  if wait == 0 and cost > 0 and ARGV[2] == '1' then
+    count(rule, states[i])
+    ttl = max(ttl, 1, timeToFree(rule, states[i], rule.used))
+  end
+  reply[2 * i] = rule.limit - rule.used
+  reply[2 * i + 1] = rule.used > 0 and timeToFree(rule, states[i], 1) or 0
+end
+if ttl > 0 then redis.call('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl) end
+return reply`;

@@ -1,0 +1,44 @@
+// The rate limiter on Durable Objects: billed calls and rows, the read cache, and regions.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+const bundle = await bundleWorker('export { Cache, default } from "./worker.mjs";', { directory: import.meta.dirname });
+const worker = startWorker(bundle, { durableObjects: { CACHE: "Cache" } });
+after(() => worker.dispose());
+
+const json = async (path) => (await worker.dispatchFetch(`http://localhost${path}`)).json();
+
+async function visit(address, cf = { continent: "EU", longitude: "2" }) {
+  const response = await worker.dispatchFetch("http://localhost/", { cf, headers: { "CF-Connecting-IP": address } });
+  await response.text();
+  return response.status;
+}
+
+for (const kind of ["object", "cluster"]) {
+  test(`${kind}: a decision takes one call, writes a row only if it counts, and leaves the read cache`, async () => {
+    // The result, the calls and the written rows.
+    assert.deepEqual(await json(`/costs/${kind}`), {
+      check: [true, 1, 0],
+      allowed: [true, 1, 1],
+      refused: [false, 1, 0],
+      remembered: [false, 0, 0],
+      read: ["cached", 0, 0],
+      otherDatabase: true,
+    });
+  });
+}
+
+test("concurrent visitors are limited by network, in an object of their region", async () => {
+  const statuses = await Promise.all([1, 2, 3, 4, 5].map((host) => visit(`2001:db8::${host}`)));
+  assert.deepEqual(statuses.toSorted(), [200, 200, 429, 429, 429]);
+  assert.equal(await visit("192.0.2.1"), 200);
+  for (const continent of ["OC", "AN"]) assert.equal(await visit("2001:db8::1", { continent }), 200);
+  assert.deepEqual(await json("/objects"), ["limits:weur weur", "limits:oc oc", "limits:unknown undefined"]);
+});
+
+test("a WebSocket upgrade passes through the middleware", async () => {
+  const response = await worker.dispatchFetch("http://localhost/socket", { headers: { Upgrade: "websocket" } });
+  assert.equal(response.status, 101);
+  response.webSocket.accept();
+});
