@@ -16,6 +16,7 @@ const sections = {
   commands: () => import("./commands.mjs"),
   workers: () => import("./workers.mjs"),
   limiter: () => import("./limiter.mjs"),
+  "rate-limit": () => import("./rate-limit.mjs"),
   libraries: () => import("./libraries.mjs"),
   clients: () => import("./clients.mjs"),
   start: () => import("./start.mjs"),

@@ -18,7 +18,7 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
   async function start(t, middleware) {
     const db = await open({ now: () => 1_800_000_000_000 });
     t.after(() => db.close());
-    const app = new Hono().use(...middleware(db));
+    const app = new Hono().use("*", ...middleware(db));
     let runs = 0;
     app.get("/", (c) => c.text(`run ${++runs}`));
     app.get("/immutable", () => Response.redirect("http://localhost/"));
