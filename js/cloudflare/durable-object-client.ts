@@ -4,7 +4,8 @@ export { cluster, type Cluster, type ClusterCost, type ClusterOptions, type Clus
 export type { Region } from "./cluster/regions.js";
 export { openNextCache } from "./open-next/overrides.js";
 export type { OpenNextCache, OpenNextCacheOptions } from "./open-next/types.js";
-export type { ReadCacheOptions } from "./read-cache/options.js";
+export type { DataCenterCache, ReadCacheOptions } from "./read-cache/options.js";
+export { dataCenterCache, type DataCenterCacheOptions } from "./read-cache/shared-level.js";
 export { regionalClient } from "./regional-client.js";
 export { stripPrefix } from "./strip-prefix.js";
 export { type SyncedClient, withSyncToken } from "./synced-client.js";

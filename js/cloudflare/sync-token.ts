@@ -17,7 +17,7 @@
 import { NO_SYNC_TOKEN } from "../http/sync-header.js";
 
 /** How far the clocks of two Workers may differ. Beyond that, reads can be as stale as they are without a token. */
-const MAX_CLOCK_SKEW_MS = 5_000;
+export const MAX_CLOCK_SKEW_MS = 5_000;
 
 /** Tokens come from end users. Forgetting one only makes its next reads go to the object again. */
 const MAX_ARRIVALS = 2_048;
@@ -33,7 +33,10 @@ export interface Moment {
   readonly order: number;
 }
 
-let lastOrder = 0;
+/** The `order` of a moment in another isolate, which is not known to follow any moment in this one. */
+export const FOREIGN_ORDER = 0;
+
+let lastOrder = FOREIGN_ORDER;
 
 export const currentMoment = (): Moment => ({ time: Date.now(), order: ++lastOrder });
 
@@ -54,7 +57,7 @@ function newToken(time: number): string {
 /** The token that one client received, and the token that it passes on. */
 export class SyncState {
   /** When the received token first arrived. Its writes had settled by then. */
-  readonly #arrival: Moment = { time: -Infinity, order: 0 };
+  readonly #arrival: Moment = { time: -Infinity, order: -Infinity };
   /** The latest time, by this isolate's clock, at which those writes can have settled. */
   readonly #settledBy: number = Infinity;
   /** The token, or the time of a write for which none has been issued yet. */
@@ -78,7 +81,7 @@ export class SyncState {
     this.#next = token as string;
   }
 
-  /** Whether a copy that this isolate requested at `requested` contains the writes of the received token. */
+  /** Whether a copy that was requested at `requested` contains the writes of the received token. */
   accepts(requested: Moment): boolean {
     return requested.order > this.#arrival.order || requested.time > this.#settledBy;
   }

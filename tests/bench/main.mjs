@@ -36,6 +36,7 @@ const sections = {
   replication: () => import("./replication.mjs"),
   sentinel: () => import("./sentinel.mjs"),
   cloudflare: () => import("./cloudflare.mjs"),
+  "read-cache": () => import("./read-cache.mjs"),
   live: () => import("./live.mjs"),
   maxstorage: () => import("./maxstorage.mjs"),
   "open-next": () => import("./open-next.mjs"),

@@ -55,7 +55,8 @@ export async function mockObject(t) {
       });
       return release;
     },
-    client: (options) => cacheletClient({ idFromName: () => id, get: () => stub }, "name", options),
+    namespace: { idFromName: () => id, get: () => stub },
+    client: (options) => cacheletClient(object.namespace, "name", options),
   };
   return object;
 }

@@ -137,6 +137,12 @@ test("only calls between regions are delayed, and an object stays where it was c
   assert.equal(await run("addedLatency", "apac", "near", "apac"), 80);
 });
 
+test("each calling region can have its own latency", async (t) => {
+  const run = start(t, { regionLatencyMs: { weur: 20, apac: 60 } });
+  assert.equal(await run("addedLatency", "weur", "far", "enam"), 20);
+  assert.equal(await run("addedLatency", "apac", "far"), 60);
+});
+
 test("an exception needs a reason, and turns off only its own part", async (t) => {
   assert.throws(() => launch({ except: { memory: true } }), /State the reason/);
   assert.throws(() => launch({ except: { heap: "a typo" } }), /no part "heap"/);

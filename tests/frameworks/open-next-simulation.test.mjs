@@ -2,7 +2,9 @@
 // seeds, or to repeat one: `CACHELET_SEEDS=500 CACHELET_SEED=1 node tests/frameworks/open-next-simulation.test.mjs`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { dataCenterCache } from "../../dist/cloudflare/durable-object-client.js";
 import { randomOf } from "../cloudflare/slot-migration/world.mjs";
+import { drain, FakeCaches } from "../support/fake-caches.mjs";
 import { advance, Deployment, page } from "./open-next-fixtures.mjs";
 
 const SEEDS = Number(process.env.CACHELET_SEEDS ?? 8);
@@ -12,7 +14,11 @@ const MAX_STALE = 40;
 const NAMES = ["a", "b"];
 const LAYERS = ["cache", "composable", "fetch"];
 
-async function simulate(t, seed, hits) {
+async function simulate(t, seed, hits, shared) {
+  globalThis.caches = new FakeCaches();
+  // Isolates skip the shared level for five seconds after a write, and use it most when they are new.
+  const timeUnit = shared ? 1_000 : 1;
+  const restarts = shared ? 20 : 2;
   const random = randomOf(seed);
   const pick = (choices) => choices[Math.floor(random() * choices.length)];
   /** The times at which each name changed. Its version is their number. */
@@ -21,9 +27,9 @@ async function simulate(t, seed, hits) {
   const prerender = () =>
     Object.fromEntries(NAMES.map((name) => [`/${name}`, page(`${changes[name].length}`, tagsOf(name))]));
   const site = await Deployment.start(t, prerender());
-  const start = (maxStale = pick([0, MAX_STALE, MAX_STALE])) => ({
+  const start = (maxStale = pick([0, MAX_STALE, MAX_STALE]) * timeUnit) => ({
     maxStale,
-    request: site.isolate(maxStale && { readCache: { maxStale } }),
+    request: site.isolate(maxStale && { readCache: { maxStale, shared } }),
   });
   const isolates = [start(), start(), start()];
   const running = new Set();
@@ -80,11 +86,12 @@ async function simulate(t, seed, hits) {
       nextBuild = prerender();
     },
   };
-  const weights = { request: 25, proceed: 90, change: 4, restart: 2, evict: 1, deploy: 1 };
+  const weights = { request: 25, proceed: 90, change: 4, restart: restarts, evict: 1, deploy: 1 };
   const weighted = Object.entries(weights).flatMap(([name, weight]) => Array(weight).fill(actions[name]));
   for (let step = 0; step < STEPS; step++) {
-    advance(pick([0, 1, 2]));
+    advance(pick([0, 1, 2]) * timeUnit);
     await pick(weighted)(pick(isolates), pick(NAMES));
+    await drain(site.background);
   }
   assert.deepEqual(
     site.errors.filter(({ message }) => message !== "lost"),
@@ -93,9 +100,10 @@ async function simulate(t, seed, hits) {
   await site.db.close();
 }
 
-test("no value is served later than maxStale after its data was revalidated", async (t) => {
-  const hits = { cache: 0, composable: 0, fetch: 0 };
-  for (let seed = FIRST; seed < FIRST + SEEDS; seed++) await simulate(t, seed, hits);
-  t.diagnostic(`hits: ${JSON.stringify(hits)}`);
-  for (const type of LAYERS) assert.ok(hits[type] > 0, type);
-});
+for (const shared of [undefined, dataCenterCache(undefined, { timeout: 0 })])
+  test(`no value is served later than maxStale after its data was revalidated${shared ? ", with a shared level" : ""}`, async (t) => {
+    const hits = { cache: 0, composable: 0, fetch: 0 };
+    for (let seed = FIRST; seed < FIRST + SEEDS; seed++) await simulate(t, seed, hits, shared);
+    t.diagnostic(`hits: ${JSON.stringify(hits)}`);
+    for (const type of LAYERS) assert.ok(hits[type] > 0, type);
+  });

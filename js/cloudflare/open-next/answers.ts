@@ -1,4 +1,4 @@
-// Keeps the answers of a NextCacheObject in the isolate's read cache.
+// Keeps the answers of a NextCacheObject in the read cache.
 import { sizeOf } from "../../client/core/cacheable.js";
 import { sleep } from "../../client/core/watchdog.js";
 import {
@@ -10,13 +10,29 @@ import {
   isOverdue,
   MAX_POLL_INTERVAL_MS,
   MAX_WAIT_MS,
+  newEntry,
 } from "../read-cache/entries.js";
-import type { ReadCacheLimits } from "../read-cache/options.js";
-import { currentMoment, type Moment } from "../sync-token.js";
+import type { ReadCacheLimits, Source } from "../read-cache/options.js";
+import { currentMoment, FOREIGN_ORDER, MAX_CLOCK_SKEW_MS, type Moment } from "../sync-token.js";
+import type { Connection } from "./connection.js";
 import type { Answer } from "./protocol.js";
+import { buildId, buildTime, currentContext } from "./runtime.js";
 
 /** An answer, and when its call was sent. */
 export type Dated<T extends Answer> = T & { sent: Moment };
+
+/** Stands for the older of two answers whose order is unknown. Nothing that was rendered from them may be stored. */
+export const UNORDERED: Dated<Answer> = { position: "", sent: { time: 0, order: FOREIGN_ORDER } };
+
+const isForeign = ({ sent }: Dated<Answer>) => sent.order === FOREIGN_ORDER;
+
+/** Positions are random IDs, so only the order of this isolate's own calls shows which of two is older. */
+export function older(a: Dated<Answer> | undefined, b: Dated<Answer>): Dated<Answer> {
+  if (!a) return b;
+  if (!isForeign(a) && !isForeign(b)) return a.sent.order < b.sent.order ? a : b;
+  if (a.position !== b.position) return UNORDERED;
+  return isForeign(a) ? b : a;
+}
 
 function answerOf<T extends Answer>({ replies, sent }: Entry): Dated<T> {
   const [fields, body] = replies!;
@@ -26,10 +42,12 @@ function answerOf<T extends Answer>({ replies, sent }: Entry): Dated<T> {
 export class Answers {
   readonly #identity: string;
   readonly #limits: ReadCacheLimits | undefined;
-  /** The position of the most recent answer. */
+  readonly #connection: Connection;
+  /** The position of the most recent answer to a call of this isolate. */
   #latest: Dated<Answer> | undefined;
 
-  constructor(identity: string, limits: ReadCacheLimits | undefined) {
+  constructor(identity: string, limits: ReadCacheLimits | undefined, connection: Connection) {
+    this.#connection = connection;
     this.#identity = identity;
     this.#limits = limits;
   }
@@ -44,18 +62,48 @@ export class Answers {
     const id = `${this.#identity}\n${key}`;
     let entry = findFresh(id, limits.maxStale);
     // Another request's promise would never settle if that request were cancelled, so its entry is polled.
-    for (
-      let waited = 0;
-      entry && !entry.replies && !entry.hasFailed && waited < MAX_WAIT_MS;
-      waited += MAX_POLL_INTERVAL_MS
-    ) {
+    for (let waited = 0; entry && !entry.replies && waited < MAX_WAIT_MS; waited += MAX_POLL_INTERVAL_MS) {
       await sleep(MAX_POLL_INTERVAL_MS);
-      if (isOverdue(entry)) entry = findFresh(id, limits.maxStale);
+      if (entry.isAbandoned || isOverdue(entry)) entry = findFresh(id, limits.maxStale);
     }
-    const cached = entry?.replies && answerOf<T>(entry);
-    if (cached && (!feedsRenders || cached.position === this.#latest?.position)) return cached;
     const keys = indexKeys(this.#identity, [key]);
-    return this.#load({ id, keys, size: 0, sent: currentMoment(), expiresAt: Infinity }, limits, load);
+    const shared = limits.shared?.open(limits, currentContext().ctx);
+    const source = this.#sourceOf(key, load);
+    if (shared && !entry) entry = await shared.find(newEntry(id, keys), source);
+    const cached = entry?.replies && this.#accept(answerOf<T>(entry), feedsRenders);
+    if (cached) {
+      shared?.refreshIfDue(entry!, source);
+      return cached;
+    }
+    entry = newEntry(id, keys);
+    await this.#load(entry, limits, source);
+    shared?.publish(entry, source);
+    return answerOf<T>(entry);
+  }
+
+  /** Returns a cached answer if it may be served. */
+  #accept<T extends Answer>(answer: Dated<T>, feedsRenders: boolean): Dated<T> | undefined {
+    const latest = this.#latest;
+    if (latest && feedsRenders && answer.position !== latest.position) return undefined;
+    // The latest position also precedes any render that starts now, and its order is known.
+    return isForeign(answer) ? { ...answer, ...latest } : answer;
+  }
+
+  #sourceOf(key: string, load: () => Promise<Answer>): Source {
+    return {
+      // Even the answer for fetched data depends on the build, which rejects data older than its own.
+      name: () => JSON.stringify(["next", this.#connection.objectId, buildId(), buildTime(), key]),
+      accepts: ({ time }) => time > this.#connection.redeliveredAt + MAX_CLOCK_SKEW_MS,
+      load: async (entry) => {
+        const { body, ...fields } = await load();
+        const { sent } = entry;
+        if (!this.#latest || sent.order > this.#latest.sent.order) this.#latest = { position: fields.position, sent };
+        entry.replies = [JSON.stringify(fields), body ?? null];
+        entry.expiresAt = fields.dueAt ?? Infinity;
+        entry.callDuration = Date.now() - sent.time;
+        return true;
+      },
+    };
   }
 
   /** When an answer was last known to be current. */
@@ -69,18 +117,13 @@ export class Answers {
     await write().finally(() => invalidate(this.#identity, keys));
   }
 
-  async #load<T extends Answer>(entry: Entry, limits: ReadCacheLimits, load: () => Promise<T>): Promise<Dated<T>> {
+  async #load(entry: Entry, limits: ReadCacheLimits, source: Source): Promise<void> {
     entries.add(entry, limits);
     try {
-      const { body, ...fields } = await load();
-      const { sent } = entry;
-      if (!this.#latest || sent.order > this.#latest.sent.order) this.#latest = { position: fields.position, sent };
-      entry.replies = [JSON.stringify(fields), body ?? null];
-      entry.expiresAt = fields.dueAt ?? Infinity;
-      entries.grow(entry, sizeOf(entry.replies), limits);
-      return answerOf<T>(entry);
+      await source.load(entry);
+      entries.grow(entry, sizeOf(entry.replies!), limits);
     } catch (error) {
-      entry.hasFailed = true;
+      entry.isAbandoned = true;
       entries.delete(entry);
       throw error;
     }

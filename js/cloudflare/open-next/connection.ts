@@ -29,11 +29,22 @@ export class Connection {
   readonly #breaker: Breaker;
   /** Revalidations that failed, by tag. OpenNext hides such a failure from the application, which cannot repeat them. */
   readonly #undelivered = new Map<string, Durations>();
+  #redeliveredAt = -Infinity;
 
   constructor(options: OpenNextCacheOptions) {
     this.report = reporter(options.onError);
     this.#options = options;
     this.#breaker = new Breaker(this, timeoutOf(options.timeout));
+  }
+
+  /** Unique among all applications, unlike the names of the binding and the object. */
+  get objectId(): string {
+    return String(this.#locate().id);
+  }
+
+  /** Since when the object has had all revalidations that failed at first. Infinity while it lacks one. */
+  get redeliveredAt(): number {
+    return this.#undelivered.size > 0 ? Infinity : this.#redeliveredAt;
   }
 
   /** Calls the object, unless the circuit is open. Failed revalidations go first, so that no answer ignores them. */
@@ -76,6 +87,7 @@ export class Connection {
     while (this.#undelivered.size > 0) {
       const tags = [...this.#undelivered].slice(0, TAGS_PER_CALL);
       await this.#send("revalidate", { tags });
+      this.#redeliveredAt = Date.now();
       for (const [tag, durations] of tags) if (this.#undelivered.get(tag) === durations) this.#undelivered.delete(tag);
     }
   }
@@ -92,10 +104,15 @@ export class Connection {
   }
 
   #stub(isRetry: boolean): Stub {
-    const { binding = "NEXT_CACHE", name = "next", locationHint } = this.#options;
+    const { namespace, id } = this.#locate();
+    return namespace.get(id, stubOptions(this.#options.locationHint, isRetry)) as unknown as Stub;
+  }
+
+  #locate(): { namespace: ObjectNamespace; id: unknown } {
+    const { binding = "NEXT_CACHE", name = "next" } = this.#options;
     const namespace = currentContext().env[binding] as ObjectNamespace | undefined;
     if (typeof namespace?.idFromName !== "function")
       throw new TypeError(`openNextCache() needs a Durable Object binding "${binding}" for the class NextCacheObject`);
-    return namespace.get(namespace.idFromName(name), stubOptions(locationHint, isRetry)) as unknown as Stub;
+    return { namespace, id: namespace.idFromName(name) };
   }
 }

@@ -37,7 +37,7 @@ export function openNextCache(options: OpenNextCacheOptions = {}): OpenNextCache
 
 export function createOverrides(identity: string, options: OpenNextCacheOptions): OpenNextCache {
   const connection = new Connection(options);
-  const answers = new Answers(identity, readCacheLimits(options.readCache));
+  const answers = new Answers(identity, readCacheLimits(options.readCache), connection);
   const shared = new SharedResults<Dated<Answer>>();
   const requests = new WeakMap<object, RequestCache>();
   const { report } = connection;

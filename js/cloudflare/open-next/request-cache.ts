@@ -5,7 +5,7 @@ import { type Freshness, worst } from "../../frameworks/next/journal.js";
 import type { SharedResults } from "../../frameworks/next/shared-results.js";
 import { text } from "../../frameworks/next/store.js";
 import { encode } from "../../resp/text.js";
-import type { Answers, Dated } from "./answers.js";
+import { type Answers, type Dated, older, UNORDERED } from "./answers.js";
 import type { Connection } from "./connection.js";
 import { fallbackPage, outagePage } from "./fallbacks.js";
 import type { Answer, Lookup } from "./protocol.js";
@@ -40,8 +40,6 @@ function pageTags(key: string, value: Value | undefined): string[] {
   const tags = tagsIn(value?.meta?.headers);
   return tags.length > 0 ? tags : [ownTag(key)];
 }
-
-const older = (a: Dated<Answer> | undefined, b: Dated<Answer>) => (a && a.sent.order < b.sent.order ? a : b);
 
 function toRevalidation(write: TagWrite): [string, Durations] {
   if (typeof write === "string") return [write, { expire: 0 }];
@@ -102,9 +100,10 @@ export class RequestCache {
     const sharedAnswer = type === "composable" ? this.#oldest : undefined;
     this.#share(sharedAnswer);
     const tags = type === "cache" ? pageTags(key, value) : (value?.tags ?? []);
-    const body = value && !this.#hasFailed ? this.#serialize(key, value, basis) : undefined;
+    const isStorable = !this.#hasFailed && basis?.position !== UNORDERED.position;
+    const body = value && isStorable ? this.#serialize(key, value, basis) : undefined;
     // A page may come from `res.revalidate()`, so its previous value is deleted even if it cannot be stored.
-    if (this.#hasFailed && type !== "cache") return;
+    if (!isStorable && type !== "cache") return;
     const mayBeOnDemand = tags[0] === ownTag(key) && !isRegeneration();
     const write = {
       key: name,

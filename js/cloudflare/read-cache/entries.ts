@@ -9,7 +9,7 @@ import { membersOf, word } from "../../client/names.js";
 import { SCRIPTS, SWEEPS } from "../../generated/reads.js";
 import type { Reply } from "../../resp/codec.js";
 import { readText } from "../../resp/text.js";
-import type { Moment } from "../sync-token.js";
+import { currentMoment, type Moment } from "../sync-token.js";
 
 /** The replies to a list of reads that ran together. */
 export interface Entry extends StoredEntry {
@@ -18,8 +18,20 @@ export interface Entry extends StoredEntry {
   expiresAt: number;
   /** Missing while the call is outstanding. */
   replies?: Reply[];
-  hasFailed?: boolean;
+  /** In milliseconds. */
+  callDuration?: number;
+  /** Set if it will never have replies, so that waiting readers look for another entry. */
+  isAbandoned?: boolean;
 }
+
+/** An entry whose call is about to be sent. */
+export const newEntry = (id: string, keys: readonly string[]): Entry => ({
+  id,
+  keys,
+  size: 0,
+  sent: currentMoment(),
+  expiresAt: Infinity,
+});
 
 export const entries = new ReplyStore<Entry>();
 
@@ -87,7 +99,17 @@ export const indexKeys = (identity: string, keys: Iterable<string>): string[] =>
   ...Array.from(keys, (key) => `${identity}\n${key}`),
 ];
 
+/** Reports writes to write-times.ts, which a bundle may load late or not at all. */
+export const writeTracking: {
+  record?: (name: string) => void;
+  /** The time of the latest write whose keys are unknown. */
+  unrecordedAt: number;
+} = { unrecordedAt: 0 };
+
 /** Deletes the entries that depend on keys, whichever database number they were read from. */
 export function invalidate(identity: string, keys: Iterable<string> | "all"): void {
-  for (const name of keys === "all" ? [identity] : indexKeys(identity, keys).slice(1)) entries.invalidate(name);
+  for (const name of keys === "all" ? [identity] : indexKeys(identity, keys).slice(1)) {
+    entries.invalidate(name);
+    writeTracking.record?.(name);
+  }
 }

@@ -10,7 +10,7 @@ import { sleep } from "../../client/core/watchdog.js";
 import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
-import { currentMoment, type SyncState } from "../sync-token.js";
+import type { SyncState } from "../sync-token.js";
 import {
   entries,
   type Entry,
@@ -22,8 +22,10 @@ import {
   keysWrittenBy,
   MAX_POLL_INTERVAL_MS,
   MAX_WAIT_MS,
+  newEntry,
+  writeTracking,
 } from "./entries.js";
-import type { ReadCacheLimits } from "./options.js";
+import type { ReadCacheLimits, SharedLevel, Source } from "./options.js";
 import { rethrow } from "../../client/caller-stack.js";
 
 interface Read {
@@ -50,6 +52,7 @@ export class CachingExecutor implements SessionBackend {
   readonly #inner: SessionBackend;
   readonly #identify: () => string;
   readonly #limits: ReadCacheLimits | undefined;
+  readonly #shared: SharedLevel | undefined;
   readonly #sync: SyncState | undefined;
   /** This client's outstanding writes. Its later reads must not overtake them. */
   readonly #writes = new Set<() => Written>();
@@ -63,6 +66,7 @@ export class CachingExecutor implements SessionBackend {
     this.#inner = inner;
     this.#identify = identify;
     this.#limits = limits;
+    this.#shared = limits?.shared?.open(limits);
     this.#sync = sync;
   }
 
@@ -149,7 +153,8 @@ export class CachingExecutor implements SessionBackend {
     const written = () => (keys ??= keysWrittenBy(commands));
     const noteWrite = () => {
       this.#sync?.wrote();
-      if (!entries.isEmpty) invalidate(this.#identify(), written());
+      if (!writeTracking.record) writeTracking.unrecordedAt = Date.now();
+      if (writeTracking.record || !entries.isEmpty) invalidate(this.#identify(), written());
     };
     if (this.#waiting.size > 0) this.#stopWaiting(written());
     // The request may end before the write settles.
@@ -186,7 +191,13 @@ export class CachingExecutor implements SessionBackend {
     return { id, keys, commands, binary };
   }
 
-  #find({ id }: Read): Entry | undefined {
+  #find(read: Read): Entry | undefined {
+    const entry = this.#findAccepted(read);
+    if (entry?.replies) this.#shared?.refreshIfDue(entry, this.#sourceOf(read));
+    return entry;
+  }
+
+  #findAccepted({ id }: Read): Entry | undefined {
     const entry = this.#findFresh(id);
     if (!this.#sync || (entry && this.#sync.accepts(entry.sent))) return entry;
     const synced = this.#findFresh(syncedId(id));
@@ -214,7 +225,12 @@ export class CachingExecutor implements SessionBackend {
         }
         if (read.sent) return (await read.sent)!;
         for (const one of joined) if (one.replies && calledAt < one.expiresAt) return repliesOf(one, commands);
-        if (entry.replies || entry.hasFailed || isOverdue(entry)) entry = this.#find(read);
+        if (entry.replies || entry.isAbandoned || isOverdue(entry)) entry = this.#find(read);
+      }
+      if (this.#shared) {
+        const entry = await this.#shared.find(this.#newEntry(read), this.#sourceOf(read));
+        if (read.sent) return (await read.sent)!;
+        if (entry) return repliesOf(entry, commands);
       }
     } finally {
       this.#waiting.delete(read);
@@ -222,27 +238,47 @@ export class CachingExecutor implements SessionBackend {
     return this.#fetch(read);
   }
 
-  async #fetch(read: Read): Promise<Reply[]> {
-    const { keys, commands, binary } = read;
+  #newEntry(read: Read): Entry {
     const id = this.#sync && this.#findFresh(read.id) ? syncedId(read.id) : read.id;
-    const sent = currentMoment();
-    const entry: Entry = { id, keys: indexKeys(this.#identify(), keys), size: 0, sent, expiresAt: Infinity };
-    entries.add(entry, this.#limits!);
+    return newEntry(id, indexKeys(this.#identify(), read.keys));
+  }
+
+  #sourceOf(read: Read): Source {
+    return {
+      name: () => read.id,
+      accepts: (sent) => !this.#sync || this.#sync.accepts(sent),
+      // By the time of a refresh, the client may have run a command such as SELECT or MULTI.
+      load: (entry) => this.#toRead(read.commands, read.binary)?.id === read.id && this.#load(read, entry),
+    };
+  }
+
+  /** Fills an entry from the object. Returns whether it may be cached. */
+  async #load({ keys, commands, binary }: Read, entry: Entry): Promise<boolean> {
+    const { sent } = entry;
     // PTTL comes first: afterwards, it could report as missing a key that has expired since it was read.
-    const call = this.#inner.batch([...keys.map((key) => ["PTTL", key]), ...commands], false, binary).then((all) => {
-      const hasError = all!.some((reply) => reply instanceof ReplyError);
-      for (const ttl of all!.splice(0, keys.length))
-        if (typeof ttl === "number" && ttl >= 0) entry.expiresAt = Math.min(entry.expiresAt, sent.time + ttl);
-      entry.replies = all!;
-      if (hasError) entries.delete(entry);
-      else entries.grow(entry, sizeOf(all), this.#limits!);
+    const all = (await this.#inner.batch([...keys.map((key) => ["PTTL", key]), ...commands], false, binary))!;
+    const hasError = all.some((reply) => reply instanceof ReplyError);
+    for (const ttl of all.splice(0, keys.length))
+      if (typeof ttl === "number" && ttl >= 0) entry.expiresAt = Math.min(entry.expiresAt, sent.time + ttl);
+    entry.replies = all;
+    entry.callDuration = Date.now() - sent.time;
+    return !hasError;
+  }
+
+  async #fetch(read: Read): Promise<Reply[]> {
+    const entry = this.#newEntry(read);
+    entries.add(entry, this.#limits!);
+    const call = this.#load(read, entry).then((isCacheable) => {
+      if (!isCacheable) return entries.delete(entry);
+      entries.grow(entry, sizeOf(entry.replies!), this.#limits!);
+      this.#shared?.publish(entry, this.#sourceOf(read));
     });
     this.#calls.set(entry, call);
     try {
       await call;
       return copyOf(entry.replies!, null) as Reply[];
     } catch (error) {
-      entry.hasFailed = true;
+      entry.isAbandoned = true;
       entries.delete(entry);
       throw error;
     } finally {

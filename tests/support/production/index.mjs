@@ -12,7 +12,8 @@ import { exposeMemoryStatistics } from "./v8-flags.mjs";
 /**
  * @typedef {object} ProductionOptions
  * @property {"free" | "paid"} [plan] Selects the subrequest limit. Default: paid.
- * @property {number} [regionLatencyMs] The round-trip time between two regions. Default: 0.
+ * @property {number | Record<string, number>} [regionLatencyMs] The round-trip time between two regions, or one for
+ *   each calling region. Default: 0.
  * @property {{ memory?: string, subrequests?: string, depth?: string, clock?: string, all?: string }} [except]
  *   The parts to turn off, each with its reason.
  */

@@ -40,9 +40,16 @@ function locate(id, preferred) {
   return regions.get(String(id));
 }
 
-/** @param {() => Promise<unknown>} send */
-async function crossRegions(send) {
-  const travel = () => scheduler.wait(settings.regionLatencyMs / 2);
+/** @type {(from: string, to: string) => number} */
+function latencyBetween(from, to) {
+  const { regionLatencyMs } = settings;
+  if (from === to) return 0;
+  return typeof regionLatencyMs === "number" ? regionLatencyMs : (regionLatencyMs[from] ?? 0);
+}
+
+/** @type {(send: () => Promise<unknown>, latencyMs: number) => Promise<unknown>} */
+async function crossRegions(send, latencyMs) {
+  const travel = () => scheduler.wait(latencyMs / 2);
   await travel();
   return send().finally(travel);
 }
@@ -72,7 +79,8 @@ export function wrapStub(stub, options) {
     sampleMemory();
     const send = () =>
       method === "fetch" ? stub.fetch(addRoute(route, ...args)) : stub[DELIVER](route, method, ...args);
-    const result = settings.regionLatencyMs > 0 && route.region !== caller.region ? crossRegions(send) : send();
+    const latencyMs = latencyBetween(caller.region, route.region);
+    const result = latencyMs > 0 ? crossRegions(send, latencyMs) : send();
     // The caller gets the runtime's own promise, which supports pipelining.
     result.then(sampleMemory, advanceClock);
     return result;

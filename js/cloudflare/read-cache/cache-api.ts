@@ -1,0 +1,73 @@
+// Stores entries in the Cache API. No method rejects: a failure gives a warning, and counts as a miss.
+import { Breaker } from "../../cache/breaker.js";
+import { warnOnce } from "../../errors/options.js";
+import { encode } from "../../resp/text.js";
+import { decodeEntry, encodeEntry, FORMAT_VERSION, type SharedEntry } from "./shared-format.js";
+
+/** A named cache is separate from the one that serves visitors and `fetch()`. */
+const CACHE_NAME = "cachelet-read-cache";
+
+/** The shortest lifetime that the Cache API supports. */
+const CLAIM_MS = 1_000;
+const CLAIM_BODY = "claimed";
+
+/** The hash keeps key names private, and is not affected by the normalization or the length limit of URLs. */
+async function urlOf(name: string): Promise<string> {
+  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", encode(name) as BufferSource));
+  const hex = Array.from(hash, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return `https://cachelet.invalid/${FORMAT_VERSION}/${hex}`;
+}
+
+const responseOf = (body: Uint8Array | string, lifetimeMs: number) =>
+  new Response(body as BodyInit, { headers: { "cache-control": `max-age=${Math.ceil(lifetimeMs / 1000)}` } });
+
+/** Messages can contain request IDs, so `warnOnce()` alone would not limit the warnings. */
+let hasWarned = false;
+
+function warn(error: unknown): undefined {
+  const problem = (error as Error | undefined)?.name === "TimeoutError" ? "timed out" : `failed with ${error}`;
+  if (!hasWarned) warnOnce(`the Cache API ${problem}. Reads fall back to the Durable Object`);
+  hasWarned = true;
+}
+
+async function withCache<T>(name: string, work: (cache: Cache, url: string) => Promise<T>): Promise<T> {
+  return work(await caches.open(CACHE_NAME), await urlOf(name));
+}
+
+export class CacheApi {
+  readonly #breaker: Breaker;
+
+  constructor(timeoutMs: number) {
+    this.#breaker = new Breaker(CacheApi, timeoutMs);
+  }
+
+  get(name: string): Promise<SharedEntry | undefined> {
+    return this.#withTimeout(name, async (cache, url) => {
+      const response = await cache.match(url);
+      return response && decodeEntry(new Uint8Array(await response.arrayBuffer()));
+    });
+  }
+
+  put(name: string, entry: SharedEntry, lifetimeMs: number): Promise<unknown> {
+    return withCache(name, (cache, url) => cache.put(url, responseOf(encodeEntry(entry), lifetimeMs))).catch(warn);
+  }
+
+  delete(name: string): Promise<unknown> {
+    return withCache(name, (cache, url) => cache.delete(url)).catch(warn);
+  }
+
+  /** Returns false if another isolate has just claimed the name. It is not atomic, so several claims can succeed. */
+  async claim(name: string): Promise<boolean> {
+    const isTaken = await this.#withTimeout(name, async (cache, url) => {
+      const response = await cache.match(url);
+      if ((await response?.text()) === CLAIM_BODY) return true;
+      await cache.put(url, responseOf(CLAIM_BODY, CLAIM_MS));
+      return false;
+    });
+    return !isTaken;
+  }
+
+  #withTimeout<T>(name: string, work: (cache: Cache, url: string) => Promise<T>): Promise<T | undefined> {
+    return this.#breaker.run(() => withCache(name, work)).catch(warn);
+  }
+}
