@@ -207,6 +207,16 @@ test("one isolate refreshes a hot entry in the background, and the others take i
   assert.deepEqual([await second.get(), await isolate().get(), calls.length], ["new", "new", 2]);
 });
 
+test("after a slow call, a refresh starts earlier", async (t) => {
+  const { object, calls, clock, isolate } = await setUp(t);
+  object.once((execute) => (clock.tick(1_000), execute()));
+  await isolate().get();
+  clock.tick(REFRESH_AGE - 3_001);
+  assert.deepEqual([await isolate().get(), calls.length], ["old", 1]);
+  clock.tick(1);
+  assert.deepEqual([await isolate().get(), calls.length], ["old", 2]);
+});
+
 test("a refresh does not undo a write", async (t) => {
   const { object, calls, clock, settled, isolate } = await setUp(t);
   const { client, get } = isolate();

@@ -90,17 +90,19 @@ export class Answers {
   }
 
   #sourceOf(key: string, load: () => Promise<Answer>): Source {
+    const connection = this.#connection;
     return {
       // Even the answer for fetched data depends on the build, which rejects data older than its own.
-      name: () => JSON.stringify(["next", this.#connection.objectId, buildId(), buildTime(), key]),
-      accepts: ({ time }) => time > this.#connection.redeliveredAt + MAX_CLOCK_SKEW_MS,
+      get name() {
+        return JSON.stringify(["next", connection.objectId, buildId(), buildTime(), key]);
+      },
+      sync: { accepts: ({ time }) => time > connection.redeliveredAt + MAX_CLOCK_SKEW_MS },
       load: async (entry) => {
         const { body, ...fields } = await load();
         const { sent } = entry;
         if (!this.#latest || sent.order > this.#latest.sent.order) this.#latest = { position: fields.position, sent };
         entry.replies = [JSON.stringify(fields), body ?? null];
         entry.expiresAt = fields.dueAt ?? Infinity;
-        entry.callDuration = Date.now() - sent.time;
         return true;
       },
     };

@@ -18,7 +18,7 @@ export interface Entry extends StoredEntry {
   expiresAt: number;
   /** Missing while the call is outstanding. */
   replies?: Reply[];
-  /** In milliseconds. */
+  /** In milliseconds. Only the shared level measures it. */
   callDuration?: number;
   /** Set if it will never have replies, so that waiting readers look for another entry. */
   isAbandoned?: boolean;

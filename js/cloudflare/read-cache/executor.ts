@@ -245,8 +245,8 @@ export class CachingExecutor implements SessionBackend {
 
   #sourceOf(read: Read): Source {
     return {
-      name: () => read.id,
-      accepts: (sent) => !this.#sync || this.#sync.accepts(sent),
+      name: read.id,
+      sync: this.#sync,
       // By the time of a refresh, the client may have run a command such as SELECT or MULTI.
       load: (entry) => this.#toRead(read.commands, read.binary)?.id === read.id && this.#load(read, entry),
     };
@@ -254,14 +254,12 @@ export class CachingExecutor implements SessionBackend {
 
   /** Fills an entry from the object. Returns whether it may be cached. */
   async #load({ keys, commands, binary }: Read, entry: Entry): Promise<boolean> {
-    const { sent } = entry;
     // PTTL comes first: afterwards, it could report as missing a key that has expired since it was read.
     const all = (await this.#inner.batch([...keys.map((key) => ["PTTL", key]), ...commands], false, binary))!;
     const hasError = all.some((reply) => reply instanceof ReplyError);
     for (const ttl of all.splice(0, keys.length))
-      if (typeof ttl === "number" && ttl >= 0) entry.expiresAt = Math.min(entry.expiresAt, sent.time + ttl);
+      if (typeof ttl === "number" && ttl >= 0) entry.expiresAt = Math.min(entry.expiresAt, entry.sent.time + ttl);
     entry.replies = all;
-    entry.callDuration = Date.now() - sent.time;
     return !hasError;
   }
 

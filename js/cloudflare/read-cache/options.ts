@@ -3,7 +3,7 @@
 import type { RequestContext } from "../../database/requests.js";
 import { checkOptions, type Size, toBytes } from "../../errors/options.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
-import type { Moment } from "../sync-token.js";
+import type { SyncState } from "../sync-token.js";
 import type { Entry } from "./entries.js";
 
 /**
@@ -41,9 +41,9 @@ export interface SharedLevel {
 /** @internal A read, as the shared level sees it. */
 export interface Source {
   /** The same in all isolates. It must include an object ID, because all applications on a zone share the Cache API. */
-  name(): string;
-  /** Whether the reader may use a reply that another isolate requested at this moment. */
-  accepts(sent: Moment): boolean;
+  readonly name: string;
+  /** Rejects replies that may lack writes which only this reader must see. */
+  readonly sync: Pick<SyncState, "accepts"> | undefined;
   /** Fills an entry from the object. Returns whether it may be cached. */
   load(entry: Entry): Promise<boolean> | false;
 }
@@ -65,7 +65,6 @@ export function readCacheLimits(options: ReadCacheOptions | undefined): ReadCach
     if (!(Number.isFinite(value) && value > 0))
       throw new RangeError(`readCache.${name} must be a positive number, got ${value}`);
   const { shared } = options;
-  if (shared !== undefined && shared?.kind !== "data-center")
-    throw new TypeError("readCache.shared must be dataCenterCache(ctx)");
+  if (shared !== undefined && !shared?.kind) throw new TypeError("readCache.shared must be dataCenterCache(ctx)");
   return { ...limits, shared };
 }

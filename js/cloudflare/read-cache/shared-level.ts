@@ -76,7 +76,7 @@ const isStored = (entry: Entry) => entries.get(entry.id) === entry;
 
 /** Whether a reply that another isolate requested at `sent` contains all the writes that this reader must see. */
 const containsWrites = (sent: Moment, { keys }: Entry, source: Source) =>
-  sent.time > lastWrite(keys) + MAX_CLOCK_SKEW_MS && source.accepts(sent);
+  sent.time > lastWrite(keys) + MAX_CLOCK_SKEW_MS && (source.sync?.accepts(sent) ?? true);
 
 /** False just after a write, when no lookup could succeed. */
 const mayFind = (entry: Entry, source: Source) =>
@@ -115,6 +115,7 @@ class DataCenterLevel implements SharedLevel {
   }
 
   publish(entry: Entry, source: Source): void {
+    entry.callDuration = Date.now() - entry.sent.time;
     this.#afterUse(async () => {
       const lifetime = this.#deadlineOf(entry) - Date.now();
       if (lifetime > 0 && isStored(entry)) await this.#api.put(this.#nameOf(source), entry, lifetime);
@@ -166,7 +167,7 @@ class DataCenterLevel implements SharedLevel {
 
   /** A client with a short `maxStale` must not replace entries that others can use for longer. */
   #nameOf(source: Source): string {
-    return `${this.#limits.maxStale} ${source.name()}`;
+    return `${this.#limits.maxStale} ${source.name}`;
   }
 
   /** Returns whether `entry` is now in the isolate's cache. */
