@@ -30,6 +30,8 @@ pub(super) struct Export {
     walk: (usize, u64),
     /// That cursor is an order, because the database has pages.
     is_ordered: bool,
+    /// The keys of that segment that such a scan has passed.
+    passed: usize,
     /// Keys that the scan has found, which are sent next.
     found: Vec<Box<[u8]>>,
     /// Keys that were written after they were sent.
@@ -121,6 +123,7 @@ impl Keyspace {
             slots,
             walk: (0, 0),
             is_ordered: false,
+            passed: 0,
             found: Vec::new(),
             written: Dict::new(self.seed),
             written_bytes: 0,
@@ -248,6 +251,7 @@ impl Keyspace {
     pub fn walked_for_export(&mut self, id: ExportId, mut keys: Vec<Box<[u8]>>, next: Option<u64>) {
         let Some(export) = self.export(id) else { return };
         let segment = export.walk.0;
+        export.passed = keys.len() + if export.walk.1 == 0 { 0 } else { export.passed };
         keys.retain(|key| export.slots.has(key_slot(key)));
         export.found = keys;
         export.walk = next.map_or((segment + 1, 0), |next| (segment, next));
@@ -291,6 +295,7 @@ impl Keyspace {
         let paged = |segment| self.page_table(segment).map_or(0, |table| table.counts.keys as usize);
         let ahead: usize =
             (export.walk.0..SEGMENTS).map(|segment| self.databases[0].segment_len(segment) + paged(segment)).sum();
+        let ahead = ahead.saturating_sub(if export.walk.1 == 0 { 0 } else { export.passed });
         let flags = export.is_emptied as usize + export.current.is_some() as usize;
         let noted = export.found.len() + export.written.len() + flags;
         // The remaining keys may belong to other slots, but the scan has to visit them.

@@ -368,7 +368,9 @@ impl Relocate for Tracker {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.flags);
         self.readings.relocate(mover);
-        self.kept.iter_mut().for_each(|kept| mover.vector(&mut kept.page_tables));
+        if super::STORES_VALUES {
+            self.kept.iter_mut().for_each(|kept| mover.vector(&mut kept.page_tables));
+        }
         if cfg!(feature = "cluster") {
             mover.vector(&mut self.exports);
             self.exports.iter_mut().for_each(|export| export.relocate(mover));

@@ -9,6 +9,7 @@
 
 use super::parts::reserve_piece;
 use super::{crc64, types, Decoder, Input, Kind, Progress, Reader, Writer, UNIT};
+use crate::bytes::append_zeros;
 use crate::keyspace::{Disk, EncodingLimits, Entry, Reference, Str, StrRef, Value, ValueRef};
 use crate::memory::room_for;
 use crate::structures::Limits;
@@ -76,16 +77,6 @@ pub fn store_value(disk: &Disk, id: u64, entry: &Entry) -> Result<Reference, Sto
     let length = u32::try_from(length).map_err(|_| StoredError::Store("the value exceeds 4 GB".into()))?;
     disk.store.write(id, &sum.to_le_bytes(), true).map_err(StoredError::Store)?;
     Ok(Reference::new(id, length, rdb_type, value, entry.value_bytes(64)))
-}
-
-/// Like `Vec::resize`, which writes one byte at a time in a build that is optimized for size.
-fn append_zeros(out: &mut Vec<u8>, count: usize) {
-    out.reserve(count);
-    // SAFETY: the bytes have just been reserved, and are initialized before the length covers them.
-    unsafe {
-        out.as_mut_ptr().add(out.len()).write_bytes(0, count);
-        out.set_len(out.len() + count);
-    }
 }
 
 /// Reads the bytes of a stored value in order, and checks them.

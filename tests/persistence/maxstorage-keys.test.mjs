@@ -1,6 +1,7 @@
 // `maxstorage` with more small keys than memory holds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openSync } from "../../dist/platform/node.js";
 import { Chance } from "../js/oracle/generate.mjs";
 import { MB, Place, range, text } from "./maxstorage/place.mjs";
 
@@ -206,4 +207,38 @@ test("a transaction on keys in the store runs completely or not at all", () => {
     }
     db.call("DEBUG", "UNLOAD-KEYS");
   }
+});
+
+test("damaged pages and directories with valid checksums cause only errors", () => {
+  const intact = new Place();
+  const writes = [["SET", 1], ["SET", text(0)], ["HSETEX", "EX", 9, "FIELDS", 1, "a", 1], ["ZADD", 1, "a"], ["XADD", "*", "a", 1]];
+  const keys = range(20).map((at) => `{tag}${at}`);
+  intact.wake();
+  for (const [at, key] of keys.entries()) intact.db.call(...writes[at % writes.length].toSpliced(1, 0, key));
+  intact.db.call("DEBUG", "UNLOAD-KEYS");
+  const hasher = openSync();
+  const chance = new Chance(5);
+  const commands = [["SCAN", 0], ["RANDOMKEY"], ...keys.map((key) => ["DUMP", key]), ["PERSIST", keys[0]], ["DEBUG", "UNLOAD-KEYS"]];
+  let errors = 0;
+  for (const round of range(200)) {
+    const place = intact.copy();
+    const [id, [stored]] = [...place.rows].at(-1 - (round % 2));
+    const bytes = Buffer.from(stored);
+    for (const _ of range(1 + chance.below(3))) bytes[chance.below(bytes.length)] = chance.below(256);
+    hasher.set("contents", bytes.subarray(0, -8));
+    bytes.writeBigUInt64LE(BigInt(`0x${hasher.call("DIGEST", "contents")}`) ^ BigInt(id), bytes.length - 8);
+    place.rows.set(id, [bytes]);
+    place.wake();
+    for (const command of commands) {
+      try {
+        place.db.call(...command);
+      } catch (error) {
+        assert.match(error.message, /^(?:IOERR|OOM)/, `round ${round}`);
+        errors++;
+      }
+    }
+    place.pass(10_000);
+    place.sleep();
+  }
+  assert.ok(errors > 0 && errors < 100 * commands.length);
 });

@@ -334,6 +334,9 @@ impl Engine {
         while let Some(state) = self.persist.on_demand.as_ref() {
             let Some((index, _)) = state.unloaded(&self.keyspace).max_by_key(|(_, one)| one.largest) else { break };
             self.load_chunk(index)?;
+            if self.memory.is_over_target() {
+                self.unload_for(0);
+            }
         }
         Ok(())
     }

@@ -404,14 +404,13 @@ impl Engine {
         is_cache_large && self.drop_cached() || self.move_out_one(max_visits, accepts) || self.drop_cached()
     }
 
-    /// Moves out every large value that is not in use. An import does this so that it displaces no cached values.
+    /// Moves out every large value that is not in use, and excess keys. An import does this so that its values displace no
+    /// cached ones.
     pub(in crate::engine) fn move_out_all(&mut self) {
         while self.keyspace.stored.is_active() && self.move_out_one(usize::MAX, &|_, _| true) {}
-        while self.keyspace.stored.is_active()
-            && self.memory.is_over_budget()
-            && (self.shed_excess_keys()
-                || self.keyspace.pageable_bytes() > self.memory.budget() / 2 && self.drop_cached())
-        {}
+        if self.keyspace.stored.is_active() && self.keyspace.pageable_bytes() > self.memory.budget() / 2 {
+            self.unload_for(0);
+        }
     }
 
     /// Moves out all values that can be, however small, and drops the cached ones. It lets tests reach the store with any data.

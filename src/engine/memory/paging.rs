@@ -19,6 +19,11 @@ impl Memory {
             .is_some_and(|table| table.directory.length as usize > self.capacity() / DIRECTORY_SHARE)
     }
 
+    /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
+    pub(in crate::engine) fn is_over_target(&self) -> bool {
+        self.storage_limit > 0 && self.target.is_some_and(|target| self.data_bytes() - self.unloaded > target)
+    }
+
     /// Whether keys cannot leave memory, because too many have the same hash tag.
     pub(in crate::engine) fn has_full_directory(&self, space: &Keyspace) -> bool {
         space.has_pages()
@@ -72,7 +77,9 @@ impl Engine {
     pub(super) fn merge_some(&mut self) -> bool {
         let min_keys = self.keyspace.mean_batch();
         let merged = self.merge_next(min_keys).or_else(|| {
-            self.persist.load_dense_chunk(&mut self.keyspace, &mut self.memory, &self.table).then_some(true)
+            let may_load = !self.memory.is_over_target();
+            (may_load && self.persist.load_dense_chunk(&mut self.keyspace, &mut self.memory, &self.table))
+                .then_some(true)
         });
         merged.or_else(|| self.merge_next(1)).unwrap_or(false)
     }

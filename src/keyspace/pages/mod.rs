@@ -289,3 +289,6 @@ pub enum TableError {
     /// An allocation of this size failed.
     NoMemory(usize),
 }
+
+#[cfg(test)]
+mod tests;

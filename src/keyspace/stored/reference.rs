@@ -69,7 +69,7 @@ impl Reference {
         Reference([a, b, c, d, e, 0, 0, 0, 0, rdb_type, 0, flags])
     }
 
-    /// Refers to a page or a directory, which is read and deleted like a value.
+    /// Refers to a page or a directory, which is deleted like a value.
     pub fn to_blob(blob: crate::keyspace::Blob) -> Self {
         let mut reference = Self::describing(blob.id, 0, 0);
         reference.0[5..9].copy_from_slice(&blob.length.to_le_bytes());

@@ -98,7 +98,7 @@ impl PatchWriter {
             let more = if copied > 0 { copied } else { carried.new as usize };
             leaving(held + more, || buffer.try_reserve(more).ok()).ok_or(None)?;
             if copied > 0 {
-                buffer.resize(held + copied, 0);
+                crate::bytes::append_zeros(buffer, copied);
                 state.patches.read(&*state.reader, carried.old.start, &mut buffer[held..])?;
                 carried.old.start += copied as u64;
                 continue;

@@ -37,7 +37,7 @@ fn read_object(
     let corrupt = |what: &str| fail(Failure::Corrupt(what.into()));
     let size = WINDOW.min(expected as usize + 1);
     let mut window = room_for(size).ok_or_else(|| fail(Failure::NoMemory(3 * WINDOW)))?;
-    window.resize(size, 0);
+    crate::bytes::append_zeros(&mut window, size);
     let mut frames = Frames::default();
     frames.open(names);
     loop {

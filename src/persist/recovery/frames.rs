@@ -91,7 +91,7 @@ impl Source {
             return false;
         }
         let held = self.buffer.len();
-        self.buffer.resize(held + length, 0);
+        crate::bytes::append_zeros(&mut self.buffer, length);
         copy(&mut self.buffer[held..]);
         let end = self.buffered_end();
         if !ends_part && length > 0 {

@@ -82,7 +82,7 @@ impl Output {
             page.has_references |= record.reference().is_some();
         }
         self.last_id += 1;
-        page.blob = write(space, self.last_id, &[&self.pending[..length]])?;
+        page.blob = write(space, self.last_id, &self.pending[..length])?;
         self.pending.drain(..length);
         self.add_page(page)
     }
@@ -126,7 +126,7 @@ impl Output {
     fn write(&mut self, space: &Keyspace, position: usize, mut keys: &[(u32, &Entry)]) -> Outcome<()> {
         let directory = Directory::at(space, position)?;
         let copies = space.page_table(position).map_or(&[][..], |table| &table.copies);
-        let word_bytes = 4 * (directory.records + keys.len());
+        let word_bytes = 4 * (directory.records + keys.len()) + 2 * PAGE_INFO_BYTES * (directory.pages + 1);
         self.words = room_for(word_bytes).ok_or(StoredError::NoMemory(word_bytes))?;
         self.pending = room_for(MAX_PAGE_BYTES).ok_or(StoredError::NoMemory(MAX_PAGE_BYTES))?;
         for page in directory.all() {
@@ -159,8 +159,10 @@ impl Output {
         self.write_page(space, usize::MAX)?;
         if self.written > 0 {
             let count = (self.pages.len() / PAGE_INFO_BYTES) as u32;
+            extend(&mut self.words, &self.pages)?;
+            extend(&mut self.words, &count.to_le_bytes())?;
             self.last_id += 1;
-            self.table.directory = write(space, self.last_id, &[&self.words, &self.pages, &count.to_le_bytes()])?;
+            self.table.directory = write(space, self.last_id, &self.words)?;
         }
         Ok(())
     }

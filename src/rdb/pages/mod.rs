@@ -3,8 +3,10 @@
 //! The pages of a segment divide its keys by their order, and one directory lists them. Both are stored like values:
 //!
 //! ```text
-//! contents | CRC64 of the contents, starting from the ID, u64 LE
+//! contents | XXH3 of the contents, XOR the ID, u64 LE
 //! ```
+//!
+//! A lookup checks a whole page for one key, and CRC64 would take a third of its time.
 
 mod directory;
 mod export;
@@ -21,9 +23,10 @@ pub use record::restore_payload;
 pub use salvage::discard_corrupt;
 pub use walk::{count_in_slots, list_ids, random_key, scan, visit_all, visit_slot, walk};
 
-use super::stored::StoredBytes;
-use super::{crc64, StoredError};
-use crate::keyspace::{Blob, Keyspace, Reference};
+use super::StoredError;
+use crate::bytes::append_zeros;
+use crate::bytes::xxh3::xxh3;
+use crate::keyspace::{Blob, Keyspace};
 use crate::memory::{copy_sparing, room_for};
 use crate::resp::Fault;
 
@@ -38,6 +41,10 @@ enum Kind {
     Page,
 }
 
+fn checksum(id: u64, contents: &[u8]) -> [u8; CHECKSUM] {
+    (xxh3(contents) ^ id).to_le_bytes()
+}
+
 fn read(space: &Keyspace, blob: Blob, kind: Kind) -> Outcome<Vec<u8>> {
     let no_memory = || StoredError::NoMemory(2 * blob.length as usize);
     let last = &mut space.paging.last_read.borrow_mut()[kind as usize];
@@ -45,23 +52,22 @@ fn read(space: &Keyspace, blob: Blob, kind: Kind) -> Outcome<Vec<u8>> {
         *last = Default::default();
         let mut bytes = room_for(blob.length as usize).ok_or_else(no_memory)?;
         let disk = space.stored.disk().ok_or(StoredError::Corrupt)?;
-        StoredBytes::new(Reference::to_blob(blob)).append(disk, usize::MAX, &mut bytes)?;
+        append_zeros(&mut bytes, blob.length as usize);
+        let is_read = disk.store.read(blob.id, 0, &mut bytes).map_err(StoredError::Store)?;
+        if !is_read || bytes.split_last_chunk().is_none_or(|(contents, sum)| *sum != checksum(blob.id, contents)) {
+            return Err(StoredError::Corrupt);
+        }
+        bytes.truncate(bytes.len() - CHECKSUM);
         *last = (blob.id, bytes);
     }
     copy_sparing(&last.1).ok_or_else(no_memory)
 }
 
-fn write(space: &Keyspace, id: u64, parts: &[&[u8]]) -> Outcome<Blob> {
+fn write(space: &Keyspace, id: u64, contents: &[u8]) -> Outcome<Blob> {
     let store = &space.stored.disk().ok_or(StoredError::Corrupt)?.store;
-    let mut sum = id;
-    let mut length = CHECKSUM;
-    for part in parts {
-        sum = crc64(sum, part);
-        length += part.len();
-        store.write(id, part, false).map_err(StoredError::Store)?;
-    }
-    store.write(id, &sum.to_le_bytes(), true).map_err(StoredError::Store)?;
-    Ok(Blob { id, length: length as u32 })
+    store.write(id, contents, false).map_err(StoredError::Store)?;
+    store.write(id, &checksum(id, contents), true).map_err(StoredError::Store)?;
+    Ok(Blob { id, length: (contents.len() + CHECKSUM) as u32 })
 }
 
 /// The message for a page or directory that could not be read.
