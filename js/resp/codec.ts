@@ -145,7 +145,7 @@ export class Decoder {
         this.at = at + 2;
         return negative ? -value : value;
       }
-      value = value * 10 + byte - 48;
+      value = value * 10 + (byte - 48);
     }
     throw truncated();
   }

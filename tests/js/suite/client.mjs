@@ -36,6 +36,7 @@ export default (test) => {
     t.equal(db.set("n", 41), "OK");
     t.equal(db.incr("n"), 42);
     t.equal(db.incrby("n", -2n), 40);
+    for (const safe of [2 ** 53 - 1, 2 ** 53 - 7]) t.equal(db.pipeline().del("safe").incrby("safe", safe).exec()[1], safe);
     t.equal(db.set("big", 9007199254740993n), "OK");
     t.equal(db.get("big"), "9007199254740993");
     t.equal(db.incr("big"), 9007199254740994n);
