@@ -255,7 +255,13 @@ impl Engine {
     /// the first one if it is spliced. `deletes_keys` says that the command does nothing but delete whole keys.
     #[inline(never)]
     pub(super) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
-        self.record_pages();
+        if crate::keyspace::STORES_VALUES && self.keyspace.paging.must_log {
+            // The page tables record a part of these changes.
+            self.effects.begin_unit();
+            self.record_pages();
+            self.record(db, args, deletes_keys);
+            return self.effects.end_unit(&mut self.persist, &mut self.replication);
+        }
         // Engines that share a log would diverge if a script could hide its writes.
         let muted = if self.shared.is_enabled() { 0 } else { self.effects.muted };
         // Logged page tables name their database, so the log must know when one is replaced.

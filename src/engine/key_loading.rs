@@ -25,6 +25,11 @@ fn visit_keys(spec: &Spec, args: Args, visit: &mut dyn FnMut(&[u8])) {
     spec.visit_keys(args, &mut |index, usage| args.get(index).filter(|_| usage != "not_key").map_or((), &mut *visit));
 }
 
+/// Whether a replay of the command could need the old values of its keys.
+fn needs_logged_keys(spec: &Spec) -> bool {
+    spec.has(flags::WRITE) && !spec.is_marked(marks::DELETES_KEYS)
+}
+
 impl Engine {
     /// Makes the keys that a session's transaction writes resident, so that it does not stop halfway for one of them.
     pub(super) fn load_queued_keys(&mut self, id: SessionId) -> Result<(), Fault> {
@@ -46,7 +51,9 @@ impl Engine {
             }
             visit_keys(spec, args, &mut |key| {
                 if result.is_ok() && spec.has(flags::WRITE) {
-                    result = self.load_segment(position_of(db, key)).and_then(|()| self.use_key(db, key, true, false));
+                    result = self
+                        .load_segment(position_of(db, key))
+                        .and_then(|()| self.use_key(db, key, needs_logged_keys(spec), false));
                 }
             });
         }
@@ -73,7 +80,7 @@ impl Engine {
         visit_keys(spec, args, &mut |key| {
             for db in databases.clone() {
                 if result.is_ok() {
-                    result = self.use_key(db, key, spec.has(flags::WRITE), spec.is_marked(marks::BULK));
+                    result = self.use_key(db, key, needs_logged_keys(spec), spec.is_marked(marks::BULK));
                 }
             }
         });
@@ -84,13 +91,13 @@ impl Engine {
         result.map(|()| before != (self.effects.last(), self.keyspace.stats.key_loads))
     }
 
-    fn use_key(&mut self, db: usize, key: &[u8], is_written: bool, is_bulk: bool) -> Result<(), Fault> {
+    fn use_key(&mut self, db: usize, key: &[u8], must_take: bool, is_bulk: bool) -> Result<(), Fault> {
         match self.keyspace.check_copy(db, key, !is_bulk) {
             Some(false) => return Ok(()),
             Some(true) => {}
             None => self.load_paged(db, key)?,
         }
-        if is_written {
+        if must_take {
             self.make_resident(db, key)?;
         }
         Ok(())

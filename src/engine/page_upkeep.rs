@@ -13,9 +13,6 @@ const EXPIRY_READS: usize = 128;
 /// The most page tables that one tick tidies or empties.
 const TABLES_PER_TICK: usize = 4;
 
-/// Milliseconds until this work continues after a failure.
-const RETRY_MS: i64 = 10_000;
-
 /// The first table from a position on in which something may have expired.
 fn due_table(space: &Keyspace, from: usize) -> Option<usize> {
     let is_due = |at: Option<i64>| at.is_some_and(|at| at <= space.now());
@@ -49,7 +46,7 @@ impl Engine {
 
     fn pause_upkeep(&mut self, fault: &Fault) {
         self.config.log(3, &fault.bytes());
-        self.loading.pages_retry_at = self.keyspace.now() + RETRY_MS;
+        self.loading.pause_page_upkeep(self.keyspace.now());
     }
 
     fn expire_table(&mut self, position: usize, reads: &mut std::ops::Range<usize>) -> Result<(), Fault> {

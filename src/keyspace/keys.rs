@@ -358,6 +358,7 @@ impl Keys<'_> {
     /// Removes `key`, and records one change and a `del` event. Returns false if the key was missing. Large values are
     /// freed lazily, so this never blocks the thread.
     pub fn delete(&mut self, key: &[u8]) -> bool {
+        self.space.take_to_remove(self.db, key);
         let removed = self.remove(key);
         let deleted = removed.is_some();
         if let Some(entry) = removed {

@@ -25,6 +25,7 @@ const sections = {
   stores: () => import("./stores.mjs"),
   eviction: () => import("./eviction.mjs"),
   policies: () => import("./policies.mjs"),
+  "paged-hits": () => import("./paged-hits.mjs"),
   traces: () => import("./sizes.mjs"),
   growth: () => import("./growth.mjs"),
   neighbours: () => import("./neighbours.mjs"),

@@ -93,6 +93,9 @@ for (const name of ["plain", "on-demand"]) {
     check(`format 7: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
       callIn("Node", fixture("8198ed5/verify.mjs"), "verify", store("8198ed5", name), { loadOnDemand }),
     );
+    check(`format 8: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
+      callIn("Node", fixture("paged-1/verify.mjs"), "verify", store("paged-1", name), { loadOnDemand }),
+    );
     check(`allkeys-auto: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
       callIn("Node", fixture("auto-1/verify.mjs"), "verify", store("auto-1", name), name, { loadOnDemand }),
     );

@@ -211,14 +211,26 @@ test("a transaction on keys in the store runs completely or not at all", () => {
 
 test("damaged pages and directories with valid checksums cause only errors", () => {
   const intact = new Place();
-  const writes = [["SET", 1], ["SET", text(0)], ["HSETEX", "EX", 9, "FIELDS", 1, "a", 1], ["ZADD", 1, "a"], ["XADD", "*", "a", 1]];
+  const writes = [
+    ["SET", 1],
+    ["SET", text(0)],
+    ["HSETEX", "EX", 9, "FIELDS", 1, "a", 1],
+    ["ZADD", 1, "a"],
+    ["XADD", "*", "a", 1],
+  ];
   const keys = range(20).map((at) => `{tag}${at}`);
   intact.wake();
   for (const [at, key] of keys.entries()) intact.db.call(...writes[at % writes.length].toSpliced(1, 0, key));
   intact.db.call("DEBUG", "UNLOAD-KEYS");
   const hasher = openSync();
   const chance = new Chance(5);
-  const commands = [["SCAN", 0], ["RANDOMKEY"], ...keys.map((key) => ["DUMP", key]), ["PERSIST", keys[0]], ["DEBUG", "UNLOAD-KEYS"]];
+  const commands = [
+    ["SCAN", 0],
+    ["RANDOMKEY"],
+    ...keys.map((key) => ["DUMP", key]),
+    ["PERSIST", keys[0]],
+    ["DEBUG", "UNLOAD-KEYS"],
+  ];
   let errors = 0;
   for (const round of range(200)) {
     const place = intact.copy();
@@ -241,4 +253,16 @@ test("damaged pages and directories with valid checksums cause only errors", () 
     place.sleep();
   }
   assert.ok(errors > 0 && errors < 100 * commands.length);
+});
+
+test("a store with full memory takes maxstorage, and then a lower memory limit", () => {
+  const place = new Place({ memoryLimit: 12 * MB });
+  assert.throws(() => fill(place.wake({ config: { maxstorage: 0 } }), 2 * KEYS), /OOM/);
+  const count = place.db.dbsize();
+  assertSessions(place.wake({ config: { maxstorage: 1, "maxmemory-policy": "allkeys-lru" } }), count);
+  place.wake({ config: { maxmemory: 2 * MB } }).get(name(0));
+  place.pass();
+  place.db.call("BGREWRITEAOF");
+  place.pass();
+  assertSessions(place.wake({ memoryLimit: 4 * MB }), count);
 });

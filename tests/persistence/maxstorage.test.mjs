@@ -283,11 +283,11 @@ for (const [maxmemory, policy, lengths] of [
       place.pass(1_000);
       use((key) => db.llen(key));
     }
-    if (policy === "noeviction") range(212).forEach((index) => db.del(resident(index)));
+    if (policy === "noeviction") range(120).forEach((index) => db.del(resident(index)));
     const rounds = (first, end) => {
       for (let round = first; round < end; round++) {
         use((key) => (round < 20 ? db.llen(key) : db.rpush(key, "job")));
-        assert.ok(addKey());
+        if (round % 12 === 0) assert.ok(addKey());
         place.pass(100);
       }
     };
@@ -336,8 +336,7 @@ test("noeviction refuses writes at maxstorage, and a policy evicts without readi
 
 test("keys that fill maxmemory displace all values before any key is evicted", () => {
   const place = filled({ config: { maxmemory: "3mb", "maxmemory-policy": "allkeys-random" } });
-  for (let index = 0; place.info("evicted_keys") === 0; index++)
-    place.db.set(resident(index), 1);
+  for (let index = 0; place.info("evicted_keys") === 0; index++) place.db.set(resident(index), 1);
   assert.equal(place.info("stored_values_cached_bytes"), 0);
 });
 

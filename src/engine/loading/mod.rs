@@ -18,6 +18,9 @@ use crate::persist::EarlyReads;
 use crate::rdb::file::FileReader;
 use crate::rdb::{Decoder, Input};
 
+/// Milliseconds until the background work on pages continues after a failure.
+const PAGES_RETRY_MS: i64 = 10_000;
+
 /// An import in progress.
 struct Import {
     /// Whether imported keys and libraries replace existing ones.
@@ -75,6 +78,10 @@ impl Relocate for Loading {
 }
 
 impl Loading {
+    pub(super) fn pause_page_upkeep(&mut self, now: i64) {
+        self.pages_retry_at = now + PAGES_RETRY_MS;
+    }
+
     /// The reader of the RDB file that is being imported.
     pub fn reader(&self) -> Option<&FileReader> {
         self.import.as_ref().map(|import| &import.reader)

@@ -321,6 +321,10 @@ impl Engine {
         self.may_move_out() && (!self.keyspace.stored.is_staging() || self.loading.imports_at_start)
     }
 
+    fn may_tidy(&self) -> bool {
+        self.may_merge() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.loading.pages_retry_at
+    }
+
     /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.
     pub fn drop_excess_copies(&mut self) {
         let may_drop = self.keyspace.has_pages() && self.memory.storage_limit > 0;
@@ -364,9 +368,7 @@ impl Engine {
     pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
         let budget = self.memory.budget();
         // Timers may not run while requests keep arriving.
-        if let Some(position) =
-            self.keyspace.untidy_page_table().filter(|_| self.may_merge() && self.memory.queue_in_use == 0)
-        {
+        if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
             self.tidy_pages(position);
         }
         if incoming > 0 {

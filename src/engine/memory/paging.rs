@@ -98,7 +98,11 @@ impl Engine {
 
     /// Writes the amendments of a page table to the store, and frees the space of its dead records.
     pub(in crate::engine) fn tidy_pages(&mut self, position: usize) {
-        if self.merge_segment(position, false).is_err() && release_dead_pages(&mut self.keyspace, position).is_ok() {
+        let merged = self.merge_segment(position, false);
+        if let Err(StoredError::NoMemory(_)) = merged {
+            return self.loading.pause_page_upkeep(self.keyspace.now());
+        }
+        if merged.is_err() && release_dead_pages(&mut self.keyspace, position).is_ok() {
             self.settle_changes();
         }
         self.keyspace.postpone_tidying(position);

@@ -106,7 +106,7 @@ impl Keyspace {
         }
     }
 
-    /// The same for a key that the engine is about to remove, whose value the log does not need.
+    /// The same for a key that is about to be removed, whose value the log does not need.
     #[inline]
     pub(in crate::keyspace) fn take_to_remove(&mut self, db: usize, key: &[u8]) {
         if self.has_pages() {
