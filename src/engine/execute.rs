@@ -218,8 +218,14 @@ impl Engine {
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
         let tag_full = TAG_FULL;
-        let fault =
-            if fault.is_out_of_memory() && self.memory.has_full_directory(&self.keyspace) { &tag_full } else { fault };
+        let fault = if fault.is_out_of_memory()
+            && !self.keyspace.stored.is_full()
+            && self.memory.has_full_directory(&self.keyspace)
+        {
+            &tag_full
+        } else {
+            fault
+        };
         self.metrics.count_error(fault.code());
         let resp3 = self.sessions.get(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

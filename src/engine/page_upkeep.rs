@@ -81,7 +81,7 @@ impl Engine {
         if self.keyspace.stored.limit() == 0 {
             return self.keyspace.page_tables().next().map(|(position, _)| position);
         }
-        self.keyspace.untidy_page_table().filter(|_| self.may_move_out())
+        self.keyspace.untidy_page_table().filter(|_| self.may_move_out() || self.memory.has_store_failed())
     }
 
     /// When [`Engine::keep_up_pages`] has work to do.

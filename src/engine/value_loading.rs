@@ -46,7 +46,8 @@ impl Unloadable {
         match self.error {
             StoredError::NoMemory(bytes) => Err(Failure::NoMemory(bytes)),
             StoredError::Corrupt if keys == 1 => Ok(()),
-            _ => Err(Failure::Corrupt(self.message)),
+            StoredError::Corrupt => Err(Failure::Corrupt(self.message)),
+            StoredError::Store(_) => Err(Failure::Store(self.message)),
         }
     }
 }

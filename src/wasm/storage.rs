@@ -180,9 +180,12 @@ impl Door {
                 }
                 Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",
                 Cause::Databases => ". Raise the databases option (--databases for a server)",
-                Cause::Unsupported => "",
+                Cause::Unsupported | Cause::Store => "",
             };
             let error = JsValue::from(JsError::new(&format!("{damaged}. Nothing was changed{advice}")));
+            if damaged.cause == Cause::Store {
+                return error;
+            }
             let property = if damaged.cause == Cause::Databases { "tooFewDatabases" } else { "unreadable" };
             // Setting a property of a new Error cannot fail.
             let _ = Reflect::set(&error, &property.into(), &damaged.to_string().into());

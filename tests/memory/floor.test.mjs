@@ -20,10 +20,10 @@ const floorOf = ({ options: { memoryLimit, config } }) =>
   Math.min((config.maxmemory || Infinity) - STARTUP_BYTES, (memoryLimit - FIXED_BYTES) / 2);
 
 /** Fills a cache with equal keys. Returns a check that they keep the floor, and lose at most `maxEvicted` bytes. */
-async function fillEvenly(cache, valueBytes, { batch, keep = "none" } = {}) {
+async function fillEvenly(cache, valueBytes, { batch } = {}) {
   const { db } = cache;
   const [nameOf, value] = [(at) => `key:${String(at).padStart(7, "0")}`, text(0, valueBytes)];
-  await cache.fill((at) => (at % 100 ? ["SET", nameOf(at), value] : ["TOUCH", keep]), batch);
+  await cache.fill((at) => ["SET", nameOf(at), value], batch);
   db.set(nameOf(0), value);
   const [keys, keyBytes] = [db.dbsize(), db.call("MEMORY", "USAGE", nameOf(0))];
   return (maxEvicted = Infinity) => {
@@ -123,15 +123,14 @@ for (const [name, megabytes] of [
   ["SPOP", 12],
   ["HGETALL", 24],
 ]) {
-  test(`${name} of a stored value of ${megabytes} MB keeps the floor`, async (t) => {
+  test(`${name} of a stored value of ${megabytes} MB evicts nothing`, async (t) => {
     const cache = await openLarge(t, { maxmemory: 48 * MB, maxstorage: "5gb" });
     const [isPop, length] = [name === "SPOP", elementsIn(megabytes * MB)];
     const [add, count] = GROWTH[isPop ? "SADD" : "HSET"];
     await cache.load(length, add, 5);
-    const check = await fillEvenly(cache, 800, { keep: "large" });
-    cache.db.touch("large");
+    await cache.load(60_000, (at) => (at % 100 ? ["SET", `key:${at}`, text(at, 800)] : ["TOUCH", "large"]));
     const reply = await cache.send([name, "large", ...(isPop ? [length - 1] : [])]);
-    check();
+    assert.equal(cache.evicted, 0);
     if (reply.isError) assert.match(reply.text, /^-OOM/);
     else assert.equal(reply.value.length, isPop ? length - 1 : 2 * length);
     assert.equal(count(cache.db), isPop && !reply.isError ? 1 : length);

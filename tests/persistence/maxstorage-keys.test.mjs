@@ -200,7 +200,7 @@ test("a transaction on keys in the store runs completely or not at all", () => {
     const transaction = db.multi();
     for (const at of range(count)) transaction.expire(name(at), count);
     try {
-      assert.deepEqual(new Set(transaction.exec({ keepErrors: true })), new Set([1]));
+      assert.equal(transaction.exec({ keepErrors: true }).filter((reply) => reply === 1).length, count);
     } catch (error) {
       assert.match(error.message, /^EXECABORT.*OOM/);
       return assert.equal(db.ttl(name(0)), count - 500);

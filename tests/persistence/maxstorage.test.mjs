@@ -384,7 +384,8 @@ test("a failing store loses nothing", () => {
   place.onCall = failing("get", "put", "delete");
   assert.throws(() => place.db.get("key:1"), /IOERR .*disk I\/O error/);
   place.db.set("key:2", text(2));
-  assert.throws(() => place.wake({ loadOnDemand: false }), /disk I\/O error/);
+  for (const recover of ["refuse", "salvage", "empty"])
+  assert.throws(() => place.wake({ loadOnDemand: false, recover }), /disk I\/O error/);
   place.onCall = undefined;
   assert.equal(place.wake().get("key:0"), `${text(0)}more`);
   checkAll(place.db, 1);

@@ -233,6 +233,7 @@ impl Engine {
             })?;
         self.load_for(db, command, args).map_err(|fault| match fault.code().as_str() {
             "OOM" => Failure::NoMemory(self.memory.unloaded),
+            "IOERR" => Failure::Store(fault.text().into()),
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
         if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {

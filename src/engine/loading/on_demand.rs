@@ -103,6 +103,7 @@ impl Target for ChunkTarget<'_> {
 fn describe(error: LoadError) -> Fault {
     Fault::made(match error {
         LoadError::Store(text) => format!("ERR cannot load stored keys: {text}"),
+        LoadError::Object(_, Failure::Store(text)) => format!("IOERR {text}"),
         LoadError::Object(_, Failure::NoMemory(_)) => {
             "OOM not enough memory to load stored keys. Raise memoryLimit".into()
         }

@@ -65,12 +65,12 @@ impl Engine {
         }
     }
 
-    /// The same, with the large values that only wait to move out counted as working space.
+    /// The same, with the keys and values that only wait to move out counted as working space.
     pub(super) fn levels_for(&mut self, cause: Cause) -> Levels {
         let mut levels = self.levels(cause == Cause::Maxmemory);
         if STORES_VALUES && self.memory.storage_limit > 0 && !matches!(cause, Cause::Storage(_)) {
             let (movable, oversized) = self.memory.unmoved_bytes(&mut self.keyspace, levels.allowance(cause).bytes);
-            let movable = movable.min(levels.data);
+            let movable = movable.saturating_add(self.memory.unmoved_key_bytes(&self.keyspace)).min(levels.data);
             levels.data -= movable;
             levels.working += movable;
             levels.oversized = oversized.min(levels.data);

@@ -210,6 +210,8 @@ impl Engine {
             return Ok(());
         };
         self.supply().add_logged(&mut need, written);
+        // Paged keys may have filled memory, and even a command such as EXPIRE must leave the margin of a write.
+        need.stored = need.stored.max(self.keyspace.has_pages().into());
         self.check_queued_growth(id)?;
         if self.reserve(&need, usage) {
             return Ok(());

@@ -137,6 +137,10 @@ impl Engine {
         if self.memory.source.is_none() {
             return Ok(());
         }
+        if self.keyspace.has_pages() {
+            // A transaction that was refused has left its keys pinned.
+            self.keyspace.unpin_keys(self.memory.queue_in_use > 0);
+        }
         self.load_for_session(id, command, args)?;
         self.memory.measured = None;
         let mut grows = command.spec.flags & flags::DENYOOM != 0;
@@ -186,7 +190,10 @@ impl Engine {
             return Err(Fault::NO_MEMORY);
         }
         if executes.is_some() && self.keyspace.has_pages() {
+            let loads = self.keyspace.stats.key_loads;
             self.load_queued_keys(id)?;
+            // Its keys may have taken the memory on which a transaction that adds no data relies.
+            grows |= self.keyspace.stats.key_loads != loads && queued > LARGE;
         }
         match executes {
             Some(()) if !grows => {}

@@ -307,8 +307,7 @@ impl Engine {
         {
             return true;
         }
-        let min_bytes = if self.keyspace.has_pages() { 0 } else { Keyspace::PAGE_TABLE_BYTES };
-        let is_worth_merging = self.may_merge() && self.keyspace.pageable_bytes() > min_bytes;
+        let is_worth_merging = self.may_merge() && self.keyspace.bytes_worth_paging() > 0;
         self.memory.storage_limit > 0 && self.shed_keys(is_worth_merging)
     }
 

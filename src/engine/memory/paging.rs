@@ -26,9 +26,15 @@ impl Memory {
 
     /// Whether keys cannot leave memory, because too many have the same hash tag.
     pub(in crate::engine) fn has_full_directory(&self, space: &Keyspace) -> bool {
-        space.has_pages()
-            && !space.stored.is_full()
-            && space.page_tables().any(|(position, _)| self.is_directory_full(space, position))
+        space.has_pages() && space.page_tables().any(|(position, _)| self.is_directory_full(space, position))
+    }
+
+    /// About the memory of the keys that could leave it but have not, for example because a transaction uses them.
+    pub(super) fn unmoved_key_bytes(&self, space: &Keyspace) -> usize {
+        if self.is_store_full || self.has_full_directory(space) {
+            return 0;
+        }
+        space.bytes_worth_paging()
     }
 
     /// The next segment that has `min_keys` resident keys, and can take them.
@@ -99,7 +105,10 @@ impl Engine {
     /// Writes the amendments of a page table to the store, and frees the space of its dead records.
     pub(in crate::engine) fn tidy_pages(&mut self, position: usize) {
         let merged = self.merge_segment(position, false);
-        if let Err(StoredError::NoMemory(_)) = merged {
+        // A full store sets no timer, which would keep a Durable Object awake.
+        let is_transient = matches!(merged, Err(StoredError::NoMemory(_)))
+            || matches!(merged, Err(StoredError::Store(_))) && !self.memory.is_store_full;
+        if is_transient {
             return self.loading.pause_page_upkeep(self.keyspace.now());
         }
         if merged.is_err() && release_dead_pages(&mut self.keyspace, position).is_ok() {

@@ -40,8 +40,14 @@ impl Entry {
 }
 
 impl Keyspace {
-    /// The memory that paging costs a database, however few keys it moves.
-    pub const PAGE_TABLE_BYTES: usize = SEGMENTS * size_of::<PageTable>();
+    /// [`Keyspace::pageable_bytes`], or 0 if the first page tables would take more than that.
+    pub fn bytes_worth_paging(&self) -> usize {
+        let bytes = self.pageable_bytes();
+        if self.has_pages() || bytes > SEGMENTS * size_of::<PageTable>() {
+            return bytes;
+        }
+        0
+    }
 
     /// The number of resident keys, including those of unloaded chunks.
     pub fn resident_count(&self) -> usize {

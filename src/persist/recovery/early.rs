@@ -133,7 +133,7 @@ impl Recovery {
                     self.run_out_of_memory(needed, target);
                     break;
                 }
-                Err(Failure::Corrupt(what)) => self.damage("the log".into(), 0, what)?,
+                Err(Failure::Corrupt(what) | Failure::Store(what)) => self.damage("the log".into(), 0, what)?,
                 Err(Failure::Lacks(family)) => return Err(super::lacking("the log".into(), 0, family)),
                 Err(Failure::Databases) => return Err(super::too_few_databases(target)),
             }

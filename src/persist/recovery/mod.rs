@@ -86,6 +86,8 @@ pub trait Target {
 pub enum Failure {
     /// It is invalid.
     Corrupt(String),
+    /// The store failed to read a value that it needs, for this reason.
+    Store(String),
     /// It needs a command group that this build omits.
     Lacks(&'static str),
     /// It uses a database that the engine does not have.
@@ -397,6 +399,7 @@ impl Recovery {
         match result {
             Ok(()) => Ok(()),
             Err(Failure::Lacks(family)) => Err(lacking(self.name(), body.frame.start, family)),
+            Err(Failure::Store(what)) => Err(Damaged { object: self.name(), offset: 0, what, cause: Cause::Store }),
             Err(Failure::Databases) => Err(too_few_databases(target)),
             Err(Failure::Corrupt(what)) if kind == Kind::Log => self.end_log(self.name(), body.frame.start, what),
             Err(Failure::Corrupt(what)) => {

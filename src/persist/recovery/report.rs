@@ -25,6 +25,8 @@ pub enum Cause {
     Memory,
     /// The data is intact, but uses more databases than the engine has.
     Databases,
+    /// The store reported an error, so the data may be intact.
+    Store,
 }
 
 /// A problem that prevents data from being loaded.
@@ -46,7 +48,7 @@ impl fmt::Display for Damaged {
         match cause {
             Cause::Corrupt => write!(out, "{object} is corrupt at byte {offset}: {what}"),
             Cause::Unsupported => write!(out, "{object} cannot be read: {what}"),
-            Cause::Memory | Cause::Databases => out.write_str(what),
+            Cause::Memory | Cause::Databases | Cause::Store => out.write_str(what),
         }
     }
 }
