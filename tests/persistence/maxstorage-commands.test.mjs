@@ -1,5 +1,5 @@
-// Every command must give the same result whether its values are in memory or in the store. `CACHELET_SEEDS` sets the
-// number of random runs, and `CACHELET_FIRST_SEED` the first.
+// Every command must give the same result whether its keys and values are in memory or in the store. `CACHELET_SEEDS`
+// sets the number of random runs, and `CACHELET_FIRST_SEED` the first.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { splitLine } from "../../dist/resp/split.js";
@@ -19,12 +19,13 @@ import { DATABASES, expand, fillPipelines, JSON_SHAPES } from "../simulator/data
 import { Random } from "../simulator/random.mjs";
 import { Request } from "../simulator/request.mjs";
 import { ask } from "../simulator/wire.mjs";
-import { Pair } from "./maxstorage/pair.mjs";
+import { Pair, UNLOADS } from "./maxstorage/pair.mjs";
 import { range } from "./maxstorage/place.mjs";
 
 const SEEDS = Number(process.env.CACHELET_SEEDS ?? 4);
 const FIRST_SEED = Number(process.env.CACHELET_FIRST_SEED ?? 1);
 const STEPS = 600;
+const KINDS = Object.keys(UNLOADS);
 
 /** With these limits, small collections have the encodings of large ones. */
 const SMALL_LIMITS = {
@@ -67,16 +68,16 @@ async function withPair(seed, config, work) {
   }
 }
 
-/** One seed's random steps. */
+/** One seed's random steps. Each unloading is of one of the `kinds`. */
 class Run {
-  constructor(pair, random) {
+  constructor(pair, random, kinds) {
     const known = new Map(DATA_COMMANDS.map((command) => [command.name, new Set(tokensOf(command))]));
     const generator = new CommandGenerator(known, undefined, { random, maxBytes: 5_000, rereads: true });
-    Object.assign(this, { pair, random, generator, unloadPercent: random.pick([100, 90, 30]) });
+    Object.assign(this, { pair, random, kinds, generator, unloadPercent: random.pick([100, 90, 30]) });
   }
 
-  unload() {
-    if (this.random.percent(this.unloadPercent)) this.pair.unload();
+  unload(percent = this.unloadPercent) {
+    if (this.random.percent(percent)) this.pair.unload(this.random.pick(this.kinds));
   }
 
   async #command() {
@@ -144,7 +145,7 @@ class Run {
         ["SET", key, expand(`<bytes:${random.below(100)}:${size}>`)],
         ["GET", key],
       ]);
-      if (random.percent(30)) pair.unload();
+      this.unload(30);
     }
   }
 
@@ -182,13 +183,13 @@ class Run {
     pair.compareEvents();
   }
 
-  /** Moving values out must not abort a transaction, and a write must. */
+  /** Moving data out must not abort a transaction, and a write must. */
   async watch() {
     await this.pair.settle();
     await this.pair.send([["WATCH", ...range(4).map(() => this.generator.anyKey())]]);
-    this.pair.unload();
+    this.unload(100);
     await this.request();
-    this.pair.unload();
+    this.unload(100);
     await this.pair.send([["MULTI"], ["PING"], ["EXEC"]]);
   }
 
@@ -205,7 +206,7 @@ class Run {
       waiter.session.receive(Buffer.from([["SELECT", String(pair.selected)], wait].map(encode).join(""), "latin1"));
       return waiter;
     });
-    pair.unload();
+    this.unload(100);
     await pair.send([random.percent(70) ? words(random.pick(ARRIVALS)) : build.with(1, "w")]);
     for (const { session } of waiters) session.close();
     assert.equal(waiters[0].text, waiters[1].text);
@@ -262,52 +263,56 @@ const WEIGHTS = {
   compare: 1,
 };
 
-test("the example of every command with a key gives the same replies", async () => {
-  const hasKeys = ({ name, keys }) => keys.length > 0 && !/^(?:migrate|spop|s(?:un)?subscribe)$/.test(name);
-  const all = examples();
-  await withPair(1, {}, async (pair) => {
-    for (const { name } of declarations.filter(hasKeys)) {
-      for (const line of all.get(name)) {
-        await pair.send([words(line)]);
-        pair.unload();
+for (const kind of KINDS) {
+  test(`the example of every command with a key gives the same replies (${kind})`, async () => {
+    const hasKeys = ({ name, keys }) => keys.length > 0 && !/^(?:migrate|spop|s(?:un)?subscribe)$/.test(name);
+    const all = examples();
+    await withPair(1, {}, async (pair) => {
+      for (const { name } of declarations.filter(hasKeys)) {
+        for (const line of all.get(name)) {
+          await pair.send([words(line)]);
+          pair.unload(kind);
+        }
+        await pair.compare();
+        await pair.send([["UNWATCH"], ["FLUSHALL"]]);
       }
-      await pair.compare();
-      await pair.send([["UNWATCH"], ["FLUSHALL"]]);
-    }
-    await pair.checkNoLeak();
+      assert.equal(pair.place.info("stored_keys_storage_hits") > 0, kind !== "stored values");
+      await pair.checkNoLeak();
+    });
   });
-});
 
-test("a value that has shrunk keeps its encoding, and a consumer its times", () =>
-  withPair(1, {}, async (pair) => {
-    const long = "x".repeat(9_000);
-    const cases = [
-      ["SADD a 1 b", "SREM a b"],
-      [`SADD a 1 ${long}`, `SREM a ${long}`],
-      [`HSET a a 1 b ${long}`, "HDEL a b"],
-      [`ZADD a 1 a 2 ${long}`, "ZPOPMAX a"],
-      [`RPUSH a ${long.slice(4_000)} ${long}`, "RPOP a"],
-      ["XADD a 1-1 a b", "XGROUP CREATE a g 0", "XGROUP CREATECONSUMER a g c"],
-    ];
-    for (const lines of cases) {
-      await pair.send(["DEL a", ...lines].map(words));
-      pair.unload();
-      const [actual, expected] = pair.sides.map(({ db }) => db.call("OBJECT", "ENCODING", "a"));
-      assert.equal(actual, expected);
-      await pair.send([words("XINFO CONSUMERS a g")]);
-    }
-  }));
+  test(`a value that has shrunk keeps its encoding, and a consumer its times (${kind})`, () =>
+    withPair(1, {}, async (pair) => {
+      const long = "x".repeat(9_000);
+      const cases = [
+        ["SADD a 1 b", "SREM a b"],
+        [`SADD a 1 ${long}`, `SREM a ${long}`],
+        [`HSET a a 1 b ${long}`, "HDEL a b"],
+        [`ZADD a 1 a 2 ${long}`, "ZPOPMAX a"],
+        [`RPUSH a ${long.slice(4_000)} ${long}`, "RPOP a"],
+        ["XADD a 1-1 a b", "XGROUP CREATE a g 0", "XGROUP CREATECONSUMER a g c"],
+      ];
+      for (const lines of cases) {
+        await pair.send(["DEL a", ...lines].map(words));
+        pair.unload(kind);
+        const [actual, expected] = pair.sides.map(({ db }) => db.call("OBJECT", "ENCODING", "a"));
+        assert.equal(actual, expected);
+        await pair.send([words("XINFO CONSUMERS a g")]);
+      }
+    }));
+}
 
 for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-  test(`random commands give the same replies, events and data (seed ${seed})`, () =>
-    withPair(seed, seed % 3 === 0 ? SMALL_LIMITS : {}, async (pair) => {
-      const run = new Run(pair, new Random(seed));
-      for (const group of Object.keys(KEYS_BY_GROUP)) await run.fill(group);
-      for (let step = 0; step < STEPS; step++) {
-        run.unload();
-        await run[run.random.weighted(WEIGHTS)]();
-      }
-      await run.reopen();
-      await pair.checkNoLeak();
-    }));
+  for (const kinds of [["stored values"], seed % 4 < 2 ? ["paged keys"] : KINDS])
+    test(`random commands give the same replies, events and data (seed ${seed}, ${kinds.join(", ")})`, () =>
+      withPair(seed, seed % 3 === 0 ? SMALL_LIMITS : {}, async (pair) => {
+        const run = new Run(pair, new Random(seed), kinds);
+        for (const group of Object.keys(KEYS_BY_GROUP)) await run.fill(group);
+        for (let step = 0; step < STEPS; step++) {
+          run.unload();
+          await run[run.random.weighted(WEIGHTS)]();
+        }
+        await run.reopen();
+        await pair.checkNoLeak();
+      }));
 }

@@ -1,4 +1,4 @@
-// Two engines with the same seed and clock: a plain one, and one whose values are moved to the store. It compares them.
+// Two engines with the same seed and clock: a plain one, and one whose data is moved to the store. It compares them.
 import assert from "node:assert/strict";
 import { openSync } from "../../../dist/platform/node.js";
 import { same } from "../../js/oracle/compare.mjs";
@@ -16,6 +16,13 @@ const PER_INSTANCE = /^(?:memory\|usage|json\.debug\|memory|object\|(?:idletime|
 /** Their results depend on the random generator, which eviction data and hash tables also advance, or on a table's order. */
 const UNORDERED =
   /^(?:s(?:members|inter|union|diff|pop|randmember)|h(?:keys|vals|getall)|[hz]rand\w+|[shz]?scan|keys|randomkey|sort(?:_ro)?|dump)$/;
+
+/** The subcommands of DEBUG for each way of moving data out. With both, a page refers to stored values. */
+export const UNLOADS = {
+  "stored values": ["UNLOAD-VALUES"],
+  "paged keys": ["UNLOAD-KEYS"],
+  "paged keys with stored values": ["UNLOAD-VALUES", "UNLOAD-KEYS"],
+};
 
 const HISTORY_LINES = 12;
 
@@ -93,9 +100,10 @@ export class Pair {
     return this.#history.slice(-Number(process.env.CACHELET_HISTORY ?? HISTORY_LINES)).join("\n");
   }
 
-  unload() {
-    this.note("unload");
-    assert.equal(this.stored.db.call("DEBUG", "UNLOAD-VALUES"), "OK");
+  /** `kind` is a key of {@link UNLOADS}. */
+  unload(kind) {
+    this.note(`unload to ${kind}`);
+    for (const subcommand of UNLOADS[kind]) assert.equal(this.stored.db.call("DEBUG", subcommand), "OK");
   }
 
   /** Sends commands to both engines. If the last reply is an array of replies, `inner` has their commands. */
@@ -220,7 +228,7 @@ export class Pair {
     }
   }
 
-  /** Checks that a checkpoint leaves only the values that keys refer to, and that none stays once the keys are gone. */
+  /** Checks that a checkpoint leaves only the values and pages in use, and that none stays once the keys are gone. */
   async checkNoLeak() {
     const { place } = this;
     for (const isEmpty of [false, true]) {
@@ -229,9 +237,13 @@ export class Pair {
       await this.settle(3_000);
       assert.deepEqual(
         [place.size, place.info("stored_values_orphaned_bytes")],
-        [place.info("stored_values_bytes"), 0],
+        [place.info("stored_values_bytes") + place.info("stored_keys_page_bytes"), 0],
       );
-      if (isEmpty) return assert.equal(place.rows.size, 0);
+      if (isEmpty)
+        return assert.deepEqual(
+          [place.rows.size, place.info("stored_keys"), place.info("stored_keys_bytes")],
+          [0, 0, 0],
+        );
       await this.compare();
       for (let db = 0; db < DATABASES; db++) {
         const [, keys] = await this.send(
