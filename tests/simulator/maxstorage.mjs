@@ -10,6 +10,10 @@ import { ask, EngineConnection, infoOf } from "./wire.mjs";
 const MAX_ROUNDS = 400;
 const ROUND_MS = 250;
 
+/** A page and a directory for a single key add at most this much to its record. */
+const PAGE_OVERHEAD_BYTES = 64;
+const SEGMENTS = 1024 * DATABASES;
+
 /** Follows the requests between the scheduling of a crash and the restart, to know what the store may contain. */
 export class Crash {
   #world;
@@ -125,19 +129,41 @@ async function eventually({ simulation, replica }, holds) {
   return false;
 }
 
-/** Checks that a checkpoint leaves exactly the values that keys refer to. */
+/** Checks that a checkpoint leaves exactly the values and pages in use, and that pages are at least half full. */
 async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
   let state;
   const isClean = await eventually(world, async () => {
     const info = await infoOf(control, "persistence");
-    const [live, orphaned] = ["stored_values_bytes", "stored_values_orphaned_bytes"].map((name) => Number(info(name)));
+    const stored = (name) => Number(info(`stored_${name}`));
+    const pages = stored("keys_page_bytes");
+    const maxPages = 2 * stored("keys_bytes") + PAGE_OVERHEAD_BYTES * Math.min(stored("keys"), SEGMENTS);
+    const live = stored("values_bytes") + pages;
+    const orphaned = stored("values_orphaned_bytes");
     const isIdle = ["aof_rewrite_in_progress", "rdb_bgsave_in_progress"].every((name) => info(name) === "0");
     // Orphans alone cause a sweep only when there are many.
     if (isIdle && orphaned > 0 && state?.orphaned !== orphaned) await control.send([["BGREWRITEAOF"]]);
-    state = { live, orphaned: isIdle ? orphaned : -1, stored: disk.valueBytes, space: disk.valueSpace };
-    return isIdle && orphaned === 0 && state.stored === live && (!mustBeEmpty || state.space === 0);
+    state = {
+      live,
+      pages,
+      maxPages,
+      orphaned: isIdle ? orphaned : -1,
+      stored: disk.valueBytes,
+      space: disk.valueSpace,
+    };
+    return (
+      isIdle && orphaned === 0 && state.stored === live && pages <= maxPages && (!mustBeEmpty || state.space === 0)
+    );
   });
   if (!isClean) throw new Failure(`${what} leaks stored values`, JSON.stringify(state));
+}
+
+/** The engine counts paged keys without reading them, so its totals can differ from the contents. */
+async function checkKeyCounts({ subject, model }) {
+  const countsOf = async ({ control }) =>
+    String((await ask(control, "INFO", "keyspace")).match(/db\d+:keys=\d+,expires=\d+/g));
+  const actual = await countsOf(subject);
+  const expected = await countsOf(model);
+  if (actual !== expected) throw new Failure("wrong number of keys", `${actual} instead of ${expected}`);
 }
 
 /** The writes that meet an outage. They have no TTLs, so that they can be mirrored afterwards. */
@@ -159,6 +185,23 @@ export const MAXSTORAGE_STEPS = {
     await world.residency.noteUnload();
     await world.asEvent(() => ask(world.subject.control, "DEBUG", "UNLOAD-VALUES"));
     await world.absorbEvictions("DEBUG UNLOAD-VALUES");
+  },
+
+  /** Moves the keys into pages. With `withValues`, even their small values are stored separately. */
+  async page(world, { withValues }, run) {
+    if (withValues) await run({ kind: "unload" });
+    await world.withFaults(() => ask(world.subject.control, "DEBUG", "UNLOAD-KEYS"));
+    await world.absorbEvictions("DEBUG UNLOAD-KEYS");
+  },
+
+  /** The steps in `during` write only small keys, within `maxstorage`. However full memory is, all must be kept. */
+  async fits({ statistics }, { during }, run) {
+    const before = { ...statistics };
+    for (const step of during) await run(step);
+    for (const name of ["refusals", "evicted keys"]) {
+      const count = statistics[name] - (before[name] ?? 0);
+      if (count > 0) throw new Failure(`${name} although small keys fit in storage`, `${count} ${name}`);
+    }
   },
 
   /** Crashes after this many operations of the steps in `during`, or at their end. */
@@ -260,9 +303,10 @@ export const MAXSTORAGE_STEPS = {
     if (replica?.disk && (await replica.catchUp())) await checkNoLeak(world, "the replica", replica, deletes);
     await world.expiry.settle();
     await world.absorbEvictions("background work");
+    await checkKeyCounts(world);
   },
 
-  /** A copy of the store opens without `maxstorage` and without limits, and gives up its values. */
+  /** A copy of the store opens without `maxstorage` and without limits, and gives up its values and pages. */
   async disable(world) {
     const { subject, simulation, settings } = world;
     await world.expiry.settle();

@@ -22,7 +22,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  */
 
 /**
- * The model's data before a request, in bytes. It excludes values that `maxstorage` can move out.
+ * The model's data before a request, in bytes. It excludes keys and values that `maxstorage` can move out.
  * @typedef {object} Data
  * @property {number} bytes
  * @property {number} largest the size of the largest key, wherever its value is
@@ -89,8 +89,13 @@ export class MemoryRules {
   startup = 0;
   backlog = 0;
 
-  /** With `maxstorage`, the bytes in the value store before the request and after it. */
+  /** Whether the store is full below `maxstorage`. Every paged key then takes space that eviction can free. */
+  isDiskFull = false;
+
+  /** With `maxstorage`, the bytes that count toward it before the request and after it. */
   #stored = [0, 0];
+  /** The bytes of the paged keys at those times. */
+  #paged = [0, 0];
   /** Whether the value store has failed so recently that memory cannot be freed by moving values out. */
   #hasRecentFault = () => false;
 
@@ -135,10 +140,22 @@ export class MemoryRules {
 
   beginObservation() {
     this.#stored[0] = this.#stored[1];
+    this.#paged[0] = this.#paged[1];
   }
 
-  noteStored(bytes) {
-    this.#stored[1] = bytes;
+  /** Paged keys count toward `maxstorage` only beyond this size. */
+  get #uncountedKeyBytes() {
+    return this.isDiskFull ? 0 : Math.min(this.memoryLimit || Infinity, this.maxmemory || Infinity);
+  }
+
+  noteStored(valueBytes, keyBytes = 0) {
+    this.#stored[1] = valueBytes + Math.max(0, keyBytes - this.#uncountedKeyBytes);
+    this.#paged[1] = keyBytes;
+  }
+
+  /** Whether evicting paged keys can have freed storage: those that remain still nearly count toward the limit. */
+  countsPagedKeys({ named }) {
+    return Math.max(...this.#paged) > 0 && this.#paged[1] + named + MAXSTORAGE_SLACK > this.#uncountedKeyBytes;
   }
 
   noteFault(clock) {
@@ -146,12 +163,12 @@ export class MemoryRules {
     this.#hasRecentFault = () => clock.now <= until;
   }
 
-  /** Whether `maxstorage` may be reached, if `added` bytes and all values in memory are moved to the store. */
+  /** Whether `maxstorage` may be reached, if `added` bytes and all data in memory are moved to the store. */
   #mayFillStorage(used, added) {
     return this.maxstorage > 0 && Math.max(...this.#stored) + used + added > this.maxstorage;
   }
 
-  /** Whether `maxstorage` justifies evicting stored values of these `sizes`: the store is still nearly full afterwards. */
+  /** Whether `maxstorage` justifies evicting stored data of these `sizes`: the store is still nearly full afterwards. */
   isStorageFull(used, { request, result, named }, sizes) {
     if (this.policy === "noeviction" || !this.#mayFillStorage(used, request + result)) return false;
     // The last victim can be much larger than the excess, and the request itself can delete or replace stored values.

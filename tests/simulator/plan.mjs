@@ -71,6 +71,13 @@ const startsWithTemporaryNeeds = ({ seed, memoryLimit, policy }) =>
 /** The first 60 seeds cover the command table without `maxstorage`. */
 const usesMaxstorage = (seed) => seed > 60 && seed % 9 === 2;
 
+/** Most of the later `maxstorage` seeds page keys on request, and half of those also fill memory with small keys. */
+const pagesKeys = (seed) => seed > 2000 && seed % 17 < 12;
+const hasSmallKeys = (seed) => pagesKeys(seed) && seed % 17 < 6;
+
+/** This bounds the time that small keys take. */
+const MAX_SMALL_KEYS_PER_STEP = 12_000;
+
 /** A replica without `maxstorage` needs memory for all data. */
 const LARGE_REPLICA_LIMIT = 512 * MB;
 
@@ -281,6 +288,7 @@ class Planner {
 /** Adds the steps of maxstorage.mjs. */
 class MaxstoragePlanner extends Planner {
   #values = [];
+  #smallKeys = [];
 
   constructor(...args) {
     super(...args);
@@ -294,14 +302,32 @@ class MaxstoragePlanner extends Planner {
     return isResident ? { ...step, count: Math.min(step.count, Math.ceil(this.capacity / 8 / step.size)) } : step;
   }
 
+  #evictableTtls() {
+    if (this.settings.policy.startsWith("volatile")) return [10 * DURATIONS_MS.at(-1)];
+    return [0, 0, 0, this.random.pick([0, ...DURATIONS_MS])];
+  }
+
+  /** Many keys that can leave memory only in pages. A hash tag gives one segment many pages. */
+  smallKeys(share = this.random.pick([0.01, 0.05, 0.2])) {
+    const { random } = this;
+    const size = random.logUniform(share < 0.1 ? 100 : 600, 1000);
+    const count = Math.min(Math.ceil((share * this.capacity) / size), MAX_SMALL_KEYS_PER_STEP);
+    const name = `small${this.#smallKeys.length}`;
+    const isNew = this.#smallKeys.length === 0 || random.percent(30);
+    const group = random.pick(["string", "string", "string", "list", "set", "sorted-set"]);
+    if (isNew) this.#smallKeys.push({ group, prefix: random.percent(30) ? `{${name}}:` : `${name}:` });
+    const target = isNew ? this.#smallKeys.at(-1) : random.pick(this.#smallKeys);
+    this.generator.otherKeys.push(...range(4, () => target.prefix + random.below(count)));
+    return { kind: "populate", ...target, first: 0, count, size, ttls: this.#evictableTtls() };
+  }
+
   /** Many values that are large enough to be stored. They are new, or they overwrite or extend earlier ones. */
   values(share = this.random.pick([0.05, 0.2, 0.6])) {
     const { random, settings } = this;
+    if (hasSmallKeys(settings.seed) && random.percent(60)) return this.smallKeys(share);
     const size = random.logUniform(Math.max(1500, (share * this.capacity) / 1000), 200_000);
     const count = Math.ceil((share * this.capacity) / size);
-    const ttls = settings.policy.startsWith("volatile")
-      ? [10 * DURATIONS_MS.at(-1)]
-      : [0, 0, 0, random.pick([0, ...DURATIONS_MS])];
+    const ttls = this.#evictableTtls();
     const isNew = this.#values.length === 0 || random.percent(30);
     const [group, prefix] = [random.pick(["string", "string", "list", "set"]), `value${this.#values.length}:`];
     if (isNew) this.#values.push({ group, prefix });
@@ -311,7 +337,18 @@ class MaxstoragePlanner extends Planner {
   }
 
   unload() {
-    return { kind: "unload" };
+    return pagesKeys(this.settings.seed) && this.random.percent(80) ? this.page() : { kind: "unload" };
+  }
+
+  page() {
+    return { kind: "page", withValues: !hasSmallKeys(this.settings.seed) && this.random.percent(20) };
+  }
+
+  /** Pages the keys between some of these steps, if the seed does that. */
+  withPaging(steps) {
+    if (!pagesKeys(this.settings.seed)) return steps;
+    const percent = this.random.pick(hasSmallKeys(this.settings.seed) ? [0, 0, 10] : [10, 50]);
+    return steps.flatMap((step) => (this.random.percent(percent) ? [this.page(), step] : [step]));
   }
 
   some(count, weights) {
@@ -426,7 +463,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
     generator,
     isAboutExpiry,
   );
-  if (scenario) return { settings, steps: scenarioSteps(scenario, planner) };
+  if (scenario) return { settings, steps: planner.withPaging(scenarioSteps(scenario, planner)) };
 
   const hasStore = settings.store !== "none";
   const weights = {
@@ -465,5 +502,5 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
     steps.push({ kind: "restart", downtime: 0, compare: true, squeeze: random.pick([0.3, 0.6, 0.9, 1.1]) });
   if (!hasMaxstorage && settings.store !== "shared log" && random.percent(30)) steps.push(planner.shard());
   if (startsWithTemporaryNeeds(settings)) steps.unshift(...temporaryNeeds(random, settings));
-  return { settings, steps };
+  return { settings, steps: hasMaxstorage ? planner.withPaging(steps) : steps };
 }

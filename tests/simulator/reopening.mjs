@@ -20,12 +20,17 @@ const STORED_KEY_BYTES = 80;
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 
 /** Whether the data is certain to fit in these limits. Any hash or stream may have to stay in memory. */
-async function fitOf(model, { memoryLimit, maxstorage }) {
+async function fitOf({ model, settings }, { memoryLimit, maxstorage }) {
   const targets = await model.targets();
   const sizes = await model.sizes(targets);
   const types = await model.askEach(targets, (key) => ["TYPE", key]);
-  const isStorable = (at) => maxstorage > 0 && sizes[at] >= MAX_RESIDENT_BYTES && !/hash|stream/.test(types[at]);
-  const resident = sum(sizes.map((size, at) => (isStorable(at) ? STORED_KEY_BYTES : size)));
+  const residentBytes = (size, at) => {
+    if (maxstorage === 0 || /hash|stream/.test(types[at])) return size;
+    // Recovery cannot page keys, so it needs the memory of those that were resident.
+    if (memoryLimit >= settings.memoryLimit) return 0;
+    return size >= MAX_RESIDENT_BYTES ? STORED_KEY_BYTES : size;
+  };
+  const resident = sum(sizes.map(residentBytes));
   return {
     fitsInMemory: resident < memoryLimit / 4 && sizes.every((size) => size < memoryLimit / 8),
     fitsInStorage: maxstorage === 0 || sum(sizes) < maxstorage / 2,
@@ -35,8 +40,8 @@ async function fitOf(model, { memoryLimit, maxstorage }) {
 export const REOPENING_STEPS = {
   /** Restarts with another `memoryLimit`, `maxmemory` or `maxstorage`. With `crash`, the first open() is interrupted. */
   async limits(world, { kind: _, crash, compare, ...limits }) {
-    const { subject, simulation, model, statistics } = world;
-    const { fitsInMemory, fitsInStorage } = await fitOf(model, limits);
+    const { subject, simulation, statistics } = world;
+    const { fitsInMemory, fitsInStorage } = await fitOf(world, limits);
     const fits = fitsInMemory && fitsInStorage;
     await world.closeSubject();
     const evictedBefore = statistics["evicted keys"];

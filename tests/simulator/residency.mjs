@@ -1,4 +1,4 @@
-// Finds the keys whose values cannot be in the value store. Evicting those frees nothing of `maxstorage`.
+// Finds the data that cannot leave memory, and the keys whose eviction frees nothing of `maxstorage`.
 import { contentsOf, idOf } from "./contents.mjs";
 import { MAX_RESIDENT_BYTES } from "./memory-rules.mjs";
 
@@ -9,6 +9,14 @@ const MIN_STORED_COLLECTION = 512;
 /** The memory of a key whose value is stored, without its name. */
 const STORED_KEY_BYTES = 56;
 const MAX_STORED_NAME = 8 << 10;
+
+/** Keys are paged up to 10 KB, which the model measures only roughly. */
+const MAX_PAGED_BYTES = 12 << 10;
+
+/** The pages of one hash tag take at least this many keys, with the smallest `memoryLimit` of any plan. */
+const MAX_TAGGED_KEYS = 10_000;
+
+const hasTag = (key) => /\{.+\}/s.test(key);
 
 /** Whether a command can give a value field TTLs, idempotency IDs or released entries, which keep it in memory. */
 const mayPin = ([name, ...args]) =>
@@ -41,29 +49,32 @@ export class Residency {
     passOn(this.#pinned, /^(?:rename|copy|restore)/);
   }
 
-  /** The most memory that each of these keys takes once every value that can move out has done so. */
+  /** The most memory that each of these keys takes once all data that can move out has done so. */
   unmovableSizes(targets, sizes, maxMovable) {
+    const hasCrowdedTag = targets.filter(({ key }) => hasTag(key)).length > MAX_TAGGED_KEYS;
     return targets.map(({ key }, at) => {
       const isPinned = this.#pinned.has(key) || key.length > MAX_STORED_NAME;
-      const hasMovableSize = sizes[at] - key.length >= MAX_RESIDENT_BYTES && sizes[at] <= maxMovable;
-      return hasMovableSize && !isPinned ? STORED_KEY_BYTES + key.length : sizes[at];
+      if (isPinned || sizes[at] > maxMovable) return sizes[at];
+      if (!hasCrowdedTag || !hasTag(key)) return 0;
+      return sizes[at] - key.length >= MAX_RESIDENT_BYTES ? STORED_KEY_BYTES + key.length : sizes[at];
     });
   }
 
-  /** Filters victims of these `sizes` down to the resident ones. The model has not yet run the `request`. */
-  async residentVictims(victims, sizes, request) {
+  /** The victims of these `sizes` that cannot count toward `maxstorage`, before the model runs the `request`. */
+  async uncountedVictims(victims, sizes, request, countsPagedKeys) {
     if (request?.names.includes("swapdb")) return [];
     const model = this.#model;
     const types = await model.askEach(victims, (key) => ["TYPE", key]);
     const keys = victims.filter((_, at) => types[at] === "hash").map(({ key }) => key);
     const hashes = await contentsOf(model.control, { keys });
-    const isResident = ({ db, key }, at) => {
+    const isUncounted = ({ db, key }, at) => {
       if (types[at] === "none" || (request?.writes && request.keyNames.includes(key))) return false;
+      if (countsPagedKeys && sizes[at] <= MAX_PAGED_BYTES) return false;
       if (hashes.get(idOf(db, key))?.["field TTLs"]) return true;
       return (
         !this.#unloaded.has(key) && sizes[at] < (types[at] === "string" ? MIN_STORED_STRING : MIN_STORED_COLLECTION)
       );
     };
-    return victims.filter(isResident);
+    return victims.filter(isUncounted);
   }
 }

@@ -5,13 +5,13 @@ import { targetOf } from "./contents.mjs";
 import { expand } from "./data.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
 import { reopenAfterCrash } from "./maxstorage.mjs";
-import { ask, infoOf } from "./wire.mjs";
+import { ask, askAll, infoOf } from "./wire.mjs";
 
 /** The adapter repeats up to 8 MB of writes after a rollback. The margin allows for its own way of counting them. */
 const MAX_REPEATED_BYTES = 8 * MB;
 const MARGIN_BYTES = MB / 2;
 
-/** Evicting this many bytes of stored values makes room for any generated write, and for a checkpoint. */
+/** Evicting this many bytes of stored data makes room for any generated write, and for a checkpoint. */
 const MIN_EVICTABLE_BYTES = 2 * MB;
 
 const APPLICATION_ERROR = new Error("the application rolls back");
@@ -50,7 +50,11 @@ async function compareAfterRestart(world, what) {
 const PROBES = {
   read: ({ subject }) => subject.contents({}),
   background: ({ simulation }) => simulation.step(),
-  unload: ({ subject }) => ask(subject.control, "DEBUG", "UNLOAD-VALUES"),
+  unload: ({ subject }) =>
+    askAll(subject.control, [
+      ["DEBUG", "UNLOAD-VALUES"],
+      ["DEBUG", "UNLOAD-KEYS"],
+    ]),
   save: ({ subject }) => subject.save("SAVE"),
   "small write": ({ subject }) => subject.control.send([["SET", "probe", "small"]]),
   "large write": ({ subject }) => subject.control.send([["SET", "probe", expand("<bytes:1:5000>")]]),
@@ -156,12 +160,14 @@ export const ROLLBACK_STEPS = {
   async full(world, { spare, isEvictable, during }, run) {
     const { subject, settings, statistics, rules } = world;
     const { disk } = subject;
-    const stored = Number((await infoOf(subject.control, "persistence"))("stored_values_bytes"));
+    const info = await infoOf(subject.control, "persistence");
+    const stored = Number(info("stored_values_bytes")) + Number(info("stored_keys_bytes"));
     const mustSucceed = isEvictable && settings.policy !== "noeviction" && stored >= MIN_EVICTABLE_BYTES;
     const limit = disk.usedBytes + spare;
     const { refusals } = statistics;
     // The log, the snapshots and partly used pages take an unknown share, but eviction must not empty the cache.
     rules.maxstorage = Math.max(1, stored / 2);
+    rules.isDiskFull = true;
     for (const step of during) {
       disk.limitTo(limit);
       // Without eviction, a snapshot may not fit, which fails SAVE.
@@ -177,5 +183,6 @@ export const ROLLBACK_STEPS = {
     // The instance may remember the size at which SQLite was full.
     await run({ kind: "restart", downtime: 0, compare: true });
     rules.maxstorage = settings.maxstorage;
+    rules.isDiskFull = false;
   },
 };

@@ -224,6 +224,54 @@ const largeCollections = {
   },
 };
 
+/** Small keys exceed the memory, also in a store that began without `maxstorage`. Then they fill that limit, or SQLite. */
+const sessions = {
+  maxBytes: 20_000,
+  settings: (random) => ({
+    ...anyDisk(random),
+    memoryLimit: 6 * MB,
+    maxmemory: random.pick([0, 2, 3]) * MB,
+    maxstorage: AMPLE_STORAGE,
+  }),
+  steps(planner) {
+    const { random, settings, generator } = planner;
+    const { memoryLimit, maxmemory } = settings;
+    const memory = maxmemory || memoryLimit;
+    const size = random.logUniform(500, 1000);
+    const write = (prefix, bytes) => populate("string", prefix, bytes, size);
+    const limits = (maxstorage) => ({ kind: "limits", memoryLimit, maxmemory, maxstorage, compare: true });
+    const all = write(random.pick(["session:", "session:", "{session}:"]), 1.5 * memory);
+    const anyKey = () => all.prefix + random.below(all.count);
+    generator.otherKeys.push(...range(8, anyKey));
+    const work = () =>
+      planner.some(10, {
+        request: 6,
+        smallKeys: 3,
+        clock: 2,
+        save: 1,
+        restart: 1,
+        crash: 2,
+        backup: 0.3,
+        migrate: 0.3,
+      });
+    const more = (at) =>
+      random.pick([write(`more${at}:`, MB / 2), write(all.prefix, MB / 2), planner.save(), planner.background()]);
+    const isSqlite = settings.disk === "sqlite";
+    const overflow =
+      isSqlite && random.percent(60)
+        ? [{ kind: "full", spare: random.logUniform(1, MB), isEvictable: true, during: range(8, more) }]
+        : [limits(random.pick([1, 2]) * MB), write("more:", 3 * MB)];
+    return [
+      ...(random.percent(40) ? [limits(0), write("old:", memory), limits(AMPLE_STORAGE)] : []),
+      { kind: "fits", during: [all] },
+      ...(isSqlite && settings.store === "on demand" ? [{ kind: "wake", key: anyKey() }] : []),
+      ...overflow,
+      ...work(),
+      { kind: "clock", ms: LONG_TTL * random.below(2), expiry: "active" },
+    ];
+  },
+};
+
 /** Fills the cache, and sends large requests that store nothing: invalid writes, reads and pops. */
 export function temporaryNeeds(random, { memoryLimit, maxmemory }) {
   const capacity = maxmemory || memoryLimit;
@@ -267,6 +315,7 @@ const SCENARIOS = {
   8: fullSqlite,
   10: largeCollections,
   11: tightSqlite,
+  12: sessions,
 };
 
 /** Returns undefined for a seed that mixes all steps. */

@@ -9,7 +9,7 @@ import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
-import { BYTES_PER_ELEMENT, largestOf, MAX_RESIDENT_BYTES, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
+import { BYTES_PER_ELEMENT, largestOf, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
@@ -41,9 +41,6 @@ const FINAL_SNAPSHOT_BYTES = 2 << 20;
 /** How many operations an asynchronous store completes after each request, depending on the seed. */
 const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
-/** About the memory of a key whose value is stored. */
-const TINY_KEY = 80;
-
 /** The default of `zset-max-listpack-entries`. */
 const MAX_LISTPACK_MEMBERS = 128;
 
@@ -74,6 +71,7 @@ export class World {
   crash;
   #buffered = 0;
   #evictions = 0;
+  #keyLoads = 0;
   #evictedInClose = [];
   #t;
   #scratch;
@@ -161,11 +159,10 @@ export class World {
 
   /** Whether any node with `maxstorage` and the same memory limit must be able to take the data. */
   async hasOnlySmallKeys() {
-    const sizes = await this.model.sizes(await this.model.targets());
+    const targets = await this.model.targets();
+    const sizes = await this.model.sizes(targets);
     const { memoryLimit } = this.settings;
-    const resident = (await this.model.hasFieldTtls())
-      ? sizes
-      : sizes.map((size) => (size < MAX_RESIDENT_BYTES ? size : TINY_KEY));
+    const resident = this.residency.unmovableSizes(targets, sizes, Infinity);
     return sizes.every((size) => size < memoryLimit / 8) && sum(resident) < memoryLimit / 4;
   }
 
@@ -473,13 +470,20 @@ export class World {
       this.rules.startup = Number(info("used_memory_startup"));
       this.rules.backlog = Number(info("mem_replication_backlog"));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
-      if (this.settings.maxstorage) this.rules.noteStored(Number(info("stored_values_bytes")));
+      if (this.settings.maxstorage) this.#noteStored(info);
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }
     const isUnordered = total - this.#evictions > known + victims.length;
     this.count("evicted keys", Math.max(0, total - this.#evictions));
     this.#evictions = total;
     return { victims: isUnordered ? await this.#missingKeys() : victims, isUnordered };
+  }
+
+  #noteStored(info) {
+    this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes")));
+    const loads = Number(info("stored_keys_storage_hits"));
+    this.count("loads of paged keys", Math.max(0, loads - this.#keyLoads));
+    this.#keyLoads = loads;
   }
 
   async #missingKeys() {
@@ -525,7 +529,7 @@ export class World {
     const { model, rules } = this;
     let sizes = await model.sizes(victims);
     if (rules.isStorageFull(used, cost, sizes)) {
-      victims = await this.residency.residentVictims(victims, sizes, request);
+      victims = await this.residency.uncountedVictims(victims, sizes, request, rules.countsPagedKeys(cost));
       sizes = await model.sizes(victims);
     }
     rules.checkEviction(label, { before: used, after: this.used }, cost, sizes, isRefused);
