@@ -76,6 +76,8 @@ export class Door {
   onLost: (() => void) | undefined;
   /** Called once the configuration is complete, before any stored data is read. */
   beforeRecovery: (() => void) | undefined;
+  /** Called after memory has grown, possibly in the middle of a command. It must not call the engine. */
+  onGrowth: (() => void) | undefined;
   // Plain fields, and the two hot exports in fields of their own: this class is the hot path, and property loads from
   // the frozen exports object are slow.
   private engine: Engine | undefined;
@@ -229,6 +231,7 @@ export class Door {
     this.spans = spans >>> 2;
     this.storeStatusAt = (exports.door_store_status(this.address) >>> 0) >>> 2;
     this.spansSize = Math.max(count, 1024);
+    if (this.bytes.length === 0) this.onGrowth?.();
     const buffer = exports.memory.buffer;
     this.bytes = new Uint8Array(buffer);
     this.words = new Uint32Array(buffer);

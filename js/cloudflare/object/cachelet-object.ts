@@ -35,6 +35,7 @@ import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
+import { shareIsolateMemory } from "./isolate-memory.js";
 import { runInParts } from "./parts.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
@@ -183,7 +184,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         // The instance must never set a timer of its own. Scheduling starts below, once the store has been accepted.
         instance.onSchedule = () => {};
         following?.prepared(instance);
-        instance.door.beforeRecovery = () => settings.restore(instance.door);
+        instance.door.beforeRecovery = () => {
+          settings.restore(instance.door);
+          shareIsolateMemory(String(ctx.id), instance);
+        };
       },
       memoryLimit: this.memoryLimit,
       loadOnDemand: this.cacheletLoadOnDemand,
@@ -288,6 +292,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           const { instance } = openSync({ memoryLimit: this.memoryLimit, config: { maxmemory: 0 } });
           // A timer would keep the object awake.
           instance.onSchedule = () => {};
+          shareIsolateMemory(`${ctx.id} replica`, instance);
           return instance;
         },
         run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
