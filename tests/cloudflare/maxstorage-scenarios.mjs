@@ -27,6 +27,23 @@ export class Small extends Cache {
   config = { maxstorage: "1gb" };
 }
 
+let valueReads = 0;
+
+/** Holds few small keys in memory, and counts its reads of values and pages. */
+export class Paged extends Small {
+  config = { maxstorage: "1gb", maxmemory: "2mb" };
+
+  constructor(ctx, env) {
+    const { sql } = ctx.storage;
+    const exec = sql.exec.bind(sql);
+    sql.exec = (query, ...bindings) => {
+      if (/^SELECT bytes .*cachelet_values/.test(query)) valueReads++;
+      return exec(query, ...bindings);
+    };
+    super(ctx, env);
+  }
+}
+
 export class Unset extends Metered {}
 
 const warnings = [];
@@ -50,6 +67,30 @@ const fill = (db, count, options = {}) => inBatches(count, (index) => db.set(key
 const checkKey = async (db, index) => check((await db.get(keyOf(index))) === valueOf(index), `key ${index} is intact`);
 
 const checkAll = (db, count) => inBatches(count, (index) => checkKey(db, index));
+
+/** 5 MB, in values that are too small to be stored without their keys. */
+const SESSIONS = 6_000;
+const sessionOf = (index) => `${index}:${NOISE.slice(index, index + 800)}`;
+
+/** Sends one command for each session, and returns the replies. */
+async function forSessions(db, commandOf) {
+  const replies = [];
+  for (let first = 0; first < SESSIONS; first += 250) {
+    const pipeline = db.pipeline();
+    for (const at of range(250)) pipeline.call(...commandOf(first + at));
+    replies.push(...(await pipeline.exec()));
+  }
+  return replies;
+}
+
+const fillSessions = (db) => forSessions(db, (index) => ["SET", keyOf(index), sessionOf(index), "EX", 86_400]);
+
+async function checkSessions(db, changes = new Map()) {
+  same(await db.dbsize(), SESSIONS, "the number of keys");
+  for (const [index, value] of (await forSessions(db, (index) => ["GET", keyOf(index)])).entries())
+    check(value === (changes.get(index) ?? sessionOf(index)), `session ${index} is intact`);
+  check((await db.ttl(keyOf(1))) > 80_000, "a session keeps its TTL");
+}
 
 async function restart(namespace, name) {
   same(await settle(), [], "the list of timers");
@@ -162,6 +203,49 @@ export default handlerFor({
         check(rows <= keys, `shard ${index} stores only its own values, got ${rows} rows for ${keys} keys`);
       }
     }
+  },
+
+  async reshardKeys(env, name) {
+    const db = cluster(env.Paged, { name, shards: 1 });
+    const changes = new Map();
+    await fillSessions(db);
+    // With three shards, a boundary falls inside a page.
+    for (const size of [3, 1]) {
+      await db.reshard(size);
+      const writeUntilDone = async () => {
+        const index = (changes.size * 7_919) % SESSIONS;
+        changes.set(index, `changed for ${size} shards`);
+        await db.set(keyOf(index), changes.get(index), { ex: 86_400 });
+        // After a slow round, the map relies on a distant alarm that it set earlier, which the meter has postponed.
+        for (const { id, alarmAt, isRinging } of ownMeters())
+          if (!isRinging && alarmAt < Date.now()) await env.Paged.get(env.Paged.idFromString(id)).ringNow();
+        const status = await db.status();
+        return !status.isBusy && status;
+      };
+      const { shards, failure } = await until(writeUntilDone, { timeoutMs: 120_000, intervalMs: 100 });
+      same([shards.length, failure], [size, undefined], "the result");
+      // A source stays awake for some seconds after its export.
+      await until(async () => (await settle()).length === 0);
+      for (const index of range(size)) await restart(env.Paged, `${name}:${index}`);
+      await checkSessions(db, changes);
+    }
+    await settle();
+    await idle(env, 3_600_000);
+    for (const index of [1, 2])
+      same(await env.Paged.getByName(`${name}:${index}`).rows(), 0, "the rows of a removed shard");
+  },
+
+  async pagedKeys(env, name) {
+    const db = cluster(env.Paged, { name, shards: 1 });
+    await fillSessions(db);
+    await restart(env.Paged, `${name}:0`);
+    valueReads = 0;
+    same([await db.dbsize(), (await db.status()).shards[0].keys], [SESSIONS, SESSIONS], "the number of keys");
+    same(await db.get(keyOf(0)), sessionOf(0), "the first session");
+    check(valueReads > 0 && valueReads < 20, `few pages are read, got ${valueReads}`);
+    const target = cacheletClient(env.Paged, `${name} target`);
+    same((await importRdb(target, exportRdb(db))).keys, SESSIONS, "the number of imported keys");
+    await checkSessions(target);
   },
 
   async overfullShrink(env, name) {

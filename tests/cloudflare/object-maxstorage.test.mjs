@@ -9,7 +9,7 @@ const HIBERNATION_MS = 11_000;
 /** 35 MB. */
 const KEYS = 700;
 
-const { act } = await startMeteredWorker("maxstorage-scenarios.mjs", ["Cache", "Small", "Unset"]);
+const { act } = await startMeteredWorker("maxstorage-scenarios.mjs", ["Cache", "Small", "Paged", "Unset"]);
 const run = (scenario) => act(scenario, scenario);
 
 /** The other tests run while the first object waits to hibernate. */
@@ -27,6 +27,8 @@ test("FLUSHALL deletes the values, and leaves no timer or alarm", () => run("flu
 test("more data than fits in memory is exported and imported", () => run("export"));
 test("a shard feeds no read replica, and clients read from it directly", () => run("readFrom"));
 test("a cluster grows and shrinks with more data than a shard's memory", () => run("reshard"));
+test("paged keys move with their slots, during writes and across restarts", () => run("reshardKeys"));
+test("a shard wakes and counts its paged keys without reading them, and exports them", () => run("pagedKeys"));
 test("a shrink that exceeds maxstorage is rolled back", () => run("overfullShrink"));
 
 test("values survive hibernation, and /metrics counts their reads", async () => {
