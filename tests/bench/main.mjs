@@ -40,6 +40,7 @@ const sections = {
   "read-cache": () => import("./read-cache.mjs"),
   live: () => import("./live.mjs"),
   maxstorage: () => import("./maxstorage.mjs"),
+  sessions: () => import("./sessions.mjs"),
   "open-next": () => import("./open-next.mjs"),
   deno: () => import("./deno.mjs"),
   "first-value": () => import("./first-value.mjs"),

@@ -1,15 +1,13 @@
 // `maxstorage` in a Durable Object, beside a plain object on `ctx.storage.sql` in the same workerd.
-import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
-import { request } from "node:http";
-import { text } from "node:stream/consumers";
-import { workerdChildren } from "../../js/ps.mjs";
-import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 import { median, ratio } from "../measure.mjs";
 import { keyOf, VALUE_BYTES } from "./data.mjs";
+import { count, infoOf, inTurns, metered, sum, verdict, withWorkerd } from "./workerd.mjs";
 
-/** Longer than the timers that keep an object awake, so that it has finished its background work. */
-const IDLE_MS = 1_200;
+const WORKER = {
+  directory: import.meta.dirname,
+  classes: ["Plain", "InMemory", "Stored"],
+  production: { except: { all: "its checks would add to the measurements" } },
+};
 
 /** Writes per request while an object is being filled or overwritten. */
 const BATCH = 2_000;
@@ -23,48 +21,6 @@ const MONTH_SECONDS = 30 * 86_400;
 /** Cloudflare's list prices in dollars, as in docs/cloudflare.md. */
 const PRICES = { request: 0.15e-6, rowWritten: 1e-6, rowRead: 1e-9, second: 0.128 * 12.5e-6, byte: 0.2e-9 };
 
-const count = (value) => value.toLocaleString("en-US");
-const verdict = (target, isMet) => `${target}: ${isMet ? "met" : "MISSED"}`;
-const sum = (values) => values.reduce((total, value) => total + value, 0);
-
-/** Starts workerd with empty storage, passes it to `work`, and then stops it and deletes its data. */
-async function withWorkerd(work) {
-  const bundle = await bundleWorker(`export * from "./worker.mjs"; export { default } from "./worker.mjs";`, {
-    directory: import.meta.dirname,
-    wasm: readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm"))),
-  });
-  const classes = ["Plain", "InMemory", "Stored"].map((name) => [name, name]);
-  const miniflare = startWorker(bundle, {
-    production: { except: { all: "its checks would add to the measurements" } },
-    durableObjects: Object.fromEntries(classes),
-    // Bypasses Miniflare's own entry Worker, which would add to every measurement.
-    unsafeDirectSockets: [{ host: "127.0.0.1" }],
-  });
-  try {
-    const url = await miniflare.unsafeGetDirectURL();
-    const tasks = `/proc/${workerdChildren()[0]}/task`;
-    const cpuMs = () =>
-      sum(readdirSync(tasks).map((task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, "utf8")))) / 1e6;
-    const call = async (...action) => {
-      const [response] = await once(
-        request(url, { method: "POST", agent: false }).end(JSON.stringify(action)),
-        "response",
-      );
-      const body = await text(response);
-      if (response.statusCode !== 200) throw new Error(`${action[0]}: ${body}`);
-      return JSON.parse(body);
-    };
-    const time = async (...action) => {
-      const start = cpuMs();
-      await call(...action);
-      return cpuMs() - start;
-    };
-    return await work({ call, time });
-  } finally {
-    await miniflare.dispose();
-  }
-}
-
 /** Writes keys in a scattered order. Returns the largest size of the database between two batches. */
 async function overwrite({ call }, target, writes) {
   let peak = 0;
@@ -73,40 +29,10 @@ async function overwrite({ call }, target, writes) {
   return peak;
 }
 
-/** Returns what `work` and the background work after it add to the meter, on a new instance of an object. */
-async function metered({ call }, target, work) {
-  await call("stop", target);
-  await call("meter", null, { isOn: true });
-  await call("counts");
-  await work();
-  await call("idle", null, { ms: IDLE_MS });
-  await call("meter", null, { isOn: false });
-  const counts = await call("counts");
-  await call("stop", target);
-  return counts;
-}
-
 async function filled(workerd, kind, keys) {
   const target = { kind, name: String(keys), keys };
   await metered(workerd, target, () => overwrite(workerd, target, keys));
   return target;
-}
-
-async function infoOf({ call }, target, field) {
-  return Number(new RegExp(`^${field}:(\\d+)`, "m").exec(await call("info", target))[1]);
-}
-
-/** Runs the samplers in turns, and summarizes each one's CPU times, less those of a request that does nothing. */
-async function inTurns({ time }, samplers, { rounds, warmUp, summarize }) {
-  const all = [() => time("nothing"), ...samplers];
-  const samples = all.map(() => []);
-  for (let round = 0; round < warmUp + rounds; round++) {
-    // A sample can pay for the garbage of the one before it, so the order alternates.
-    const turns = round % 2 === 0 ? [...all.entries()] : [...all.entries()].reverse();
-    for (const [index, sample] of turns) samples[index].push(await sample(round));
-  }
-  const [overhead, ...results] = samples.map((times) => summarize(times.slice(warmUp)));
-  return results.map((ms) => ms - overhead);
 }
 
 async function wake(workerd, { plain, stored }) {
@@ -184,7 +110,7 @@ async function overwrites(workerd, { plain, stored }, passes) {
 
 /** Measures every target with this number of keys, which are overwritten `passes` times. */
 export const measureObjects = (keys, passes) =>
-  withWorkerd(async (workerd) => {
+  withWorkerd(WORKER, async (workerd) => {
     const targets = {
       plain: await filled(workerd, "Plain", keys),
       stored: await filled(workerd, "Stored", keys),
@@ -200,7 +126,7 @@ export const measureObjects = (keys, passes) =>
 
 /** Reads a 1 GB cache for some seconds at the rate of 50 million reads a month, and projects the counts to a month. */
 export const measureCost = (seconds) =>
-  withWorkerd(async (workerd) => {
+  withWorkerd(WORKER, async (workerd) => {
     const intervalMs = (1_000 * MONTH_SECONDS) / MONTHLY_READS;
     const reads = Math.round((1_000 * seconds) / intervalMs);
     const rows = [[`1 GB, ${count(reads)} reads`, "calls", "alarms", "rows read", "rows written", "GB", "$ a month"]];
