@@ -9,8 +9,9 @@ interface Env {
 }
 
 export class Cache extends CacheletObject {
-  // Up to three of these objects may be full at the same time in an isolate of 128 MB.
   override memoryLimit = 32 << 20;
+  // Sessions that do not fit in memory stay in storage. This size suits the free plan.
+  override config = { maxstorage: "700mb" };
 }
 
 /** The maximum number of clicks per player in ten seconds. */

@@ -12,6 +12,8 @@ interface Env {
 export class Cache extends CacheletObject {
   // There is no eviction policy, because eviction would lose carts. The pages' connections also need memory.
   override memoryLimit = "32mb";
+  // Carts that do not fit in memory stay in storage. This size suits the free plan.
+  override config = { maxstorage: "700mb" };
 }
 
 /** A script is atomic, so two tabs cannot order the same cart twice. */
