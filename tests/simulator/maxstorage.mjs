@@ -10,6 +10,9 @@ import { ask, EngineConnection, infoOf } from "./wire.mjs";
 const MAX_ROUNDS = 400;
 const ROUND_MS = 250;
 
+/** A sweep reads the page tables within this many rounds. A checkpoint during that time begins no other sweep. */
+const SWEEP_ROUNDS = 150;
+
 /** A page and a directory for a single key add at most this much to its record. */
 const PAGE_OVERHEAD_BYTES = 64;
 const SEGMENTS = 1024 * DATABASES;
@@ -121,7 +124,7 @@ async function scheduleCrash(world, operations, losesPower, isRelaxed) {
 /** Runs background work until `holds` resolves to true. Returns false if it never does. */
 async function eventually({ simulation, replica }, holds) {
   for (let round = 0; round < MAX_ROUNDS; round++) {
-    if (await holds()) return true;
+    if (await holds(round)) return true;
     simulation.now += ROUND_MS;
     await simulation.step();
     replica?.deliver();
@@ -132,7 +135,7 @@ async function eventually({ simulation, replica }, holds) {
 /** Checks that a checkpoint leaves exactly the values and pages in use, and that pages are at least half full. */
 async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
   let state;
-  const isClean = await eventually(world, async () => {
+  const isClean = await eventually(world, async (round) => {
     const info = await infoOf(control, "persistence");
     const stored = (name) => Number(info(`stored_${name}`));
     const pages = stored("keys_page_bytes");
@@ -141,7 +144,8 @@ async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
     const orphaned = stored("values_orphaned_bytes");
     const isIdle = ["aof_rewrite_in_progress", "rdb_bgsave_in_progress"].every((name) => info(name) === "0");
     // Orphans alone cause a sweep only when there are many.
-    if (isIdle && orphaned > 0 && state?.orphaned !== orphaned) await control.send([["BGREWRITEAOF"]]);
+    const needsCheckpoint = state?.orphaned !== orphaned || round === SWEEP_ROUNDS;
+    if (isIdle && orphaned > 0 && needsCheckpoint) await control.send([["BGREWRITEAOF"]]);
     state = {
       live,
       pages,
