@@ -10,7 +10,7 @@ import {
   KEYS_BY_GROUP,
   tokensOf,
 } from "./commands.mjs";
-import { JSON_SHAPES, ORDERS } from "./data.mjs";
+import { DATABASES, JSON_SHAPES, ORDERS } from "./data.mjs";
 import { Random } from "./random.mjs";
 import { scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./scenarios.mjs";
 
@@ -344,6 +344,24 @@ class MaxstoragePlanner extends Planner {
     return { kind: "page", withValues: !hasSmallKeys(this.settings.seed) && this.random.percent(20) };
   }
 
+  /** A command on many keys or on whole databases. The command table rarely yields one that meets paged keys. */
+  bulk() {
+    const { random, generator } = this;
+    const prefix = random.pick([...this.#smallKeys, ...this.#values]).prefix;
+    const keys = range(random.logUniform(1, 100), (at) => prefix + at);
+    const db = String(random.below(DATABASES));
+    const commands = random.pick([
+      [[random.pick(["DEL", "UNLINK", "EXISTS", "TOUCH"]), ...keys]],
+      keys.map((key) => ["PEXPIRE", key, String(random.pick(DURATIONS_MS))]),
+      keys.map((key) => ["MOVE", key, db]),
+      [["RENAME", keys.at(-1), generator.anyKey()]],
+      [["KEYS", `${prefix}1?`]],
+      [["SWAPDB", "0", db]],
+      [random.percent(30) ? ["FLUSHDB", random.pick(["SYNC", "ASYNC"])] : ["DBSIZE"]],
+    ]);
+    return { kind: "request", form: random.pick(["plain", "multi", "eval"]), commands };
+  }
+
   /** Pages the keys between some of these steps, if the seed does that. */
   withPaging(steps) {
     if (!pagesKeys(this.settings.seed)) return steps;
@@ -352,7 +370,8 @@ class MaxstoragePlanner extends Planner {
   }
 
   some(count, weights) {
-    return range(count, () => this[this.random.weighted(weights)]());
+    const hasBulk = pagesKeys(this.settings.seed) && !scenarioOf(this.settings.seed);
+    return range(count, () => this[this.random.weighted(hasBulk ? { ...weights, bulk: 4 } : weights)]());
   }
 
   crash() {
@@ -398,6 +417,7 @@ class MaxstoragePlanner extends Planner {
       unload: random.pick([0, 5, 30]),
       migrate: random.pick([0, 0, 0.7]),
       ...(settings.disk && faulty),
+      ...(pagesKeys(settings.seed) && { bulk: 15 }),
     };
   }
 

@@ -24,7 +24,7 @@ const OUT_OF_MEMORY =
   /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM value too large|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
 const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
 
-const isInjected = ({ text }) => /^-IOERR .*simulated disk: /.test(text.slice(0, 400));
+const isInjected = ({ text }) => /^-(?:EXECABORT .*: )?IOERR .*simulated disk: /.test(text.slice(0, 400));
 
 /** An exclusive snapshot pauses writes, and an in-process client cannot wait. */
 const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRYAGAIN") || isInjected(reply);
@@ -242,7 +242,7 @@ export class World {
     return isOpen || refused.includes(true) ? undefined : replies;
   }
 
-  /** Whether a transaction was discarded for lack of memory. A script can always have written before it failed. */
+  /** Whether a transaction was discarded for OOM or a fault. A script can always have written before it failed. */
   #failedAsWhole(replies) {
     return (
       replies.length > 1 &&
