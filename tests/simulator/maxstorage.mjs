@@ -137,7 +137,7 @@ async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
   let state;
   const isClean = await eventually(world, async (round) => {
     const info = await infoOf(control, "persistence");
-    const stored = (name) => Number(info(`stored_${name}`));
+    const stored = (name) => Number(info(`stored_${name}`) ?? 0);
     const pages = stored("keys_page_bytes");
     const maxPages = 2 * stored("keys_bytes") + PAGE_OVERHEAD_BYTES * Math.min(stored("keys"), SEGMENTS);
     const live = stored("values_bytes") + pages;

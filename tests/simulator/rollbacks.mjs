@@ -161,7 +161,7 @@ export const ROLLBACK_STEPS = {
     const { subject, settings, statistics, rules } = world;
     const { disk } = subject;
     const info = await infoOf(subject.control, "persistence");
-    const stored = Number(info("stored_values_bytes")) + Number(info("stored_keys_bytes"));
+    const stored = Number(info("stored_values_bytes")) + Number(info("stored_keys_bytes") ?? 0);
     const mustSucceed = isEvictable && settings.policy !== "noeviction" && stored >= MIN_EVICTABLE_BYTES;
     const limit = disk.usedBytes + spare;
     const { refusals } = statistics;

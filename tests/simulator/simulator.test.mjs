@@ -21,6 +21,9 @@ const COMMAND_SEEDS = [
 /** These cover packs, rows, a replica, a slot migration, rollbacks, changed limits, a tight SQLite and every kind of fault. */
 const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 1181];
 
+/** These page keys: among all kinds of steps, at `maxstorage`, in a tight SQLite, and with more sessions than memory. */
+const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
+
 /**
  * These depend on the layout of the heap: many small copies for a snapshot, a push of two large elements, a replica's
  * input buffer, hash order, eviction in a shared log, a replay, and a pipeline whose output cannot grow.
@@ -30,7 +33,13 @@ const HEAP_SEEDS = [324, 444, 514, 516, 520, 568, 7072];
 /** The first 60 seeds feature each command in turn. */
 const LONG_FORM_SEEDS = range(60, (at) => at + 1);
 
-const SEEDS = new Set([...COMMAND_SEEDS, ...HEAP_SEEDS, ...MAXSTORAGE_SEEDS, ...(runsAllCases ? LONG_FORM_SEEDS : [])]);
+const SEEDS = new Set([
+  ...COMMAND_SEEDS,
+  ...HEAP_SEEDS,
+  ...MAXSTORAGE_SEEDS,
+  ...PAGING_SEEDS,
+  ...(runsAllCases ? LONG_FORM_SEEDS : []),
+]);
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;
@@ -64,6 +73,11 @@ test("the seeds of CI execute every data command without an error", async () => 
     missing = missing.filter((name) => !statistics[`command ${name}`]);
   }
   assert.deepEqual(missing, []);
+});
+
+test("the paging seeds read keys from pages", async () => {
+  for (const seed of PAGING_SEEDS)
+    assert.ok((await outcomeOf(seed)).statistics["loads of paged keys"] > 0, `seed ${seed}`);
 });
 
 test("a seed repeats exactly, although close() waits for an asynchronous store", async () => {

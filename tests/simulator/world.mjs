@@ -9,7 +9,7 @@ import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
-import { BYTES_PER_ELEMENT, largestOf, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
+import { BYTES_PER_ELEMENT, largestOf, MAX_RESIDENT_BYTES, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
@@ -40,6 +40,9 @@ const FINAL_SNAPSHOT_BYTES = 2 << 20;
 
 /** How many operations an asynchronous store completes after each request, depending on the seed. */
 const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
+
+/** About the memory of a key whose value is stored. */
+const TINY_KEY = 80;
 
 /** The default of `zset-max-listpack-entries`. */
 const MAX_LISTPACK_MEMBERS = 128;
@@ -162,7 +165,10 @@ export class World {
     const targets = await this.model.targets();
     const sizes = await this.model.sizes(targets);
     const { memoryLimit } = this.settings;
-    const resident = this.residency.unmovableSizes(targets, sizes, Infinity);
+    const unmovable = this.#dataSizes(targets, sizes);
+    const resident = (await this.model.hasFieldTtls())
+      ? unmovable
+      : unmovable.map((size) => (size < MAX_RESIDENT_BYTES ? size : TINY_KEY));
     return sizes.every((size) => size < memoryLimit / 8) && sum(resident) < memoryLimit / 4;
   }
 
@@ -480,8 +486,8 @@ export class World {
   }
 
   #noteStored(info) {
-    this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes")));
-    const loads = Number(info("stored_keys_storage_hits"));
+    this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes") ?? 0));
+    const loads = Number(info("stored_keys_storage_hits") ?? 0);
     this.count("loads of paged keys", Math.max(0, loads - this.#keyLoads));
     this.#keyLoads = loads;
   }
