@@ -24,7 +24,8 @@ export async function withWorkerd({ directory, classes, ...options }, work) {
   });
   const miniflare = startWorker(bundle, {
     ...options,
-    durableObjects: Object.fromEntries(classes.map((name) => [name, name])),
+    // On a slow machine, an object would otherwise hibernate while it waits for its turn.
+    durableObjects: Object.fromEntries(classes.map((name) => [name, { className: name, unsafePreventEviction: true }])),
     // Bypasses Miniflare's own entry Worker, which would add to every measurement.
     unsafeDirectSockets: [{ host: "127.0.0.1" }],
   });

@@ -33,11 +33,7 @@ export async function* measureShards({ call }, megabytes) {
   yield [`${SHARDS} shards, ${count(keys)} sessions`, "wasm, MB", "isolate, MB", "target"];
   await call("status");
   for (const shard of shards) {
-    for (let first = 0; first < keys; first += KEYS_PER_REQUEST) {
-      await fill(shard, first, keys);
-      // An idle shard would hibernate, and free its memory.
-      await call("status");
-    }
+    for (let first = 0; first < keys; first += KEYS_PER_REQUEST) await fill(shard, first, keys);
   }
   yield await row("Filled one after another");
   for (const shard of shards) await call("stop", shard);
