@@ -12,7 +12,7 @@ import type { ReplyError } from "../errors/index.js";
 import { thrownFor } from "../errors/oversized.js";
 import type { AsyncClient } from "../index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { Breaker } from "./breaker.js";
+import { Breaker, type BreakerOptions } from "./breaker.js";
 
 export type Command = readonly [name: string, ...args: Arg[]];
 
@@ -26,8 +26,10 @@ export interface Swap {
 
 export type Step = Command | Swap;
 
+/** An unchanged value only gets its new TTL, which a full database allows. */
 const SWAP_SCRIPT = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 if #ARGV == 1 then return redis.call('DEL', KEYS[1]) end
+if ARGV[2] == ARGV[1] and ARGV[4] then return redis.call('PEXPIRE', KEYS[1], ARGV[4]) end
 return redis.call('SET', KEYS[1], unpack(ARGV, 2))`;
 
 const needsWatch = new WeakSet<AsyncClient>();
@@ -69,12 +71,12 @@ export class Requests {
   /** An in-process database cannot time out. It is also usable where timers are not, as in a Worker's global scope. */
   readonly #breaker: Breaker | undefined;
 
-  constructor(client: AsyncClient, timeoutMs: number) {
+  constructor(client: AsyncClient, timeoutMs: number, options?: BreakerOptions) {
     this.client = client;
     this.traits = traitsOf(client);
     this.#timeout = timeoutMs;
     this.isLocal = this.traits.reads === "in-process" && !this.traits.isServer;
-    this.#breaker = this.isLocal ? undefined : new Breaker(client, timeoutMs);
+    this.#breaker = this.isLocal ? undefined : new Breaker(client, timeoutMs, options);
   }
 
   /** Returns one reply for each step, errors included. Steps for the same key run in order. */

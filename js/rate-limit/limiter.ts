@@ -52,7 +52,7 @@ export class RateLimiter {
   constructor(db: Cachelet | AsyncClient, settings: Settings) {
     if (typeof db?.pipeline !== "function")
       throw new TypeError("a rate limiter requires a Cachelet database or client");
-    this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs);
+    this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs, { recoversEagerly: true });
     this.#settings = settings;
   }
 

@@ -6,13 +6,16 @@
 //             time until that grows
 //
 // The key holds one list per rule, in MessagePack. One key makes several rules atomic on a cluster, and the single SET
-// means that a decision that fails has changed nothing.
+// means that a decision that fails has counted nothing.
 //
 //   sliding window   expiry, count, expiry, count, …   Oldest first. The requests of one slice of the window share an
 //                                                      entry, which expires with the last of them
 //   fixed window     expiry, count
 //   token bucket     time, used tokens, credit         Each millisecond earns `limit` credits, and a token costs
 //                                                      `window` of them, so no fractions are lost to rounding
+//
+// A full database refuses SET, unless the script has already written. PEXPIRE is such a write, so existing counters
+// keep counting, while new ones fail. The `allow-oom` flag would let new ones grow the database without bound.
 //
 // The source is sent with every call. EVALSHA would take a second call whenever a Durable Object has hibernated.
 import { WRITES_DECLARED_KEYS } from "../client/core/declared-keys.js";
@@ -82,5 +85,8 @@ for i, rule in ipairs(rules) do
   reply[2 * i] = rule.limit - rule.used
   reply[2 * i + 1] = rule.used > 0 and timeToFree(rule, states[i], 1) or 0
 end
-if ttl > 0 then redis.call('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl) end
+if ttl > 0 and redis.pcall('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl).err then
+  if stored then redis.call('PEXPIRE', KEYS[1], ttl) end
+  redis.call('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl)
+end
 return reply`;

@@ -102,11 +102,12 @@ test("a long identifier and a busy sliding window take bounded space", async (t)
   assert.ok(key.length < 100 && db.strlen(key) < 700);
 });
 
-test("a full database still refuses, and leaves other decisions to the fallback with one warning", async (t) => {
+test("a full database counts known identifiers, and leaves new ones to the fallback with one warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
-  const { db, limiter } = await start(t, { limit: 1, window: "1m", onError: undefined });
+  const { db, limiter } = await start(t, { limit: 2, window: "1m", onError: undefined });
   await limiter.limit("ada");
   db.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+  assert.equal((await limiter.limit("ada")).allowed, true);
   assert.equal((await limiter.limit("ada")).retryAfter, 60);
   for (const id of ["bob", "eve"])
     assert.deepEqual(await limiter.limit(id), {

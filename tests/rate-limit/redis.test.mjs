@@ -90,14 +90,26 @@ test("after a timeout, the fallback decides and is not remembered", async (t) =>
   const errors = [];
   const onError = (error, id) => errors.push(`${error.name} ${id}`);
   proxy.freeze();
-  for (const fallback of [undefined, "allow", "refuse", "refuse"]) {
+  for (const fallback of [undefined, "allow", "refuse", "refuse", "refuse"]) {
     const { allowed, failure } = await limiter({ timeout: 20, fallback, onError }).limit("ada");
     assert.deepEqual([allowed, failure], [fallback !== "refuse", "timeout"]);
   }
   proxy.thaw();
-  assert.deepEqual(errors, Array(4).fill("TimeoutError ada"));
-  // Three requests arrive late. The fourth found the circuit open.
-  assert.equal((await limiter().check("ada")).remaining, 2);
+  assert.deepEqual(errors, Array(5).fill("TimeoutError ada"));
+  // Four requests arrive late. The fifth found the circuit open, with the fourth as its probe.
+  assert.equal((await limiter().check("ada")).remaining, 1);
+  // The clock stands still, so only the late replies can have closed the circuit.
+  await limiter({ timeout: 20, onError }).limit("ada");
+  assert.equal((await limiter().check("ada")).remaining, 0);
+});
+
+test("a full database keeps counting known identifiers, and stores no new ones", async (t) => {
+  const { client, limiter, decide } = await start(t);
+  await decide(1);
+  await client.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+  assert.deepEqual([...(await decide(4)), ...(await decide(1))], [true, 1, false, 1]);
+  assert.equal((await limiter({ onError() {} }).limit("bob")).failure, "error");
+  assert.equal(await client.dbsize(), 1);
 });
 
 test("a decision whose reply is lost counts once", async (t) => {
