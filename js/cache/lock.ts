@@ -1,12 +1,13 @@
 // `withLock()`: mutual exclusion through a key that holds its owner's random token, and expires unless it is renewed.
 import { backoff } from "../client/core/retry.js";
 import { after, sleep } from "../client/core/watchdog.js";
+import { isWorkers } from "../database/requests.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { asyncClientOf } from "./below.js";
 import { MAX_DELAY_MS } from "./breaker.js";
-import { checked, type Command, Requests } from "./requests.js";
+import { checked, type Command, isErrorReply, Requests } from "./requests.js";
 
 /** Options of {@link withLock}. */
 export interface LockOptions {
@@ -42,6 +43,8 @@ class Lock {
   readonly #token = crypto.randomUUID();
   #isHeld = false;
   #validUntil = 0;
+  /** When the next renewal is due, or Infinity while one is outstanding. */
+  #renewAt = Infinity;
   #renewalError: unknown;
   #cancelRenewal: (() => void) | undefined;
   #cancelExpiry: (() => void) | undefined;
@@ -53,7 +56,42 @@ class Lock {
     this.#onLost = onLost;
   }
 
-  async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+  /** Does the work of overdue timers, which cannot fire while the holder keeps the thread busy. */
+  readonly poll = (): void => {
+    if (!this.#isHeld) return;
+    const now = Date.now();
+    if (now >= this.#validUntil) this.#lose("it was not renewed in time");
+    else if (now >= this.#renewAt) void this.#renew(1);
+  };
+
+  /** Neither a renewal nor an abort listener may run in the middle of the holder's transaction. */
+  readonly #pollSoon = (): void => {
+    if (Date.now() >= Math.min(this.#renewAt, this.#validUntil)) queueMicrotask(this.poll);
+  };
+
+  /** Rejects as soon as the signal aborts, even if a request is outstanding. */
+  acquire(waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const abandon = () => {
+        reject(signal!.reason);
+        // A Worker's request may end before the reply arrives, so a deletion follows the attempt at once.
+        this.#delete().catch(() => {});
+      };
+      signal?.addEventListener("abort", abandon);
+      this.#wait(waitMs, signal)
+        .then(() => {
+          signal?.removeEventListener("abort", abandon);
+          return signal?.aborted ? this.release() : resolve();
+        })
+        .catch((error: unknown) => {
+          signal?.removeEventListener("abort", abandon);
+          reject(error);
+        });
+    });
+  }
+
+  async #wait(waitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const deadline = Date.now() + waitMs;
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted();
@@ -77,9 +115,17 @@ class Lock {
       throw error;
     }
     this.#isHeld = Date.now() < sentAt + LOST_AT * this.#ttl;
-    if (this.#isHeld) this.#extend(sentAt);
+    if (this.#isHeld) this.#hold(sentAt);
     else await this.#delete();
     return this.#isHeld;
+  }
+
+  #hold(sentAt: number): void {
+    const { traits } = this.#requests;
+    traits.requireFreshReads?.();
+    // In Workers, the clock stands still while the thread is busy, and another request must not take over the timers.
+    if (!isWorkers) traits.pollers?.add(this.#pollSoon);
+    this.#extend(sentAt);
   }
 
   /** The TTL counts from the request, because the database may have started it at any time before the reply. */
@@ -89,21 +135,39 @@ class Lock {
     this.#renewalError = undefined;
     this.#cancelExpiry?.();
     this.#cancelExpiry = after(Math.max(this.#validUntil - now, 0), () => this.#lose("it was not renewed in time"));
-    this.#cancelRenewal = after(Math.max(sentAt + RENEW_AT * this.#ttl - now, 0), () => void this.#renew(1));
+    this.#scheduleRenewal(sentAt + RENEW_AT * this.#ttl, 1);
+  }
+
+  #scheduleRenewal(time: number, attempt: number): void {
+    this.#renewAt = time;
+    this.#cancelRenewal = after(Math.max(time - Date.now(), 0), () => void this.#renew(attempt));
   }
 
   async #renew(attempt: number): Promise<void> {
     const sentAt = Date.now();
+    this.#renewAt = Infinity;
+    this.#cancelRenewal?.();
     try {
-      const swap = { key: this.#key, expected: this.#token, value: this.#token, px: this.#ttl };
-      const [isRenewed] = checked(await this.#requests.unguarded([swap]));
+      const isRenewed = await this.#resetTtl();
       if (!this.#isHeld) return;
       if (isRenewed) this.#extend(sentAt);
       else this.#lose();
     } catch (error) {
       this.#renewalError = error;
-      if (this.#isHeld) this.#cancelRenewal = after(retryDelay(attempt), () => void this.#renew(attempt + 1));
+      if (this.#isHeld) this.#scheduleRenewal(Date.now() + retryDelay(attempt), attempt + 1);
     }
+  }
+
+  /** Returns whether the key held this lock's token. */
+  async #resetTtl(): Promise<boolean> {
+    const swap = { key: this.#key, expected: this.#token, value: this.#token, px: this.#ttl };
+    const replies = await this.#requests.unguarded([swap]);
+    const isFull = replies.some((reply) => isErrorReply(reply) && /\bOOM\b/.test(`${reply.message} ${reply.cause}`));
+    if (!isFull || !this.#isHeld) return Boolean(checked(replies)[0]);
+    // PEXPIRE needs no memory, but cannot compare. At worst, it prolongs the next holder's lock once: GT never shortens it.
+    const prolong: Command = ["PEXPIRE", this.#key, this.#ttl, "GT"];
+    const [, holder] = checked(await this.#requests.unguarded([prolong, ["GET", this.#key]]));
+    return holder === this.#token;
   }
 
   /** Never rejects, because the work is done and the lock expires by itself. */
@@ -135,9 +199,22 @@ class Lock {
 
   #stop(): void {
     this.#isHeld = false;
+    this.#requests.traits.pollers?.delete(this.#pollSoon);
     this.#cancelRenewal?.();
     this.#cancelExpiry?.();
   }
+}
+
+/** Makes a signal call `poll` whenever it is checked. */
+function polling(signal: AbortSignal, poll: () => void): AbortSignal {
+  const isAborted = () => {
+    poll();
+    return signal.reason !== undefined;
+  };
+  const throwIfAborted = () => {
+    if (isAborted()) throw signal.reason;
+  };
+  return Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } });
 }
 
 /**
@@ -170,7 +247,7 @@ export async function withLock<T>(
   try {
     signal?.throwIfAborted();
     signal?.addEventListener("abort", forwardAbort);
-    result = await work(controller.signal);
+    result = await work(polling(controller.signal, lock.poll));
   } finally {
     signal?.removeEventListener("abort", forwardAbort);
     await lock.release();

@@ -17,6 +17,10 @@ export interface ClientTraits {
   isCached?(key: string): boolean;
   /** Returns the read cache for the current request, if the client has the `readCache` option. */
   readonly readCache?: (() => ReadCache) | undefined;
+  /** Keeps this client's later reads from caches and replicas whose data is older than this call. */
+  requireFreshReads?(): void;
+  /** Functions to call before each in-process request. A loop that awaits only such requests lets no timer fire. */
+  readonly pollers?: Set<() => void> | undefined;
   /** Set if the client follows single keys itself, so that live stores need no tracking connection. */
   readonly keySource?: KeySource;
 }

@@ -54,7 +54,8 @@ export class LocalExecutor implements Executor {
   readonly attend: Sessions["attend"];
   readonly hasOutput: NonNullable<Sessions["hasOutput"]>;
   readonly isForRequests: boolean;
-  readonly traits: ClientTraits = { reads: "in-process" };
+  readonly #pollers = new Set<() => void>();
+  readonly traits: ClientTraits = { reads: "in-process", pollers: this.#pollers };
   database = 0;
   /** @internal */
   isQueueing = false;
@@ -67,6 +68,7 @@ export class LocalExecutor implements Executor {
   }
 
   #call(args: readonly Arg[], binary: boolean): Reply {
+    if (this.#pollers.size > 0) for (const poll of this.#pollers) poll();
     const instance = this.#instance;
     const name = args[0];
     const key = args[1];

@@ -57,9 +57,9 @@ function newToken(time: number): string {
 /** The token that one client received, and the token that it passes on. */
 export class SyncState {
   /** When the received token first arrived. Its writes had settled by then. */
-  readonly #arrival: Moment = { time: -Infinity, order: -Infinity };
+  #arrival: Moment = { time: -Infinity, order: -Infinity };
   /** The latest time, by this isolate's clock, at which those writes can have settled. */
-  readonly #settledBy: number = Infinity;
+  #settledBy = Infinity;
   /** The token, or the time of a write for which none has been issued yet. */
   #next: string | number = NO_SYNC_TOKEN;
 
@@ -79,6 +79,17 @@ export class SyncState {
     this.#arrival = arrivals.get(id) ?? now;
     if (this.#arrival === now && now.time <= this.#settledBy) recordArrival(id, now);
     this.#next = token as string;
+  }
+
+  /** Acts as if a token for all writes so far had just arrived. */
+  requireFreshReads(): void {
+    this.#arrival = currentMoment();
+    this.#settledBy = this.#arrival.time + MAX_CLOCK_SKEW_MS;
+  }
+
+  /** Whether any copy can be too old. */
+  get restrictsReads(): boolean {
+    return this.#arrival.order > FOREIGN_ORDER;
   }
 
   /** Whether a copy that was requested at `requested` contains the writes of the received token. */

@@ -13,17 +13,20 @@ interface SyncTraits extends ClientTraits {
   readonly synced?: (sync: SyncState) => Backend;
 }
 
+/** `isDerived` is set for the result of {@link withSyncToken}. */
+type CreateFor = (sync: SyncState, isDerived: boolean) => CreateBackend;
+
 /** The backend of a client that {@link withSyncToken} accepts. */
 export class SyncableExecutor extends PerRequestExecutor {
-  readonly #createFor: (sync?: SyncState) => CreateBackend;
+  readonly #createFor: CreateFor;
 
-  constructor(createFor: (sync?: SyncState) => CreateBackend) {
-    super(createFor());
+  constructor(createFor: CreateFor) {
+    super(createFor(new SyncState(null), false));
     this.#createFor = createFor;
   }
 
   override get traits(): SyncTraits {
-    return { ...super.traits, synced: (sync) => new PerRequestExecutor(this.#createFor(sync)) };
+    return { ...super.traits, synced: (sync) => new PerRequestExecutor(this.#createFor(sync, true)) };
   }
 }
 

@@ -57,6 +57,7 @@ export class Shard implements Endpoint, Dispatcher {
   /** Callers that wait for the end of a round that has yet to begin. */
   #observers: { resolve(replica: Replica): void; reject(error: unknown): void }[] = [];
   #needsRefresh = false;
+  #requiredAfter = -Infinity;
   #running: Promise<void> | undefined;
   /** Whether the current round directly follows another, so that a third is likely. */
   #isBusy = false;
@@ -134,10 +135,15 @@ export class Shard implements Endpoint, Dispatcher {
   readStale(database: number, commands: readonly Args[], binary: boolean): Reply[] | undefined {
     const { maxStale, clock } = this.#options;
     const age = clock.elapsed() - this.#sync.currentAt;
-    if (age >= maxStale) return undefined;
+    if (age >= maxStale || this.#sync.currentAt <= this.#requiredAfter) return undefined;
     // Refreshing early means that frequent reads never wait.
     if (age > maxStale / 2 && !this.#running) this.#refresh();
     return this.#sync.replica?.read(database, commands, binary);
+  }
+
+  /** Sends reads to KV until the data in memory is newer than this call. */
+  requireFreshReads(): void {
+    this.#requiredAfter = this.#options.clock.elapsed();
   }
 
   enqueue(task: Task): void {

@@ -79,7 +79,13 @@ export class StaleExecutor extends SessionExecutor {
 }
 
 export class StaleShardsExecutor extends FixedShardsExecutor {
-  readonly traits = TRAITS;
+  /** A write brings only its own shard up to date. */
+  readonly traits: ClientTraits = {
+    ...TRAITS,
+    requireFreshReads: () => {
+      for (const { endpoint } of this.topology.all()) (endpoint as Shard).requireFreshReads();
+    },
+  };
 
   protected override newExecutor(pool: Pool): SessionExecutor {
     return new StaleExecutor(pool);

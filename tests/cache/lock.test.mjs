@@ -9,7 +9,7 @@ import { open } from "cachelet/slim";
 import { locks } from "../../examples/recipes/lock.mjs";
 import { servedRedis } from "../clients/_redis.mjs";
 import { Proxy } from "../contract/proxy.mjs";
-import { sleep } from "../support/wait.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const { redis } = servedRedis();
 const LOST = { name: "LockLostError" };
@@ -56,6 +56,17 @@ describe("withLock()", { concurrency: true, timeout: 60_000 }, () => {
         LOST,
       );
       assert.deepEqual(await client.mget("lock:a", "lock:b"), ["next", "next"]);
+    });
+
+    test(`${start.name}: a full database renews its locks`, async (t) => {
+      const { client } = await start(t);
+      const work = async () => {
+        await client.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+        await sleep(6_100);
+        return client.exists("lock:a");
+      };
+      assert.equal(await withLock(client, "a", work, { ttl: "6s" }), 1);
+      assert.equal(await client.dbsize(), 0);
     });
 
     test(`${start.name}: a full database releases its locks, and refuses new ones`, async (t) => {
@@ -108,10 +119,40 @@ describe("withLock()", { concurrency: true, timeout: 60_000 }, () => {
     assert.equal(await client.dbsize(), 0);
   });
 
+  test("the caller's signal ends a request that hangs, and the late lock is released", async (t) => {
+    const { client, proxy } = await remote(t);
+    const controller = new AbortController();
+    proxy.freeze();
+    const waiter = withLock(client, "a", assert.fail, { signal: controller.signal, ttl: "1h" });
+    controller.abort(new Error("stop"));
+    await assert.rejects(waiter, /stop/);
+    proxy.thaw();
+    await until("the lock is released", async () => (await client.dbsize()) === 0);
+    assert.match(await client.info("commandstats"), /cmdstat_del:calls=1,/);
+  });
+
   test("invalid arguments are rejected", async (t) => {
     const { client } = await slim(t);
     await assert.rejects(withLock(client, undefined, assert.fail), TypeError);
     for (const options of [{ ttl: 0 }, { ttl: Infinity }, { wait: -1 }])
       await assert.rejects(withLock(client, "a", assert.fail, options), RangeError);
   });
+});
+
+test("work that lets no timer fire keeps its lock, or sees that it is lost", async (t) => {
+  let now = Date.now();
+  t.mock.method(Date, "now", () => now);
+  const { client } = await slim(t);
+  for (const step of [() => client.incr("rows"), (signal) => signal.throwIfAborted()]) {
+    const work = async (signal) => {
+      for (const end = now + 30_000; now < end; now += 100) await step(signal);
+      return client.exists("lock:a");
+    };
+    assert.equal(await withLock(client, "a", work), 1);
+  }
+  const block = (signal) => {
+    now += 10_001;
+    assert.equal(signal.aborted, true);
+  };
+  await assert.rejects(withLock(client, "a", block), LOST);
 });

@@ -1,5 +1,5 @@
 // Runs in workerd: one use of each feature and recipe, named as in the cost table of docs/cloudflare.md.
-import { createCache } from "cachelet/cache";
+import { createCache, withLock } from "cachelet/cache";
 import { cacheletClient, cluster } from "cachelet/durable-object";
 import { chatRoom } from "../../examples/recipes/chat.mjs";
 import { fixedWindow } from "../../examples/recipes/fixed-window.mjs";
@@ -111,6 +111,11 @@ const scenarios = {
   "Sliding window": ({ db }) => slidingWindow(db)("ada"),
   "Token bucket": ({ db }) => tokenBucket(db, { perSecond: 0.1 })("ada"),
   "Lock: acquire and release": async ({ db }) => (await locks(db)("job")).release(),
+  async "A write that takes a lock, and eight polls by a waiting `withLock()`"({ db }) {
+    await db.set("lock:job", "holder");
+    const expectTimeout = (error) => error.name === "LockTimeoutError" || Promise.reject(error);
+    for (let poll = 0; poll < 8; poll++) await withLock(db, "job", () => {}, { wait: 0 }).catch(expectTimeout);
+  },
   async "Redlock on three objects: acquire and release"({ env, name }) {
     const databases = range(3).map((at) => cacheletClient(env.Metered, `${name} ${at}`));
     await (await redlock(databases, { timeout: 10_000 })("job")).release();

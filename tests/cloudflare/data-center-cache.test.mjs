@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInThisContext } from "node:vm";
 import FakeTimers from "@sinonjs/fake-timers";
+import { withLock } from "cachelet/cache";
 import { decodeEntry, encodeEntry } from "../../dist/cloudflare/read-cache/shared-format.js";
 import { drain, FakeCaches } from "../support/fake-caches.mjs";
 import { NEW_ISOLATE_SOURCE } from "../support/isolates.mjs";
@@ -346,4 +347,16 @@ test("the guarantees hold while updates of the Cache API are lost, late and repe
     if (isNew && version < writeTimes.length) staleFirstReads++;
   }
   assert.ok(staleFirstReads > 0);
+});
+
+test("a lock's holder reads nothing older than the lock from either level, and other clients keep their entries", async (t) => {
+  const { db, settled, isolate } = await setUp(t);
+  const warm = isolate();
+  await warm.get();
+  const reused = warm.client();
+  for (const [at, client] of [reused, reused, isolate().client(), warm.withSyncToken(warm.client())].entries()) {
+    db.set("key", `new ${at}`);
+    assert.equal(await settled(withLock(client, "a", () => client.get("key"))), `new ${at}`);
+  }
+  assert.equal(await warm.get(), "old");
 });

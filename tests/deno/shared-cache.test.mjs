@@ -1,7 +1,7 @@
 // Stampede protection of `cachelet/cache` between instances whose reads come from memory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCache } from "../../dist/cache/index.js";
+import { createCache, withLock } from "../../dist/cache/index.js";
 import { Fleet } from "./fleet.mjs";
 import { until } from "../support/wait.mjs";
 
@@ -23,6 +23,13 @@ for (const shards of [1, 4]) {
     await until("the caller waits", async () => (await a.keys("cache:o:*")).length > 0);
     finish("value");
     assert.deepEqual(await Promise.all([loaded, waited]), ["value", "value"]);
+  });
+
+  test(`a lock's holder reads the previous holder's writes, with ${shards} shards`, async (t) => {
+    const [a, b] = await pair(t);
+    const increment = (db) => Promise.all(tags.map(async (key) => db.set(key, Number(await db.get(key)) + 1)));
+    for (const db of [a, b, a, b]) await withLock(db, "job", () => increment(db));
+    assert.deepEqual(await b.mget(tags), ["4", "4", "4", "4"]);
   });
 
   test(`an entry is not loaded again because its tags are newer than memory, with ${shards} shards`, async (t) => {

@@ -48,6 +48,19 @@ app.get("/costs/:kind", async (c) => {
   });
 });
 
+app.get("/replicas", async (c) => {
+  const client = () => cluster(env.CACHE, { name: "replicas", shards: 2, readFrom: "oc", maxStale: "1h" });
+  const read = (db) => db.mget("a", "b");
+  // Once the replicas of both shards have a copy, they lag behind a write.
+  let value = 0;
+  do {
+    if (++value > 100) throw new Error("the replicas never lagged");
+    for (const key of ["a", "b"]) await client().set(key, value);
+  } while ((await read(client())).includes(String(value)));
+  const holder = client();
+  return c.json((await withLock(holder, "a", () => read(holder))).map((found) => value - found));
+});
+
 const objects = new Set();
 const recording = {
   idFromName: (name) => env.CACHE.idFromName(name),

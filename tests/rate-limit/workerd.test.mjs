@@ -42,3 +42,7 @@ test("a WebSocket upgrade passes through the middleware", async () => {
   assert.equal(response.status, 101);
   response.webSocket.accept();
 });
+
+test("a lock's holder does not read from replicas that lag", { timeout: 60_000 }, async () => {
+  assert.deepEqual(await json("/replicas"), [0, 0]);
+});

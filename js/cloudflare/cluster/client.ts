@@ -100,8 +100,8 @@ export class Cluster extends AsyncClient {
   /** @internal */
   constructor(view: View, token: string | null | undefined, limits?: ReadCacheLimits) {
     super(
-      new SyncableExecutor((sync) => {
-        const own = sync ? view.fork() : view;
+      new SyncableExecutor((sync, isDerived) => {
+        const own = isDerived ? view.fork() : view;
         return () => executorOf(own, false, limits, sync);
       }),
     );

@@ -81,7 +81,11 @@ export class CachingExecutor implements SessionBackend {
       invalidate: (key) => invalidate(this.#identify(), [key]),
     };
     const traits = this.#inner.traits ?? { identity: this.#identify() };
-    return { ...traits, readCache: this.#limits && (() => readCache) };
+    return {
+      ...traits,
+      readCache: this.#limits && (() => readCache),
+      requireFreshReads: () => this.#sync?.requireFreshReads(),
+    };
   }
 
   get database(): number {
@@ -199,7 +203,7 @@ export class CachingExecutor implements SessionBackend {
 
   #findAccepted({ id }: Read): Entry | undefined {
     const entry = this.#findFresh(id);
-    if (!this.#sync || (entry && this.#sync.accepts(entry.sent))) return entry;
+    if (!this.#sync?.restrictsReads || (entry && this.#sync.accepts(entry.sent))) return entry;
     const synced = this.#findFresh(syncedId(id));
     return synced && this.#sync.accepts(synced.sent) ? synced : undefined;
   }
@@ -239,7 +243,7 @@ export class CachingExecutor implements SessionBackend {
   }
 
   #newEntry(read: Read): Entry {
-    const id = this.#sync && this.#findFresh(read.id) ? syncedId(read.id) : read.id;
+    const id = this.#sync?.restrictsReads && this.#findFresh(read.id) ? syncedId(read.id) : read.id;
     return newEntry(id, indexKeys(this.#identify(), read.keys));
   }
 
