@@ -8,7 +8,7 @@
 use super::acl::scope;
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;
-use super::memory::{reply_bounds, Supply};
+use super::memory::{reply_bounds, Supply, TAG_FULL};
 use super::session::ClientRef;
 use super::table::{Command, Run};
 use super::{Engine, Metrics, SessionId, Table};
@@ -20,9 +20,6 @@ use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
-
-/// Explains an OOM that `maxstorage` would otherwise have prevented.
-const TAG_FULL: Fault = Fault::Text("OOM too many keys have the same hash tag to move to storage, and memory is full");
 
 impl Table {
     /// Finds the command that `args` name, or its subcommand if it has any, and checks the arity.
@@ -217,7 +214,7 @@ impl Engine {
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
-        let tag_full = TAG_FULL;
+        let tag_full = Fault::Text(TAG_FULL);
         let fault = if fault.is_out_of_memory()
             && !self.keyspace.stored.is_full()
             && self.memory.has_full_directory(&self.keyspace)

@@ -83,6 +83,9 @@ impl Engine {
                     result = self.use_key(db, key, needs_logged_keys(spec), spec.is_marked(marks::BULK));
                 }
             }
+            if result.is_ok() && spec.has(flags::DENYOOM) {
+                result = self.check_new_key(db, key);
+            }
         });
         let wanted = std::mem::take(&mut self.keyspace.paging.wanted);
         let must_take = self.keyspace.paging.must_take_wanted;

@@ -6,9 +6,6 @@ use super::Engine;
 use crate::keyspace::{Counts, Victims, SEGMENTS};
 use crate::rdb::pages::{load_victims, release_dead_pages, Victim};
 
-/// The number of paged keys that are sampled for each eviction. A page is a random sample.
-const PAGED_SAMPLES: usize = 8;
-
 /// Eviction gives up after this many samples of pages without a result.
 const MAX_FUTILE_SAMPLES: usize = 16;
 
@@ -45,8 +42,10 @@ impl Engine {
         if stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes) {
             self.load_stored_candidates();
         }
-        while self.loading.paged_candidates < PAGED_SAMPLES && self.sample_page(&mut Victim::Best(victims)).is_some() {}
-        self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(PAGED_SAMPLES);
+        // A page is a random sample, which lasts for several evictions.
+        let wanted = self.keyspace.samples_per_eviction();
+        while self.loading.paged_candidates < wanted && self.sample_page(&mut Victim::Best(victims)).is_some() {}
+        self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(wanted);
         let mut samples = 0..MAX_FUTILE_SAMPLES;
         while self.evict(Cause::Storage(victims), Choice::One) == 0 {
             if !samples.any(|_| self.sample_page(&mut Victim::Best(victims)).is_some()) && !self.load_stored_sample() {

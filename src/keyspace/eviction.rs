@@ -393,11 +393,16 @@ impl Keyspace {
         Some(victims)
     }
 
+    /// The number of stored keys that each eviction looks at.
+    pub fn samples_per_eviction(&self) -> usize {
+        self.eviction.samples * if self.is_auto() { 2 } else { 1 }
+    }
+
     /// Offers the next few keys with stored values to the pool, and returns their number. They may be too rare for random
     /// draws, so they take turns in the order of their hashes.
     fn sample_stored_into_pool(&mut self, victims: Victims, volatile: bool, order: Order) -> usize {
+        let wanted = self.samples_per_eviction();
         let scan = &mut self.stored.evictable;
-        let wanted = self.eviction.samples * if order == Order::Auto { 2 } else { 1 };
         let mut offered = 0;
         scan.begin();
         while !scan.is_done() && offered < wanted {

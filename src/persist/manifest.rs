@@ -127,6 +127,7 @@ enum Root {
 }
 
 /// The result of reading the object named `manifest`.
+#[allow(clippy::large_enum_variant, reason = "one value exists at a time, on the stack")]
 pub(super) enum Found {
     Manifest(Manifest),
     /// The names of the parts to read instead.

@@ -164,7 +164,9 @@ test("one hash tag can exceed memory, and its limit has a clear error", () => {
   assert.throws(() => fill(place.wake(), 2 * KEYS, tagged), /OOM too many keys have the same hash tag/);
   const count = place.db.dbsize();
   assert.ok(count * 300 > 4 * MB);
+  for (const at of range(count / 2)) assert.equal(place.db.expire(tagged(at), DAY), 1);
   assertSessions(place.wake(), count, tagged);
+  assert.equal([...place.db.scanIterator()].length, count);
 });
 
 test("without maxstorage the keys return to memory if they fit, also across a crash", () => {
@@ -265,4 +267,19 @@ test("a store with full memory takes maxstorage, and then a lower memory limit",
   place.db.call("BGREWRITEAOF");
   place.pass();
   assertSessions(place.wake({ memoryLimit: 4 * MB }), count);
+});
+
+test("validating a transaction of many appends does not exhaust memory", () => {
+  const db = new Place().wake();
+  for (const at of range(10_000)) db.set(name(at), text(at, 900));
+  for (const count of [1000, 1500, 2000, 2500]) {
+    const transaction = db.multi();
+    for (const at of range(count)) transaction.append(name(2 * count + at), "0123456789");
+    try {
+      assert.equal(transaction.exec().length, count);
+    } catch (error) {
+      assert.match(error.message, /^EXECABORT.*OOM/);
+    }
+  }
+  assert.equal(db.dbsize(), 10_000);
 });

@@ -385,7 +385,7 @@ test("a failing store loses nothing", () => {
   assert.throws(() => place.db.get("key:1"), /IOERR .*disk I\/O error/);
   place.db.set("key:2", text(2));
   for (const recover of ["refuse", "salvage", "empty"])
-  assert.throws(() => place.wake({ loadOnDemand: false, recover }), /disk I\/O error/);
+    assert.throws(() => place.wake({ loadOnDemand: false, recover }), /disk I\/O error/);
   place.onCall = undefined;
   assert.equal(place.wake().get("key:0"), `${text(0)}more`);
   checkAll(place.db, 1);

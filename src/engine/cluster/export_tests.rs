@@ -29,7 +29,7 @@ fn pair() -> [Engine; 2] {
 fn contents(engine: &Engine, slots: &SlotSet) -> Vec<(Box<[u8]>, String)> {
     let entries = engine.keyspace.database(0).iter().filter(|entry| slots.has(key_slot(entry.key())));
     let mut all: Vec<_> =
-        entries.map(|entry| (entry.key().into(), of_value(&engine.keyspace, 0, entry).unwrap().text())).collect();
+        entries.map(|entry| (entry.key().into(), of_value(&engine.keyspace, entry).unwrap().text())).collect();
     all.sort();
     all
 }

@@ -179,8 +179,10 @@ impl Engine {
 
     /// The size of a queued command if it is a valid write, and otherwise 0.
     fn validated_size(&mut self, id: SessionId, command: Command, args: Args) -> usize {
-        let is_valid =
-            self.secure_for_validation(id, command, args).is_ok() && self.is_valid(self.database_of(id), command, args);
+        // A dry run may convert a value without a check, and a transaction has any number of them.
+        let is_valid = self.restore_reserve(Eviction::sparing(command, args))
+            && self.secure_for_validation(id, command, args).is_ok()
+            && self.is_valid(self.database_of(id), command, args);
         usize::from(is_valid) * own_size(command.spec, args)
     }
 

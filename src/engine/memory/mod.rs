@@ -35,6 +35,7 @@ pub(super) use clients::MIN_CLIENTS;
 pub(super) use eviction::{Choice, MAX_BULK};
 pub(super) use figures::info;
 pub(super) use offload::Search;
+pub(super) use paging::TAG_FULL;
 pub(super) use paused_input::Spilled;
 pub(super) use room::reply_bounds;
 pub(super) use rule::Cause;

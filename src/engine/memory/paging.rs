@@ -4,19 +4,26 @@
 use super::Memory;
 use crate::engine::effects::unlogged_page_bytes;
 use crate::engine::Engine;
-use crate::keyspace::{Keyspace, SEGMENTS};
-use crate::memory::RESERVE;
+use crate::keyspace::{position_of, Keyspace, SEGMENTS};
+use crate::memory::{is_margin_waived, RESERVE};
 use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
+use crate::resp::Fault;
 
-/// A segment takes no more keys once its directory has this fraction of the memory limit, because each lookup reads all of it.
-const DIRECTORY_SHARE: usize = 64;
+/// A segment's pages take one key for this many bytes of the memory limit, because each lookup reads their whole directory.
+/// Dead records do not count, so that a key that was written can return.
+const MEMORY_PER_KEY: usize = 320;
+
+/// The further keys of such a segment leave this fraction of the memory limit free, for reading it and for other keys.
+const FREE_SHARE: usize = 6;
+
+/// The error once they have filled the rest.
+pub(in crate::engine) const TAG_FULL: &str =
+    "OOM too many keys have the same hash tag to move to storage, and memory is full";
 
 impl Memory {
     fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
-        space
-            .page_table(position)
-            .is_some_and(|table| table.directory.length as usize > self.capacity() / DIRECTORY_SHARE)
+        space.page_table(position).is_some_and(|table| table.counts.keys as usize > self.capacity() / MEMORY_PER_KEY)
     }
 
     /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
@@ -70,6 +77,20 @@ impl Memory {
 }
 
 impl Engine {
+    /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
+    pub(in crate::engine) fn check_new_key(&self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        let Engine { memory, keyspace, .. } = self;
+        // A transaction was admitted as a whole.
+        let is_exempt = memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.queue_in_use > 0;
+        if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
+            return Ok(());
+        }
+        let is_full = memory.free_bytes() + self.uncounted_bytes() < memory.capacity() / FREE_SHARE
+            || self.excess_after(memory.room_for_keys() / 2) > 0;
+        // A `Fault::Text` would be retried.
+        (!is_full).then_some(()).ok_or_else(|| Fault::made(TAG_FULL))
+    }
+
     /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the
     /// latter save writes. Unless it `may_merge`, it only drops copies.
     #[inline(never)]

@@ -79,8 +79,12 @@ impl Keyspace {
                     break;
                 }
             }
-            let unloaded = database.unloaded.loaded_size().min(database.unloaded.keys * MIN_STORED as u64) as usize;
-            total = total.saturating_add((bytes / count.max(1)).saturating_mul(database.len)).saturating_add(unloaded);
+            // The totals of unloaded chunks include large values, so they are the worse estimate.
+            let unloaded = database.unloaded;
+            let unloaded_mean =
+                Some((unloaded.loaded_size() / unloaded.keys.max(1)) as usize).filter(|&mean| mean < MIN_STORED);
+            let mean = bytes.checked_div(count).or(unloaded_mean).unwrap_or(0);
+            total = total.saturating_add(mean.saturating_mul(database.len + unloaded.keys as usize));
         }
         total
     }
