@@ -22,14 +22,6 @@ interface Circuit {
   retryAt: number;
 }
 
-export interface BreakerOptions {
-  /**
-   * For callers to whom skipping a healthy database costs more than waiting for a slow one. A late reply closes the
-   * circuit. A Worker's request may end before that reply, so an open circuit also lets one request through at a time.
-   */
-  recoversEagerly?: boolean;
-}
-
 /** The circuits of databases whose last request timed out. */
 const byName = new Map<string, Circuit>();
 const byObject = new WeakMap<object, Map<string, Circuit>>();
@@ -54,7 +46,7 @@ export function withTimeout<T>(work: Promise<T>, ms: number, onTimeout: () => Er
 }
 
 /**
- * Guards the requests to one database. All breakers with the same database, timeout and options share their state.
+ * Guards the requests to one database. All breakers with the same database and timeout share their state.
  *
  * @example
  * const value = await new Breaker(client, timeoutOf(options.timeout)).run(() => client.get(key));
@@ -63,15 +55,13 @@ export class Breaker {
   readonly #circuits: Map<string, Circuit>;
   readonly #name: string;
   readonly #timeout: number;
-  readonly #recoversEagerly: boolean;
 
   /** `database` is an async client, or any other object that stands for a database. */
-  constructor(database: object, timeoutMs: number, { recoversEagerly = false }: BreakerOptions = {}) {
+  constructor(database: object, timeoutMs: number) {
     const { identity = database } = traitsOf(database);
     if (typeof identity === "object" && !byObject.has(identity)) byObject.set(identity, new Map());
     this.#circuits = typeof identity === "object" ? byObject.get(identity)! : byName;
-    this.#name = `${timeoutMs} ${recoversEagerly} ${typeof identity === "object" ? "" : identity}`;
-    this.#recoversEagerly = recoversEagerly;
+    this.#name = typeof identity === "object" ? `${timeoutMs}` : `${timeoutMs} ${identity}`;
     this.#timeout = timeoutMs;
   }
 
@@ -86,7 +76,7 @@ export class Breaker {
         skipped.add(error);
         return Promise.reject(error);
       }
-      circuit.retryAt = Date.now() + (this.#recoversEagerly ? 1 : 2) * this.#timeout;
+      circuit.retryAt = Date.now() + 2 * this.#timeout;
     }
     return this.force(request);
   }
@@ -95,10 +85,8 @@ export class Breaker {
   async force<T>(request: () => Promise<T>): Promise<T> {
     let isLate = false;
     try {
-      const reply = request();
-      return await withTimeout(reply, this.#timeout, () => {
+      return await withTimeout(request(), this.#timeout, () => {
         isLate = true;
-        if (this.#recoversEagerly) reply.then(() => this.#circuits.delete(this.#name)).catch(() => {});
         return timeoutError(`the database did not respond within ${this.#timeout} ms`);
       });
     } finally {
@@ -108,10 +96,8 @@ export class Breaker {
   }
 
   #countTimeout(): void {
-    const circuit = this.#circuits.get(this.#name) ?? { timeouts: 0, retryAt: 0 };
-    circuit.timeouts++;
-    if (!this.#recoversEagerly) circuit.retryAt = Date.now() + 2 * this.#timeout;
-    this.#circuits.set(this.#name, circuit);
+    const timeouts = (this.#circuits.get(this.#name)?.timeouts ?? 0) + 1;
+    this.#circuits.set(this.#name, { timeouts, retryAt: Date.now() + 2 * this.#timeout });
     if (this.#circuits.size > MAX_CIRCUITS) this.#circuits.delete(this.#circuits.keys().next().value!);
   }
 }

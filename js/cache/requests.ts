@@ -12,7 +12,7 @@ import type { ReplyError } from "../errors/index.js";
 import { thrownFor } from "../errors/oversized.js";
 import type { AsyncClient } from "../index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { Breaker, type BreakerOptions } from "./breaker.js";
+import { Breaker } from "./breaker.js";
 
 export type Command = readonly [name: string, ...args: Arg[]];
 
@@ -71,12 +71,12 @@ export class Requests {
   /** An in-process database cannot time out. It is also usable where timers are not, as in a Worker's global scope. */
   readonly #breaker: Breaker | undefined;
 
-  constructor(client: AsyncClient, timeoutMs: number, options?: BreakerOptions) {
+  constructor(client: AsyncClient, timeoutMs: number) {
     this.client = client;
     this.traits = traitsOf(client);
     this.#timeout = timeoutMs;
     this.isLocal = this.traits.reads === "in-process" && !this.traits.isServer;
-    this.#breaker = this.isLocal ? undefined : new Breaker(client, timeoutMs, options);
+    this.#breaker = this.isLocal ? undefined : new Breaker(client, timeoutMs);
   }
 
   /** Returns one reply for each step, errors included. Steps for the same key run in order. */

@@ -52,7 +52,7 @@ export class RateLimiter {
   constructor(db: Cachelet | AsyncClient, settings: Settings) {
     if (typeof db?.pipeline !== "function")
       throw new TypeError("a rate limiter requires a Cachelet database or client");
-    this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs, { recoversEagerly: true });
+    this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs);
     this.#settings = settings;
   }
 
@@ -122,7 +122,8 @@ export class RateLimiter {
 
   /** A script whose reply is lost may have counted, so only one that a demoted master has refused is repeated. */
   async #run(command: Command): Promise<Decision> {
-    const send = () => this.#requests.send([command], { isOnce: true });
+    // An open circuit would let a burst through unchecked, although the database may have recovered.
+    const send = () => this.#requests.send([command], { isRequired: true, isOnce: true });
     const replies = await send();
     const [reply] = checked(replies.some(isReadOnly) ? await send() : replies);
     // A very large quota arrives as a bigint.

@@ -96,11 +96,20 @@ test("after a timeout, the fallback decides and is not remembered", async (t) =>
   }
   proxy.thaw();
   assert.deepEqual(errors, Array(5).fill("TimeoutError ada"));
-  // Four requests arrive late. The fifth found the circuit open, with the fourth as its probe.
-  assert.equal((await limiter().check("ada")).remaining, 1);
-  // The clock stands still, so only the late replies can have closed the circuit.
-  await limiter({ timeout: 20, onError }).limit("ada");
+  // All five requests arrive late.
   assert.equal((await limiter().check("ada")).remaining, 0);
+});
+
+test("every request of a burst is counted, even right after several timeouts", async (t) => {
+  const { proxy, limiter } = await start(t);
+  const impatient = limiter({ limit: 100, timeout: 20, onError() {} });
+  const burst = (size) => Promise.all(Array.from({ length: size }, () => impatient.limit("ada")));
+  proxy.freeze();
+  await burst(3);
+  const decisions = burst(20);
+  proxy.thaw();
+  await decisions;
+  assert.equal((await limiter({ limit: 100 }).check("ada")).remaining, 77);
 });
 
 test("a full database keeps counting known identifiers, and stores no new ones", async (t) => {
