@@ -105,9 +105,11 @@ test("objects without maxstorage count until they are collected", async (t) => {
   const others = [create("Unset"), create("Unset")];
   for (const other of others) await other("fill", 40);
   // These values are too small to be stored without their keys.
-  const size = await stored("fill", 8, 800);
-  assert.ok(size < 8, `${size}`);
-  assert.equal(await stored("call", "DBSIZE"), Math.ceil((8 << 20) / 800));
+  // The engine's own few megabytes vary with the timing of checkpoints, so the data must be much more than those.
+  const megabytes = 16;
+  const size = await stored("fill", megabytes, 800);
+  assert.ok(size < 0.75 * megabytes, `${size}`);
+  assert.equal(await stored("call", "DBSIZE"), Math.ceil((megabytes << 20) / 800));
   for (const other of others) await stop(other);
   await until("the object uses the freed memory", async () => {
     await stored("collect");
