@@ -1,5 +1,5 @@
 // A Durable Object keeps its data through rollbacks, changed limits and a full SQLite database, and wakes up cheaply.
-// The classes and the site are those of getting-started.md and maxstorage.md. The safety folder has the steps.
+// The site is that of getting-started.md, and `Docs` is the class of maxstorage.md. The safety folder has the steps.
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,11 +23,11 @@ function exampleOf(page) {
 // Inside the checkout, the examples import the same build as the scenarios.
 const directory = mkdtempSync(join(root, "target", "safety-"));
 const source = `
-import app, { Cache as Started } from ${exampleOf("getting-started.md")};
+import app from ${exampleOf("getting-started.md")};
 import { Cache as Documented } from ${exampleOf("maxstorage.md")};
 import { createWorker } from ${JSON.stringify(join(import.meta.dirname, "safety/scenarios.mjs"))};
 
-export const { Cache, Docs, Next, Plain, handler } = createWorker(app, Started, Documented);
+export const { Cache, Docs, Next, Plain, handler } = createWorker(app, Documented);
 export default handler;`;
 const bundle = await bundleWorker(source).finally(() => rmSync(directory, { recursive: true }));
 const worker = startWorker(bundle, {

@@ -2,7 +2,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { openSync } from "cachelet";
 import { durableObject } from "cachelet/storage/durable-object";
-import { cacheletClient, NextCacheObject } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, NextCacheObject } from "cachelet/durable-object";
 import { meterStorage, takeCounts } from "../../bench/cloudflare/meter.mjs";
 import { check, range, same } from "../../contract/registry.mjs";
 
@@ -45,10 +45,10 @@ class PlainObject extends DurableObject {
 /** The Hono application of getting-started.md. */
 let site;
 
-export function createClasses(app, Started, Documented) {
+export function createClasses(app, Documented) {
   site = app;
   return {
-    Cache: testable(Started),
+    Cache: testable(CacheletObject),
     Docs: testable(Documented),
     Next: testable(NextCacheObject),
     Plain: testable(PlainObject),
