@@ -123,7 +123,8 @@ export default handlerFor({
     const sample = count / 10;
     await inBatches(sample, (index) => checkKey(db, 10 * index));
     same(ownMeters()[0].starts, 2, "the number of starts");
-    await checkKey(db, 0);
+    // The other objects of the isolate may have left this one memory for only the latest values.
+    await checkKey(db, 10 * (sample - 1));
     const metrics = await (await env.Cache.getByName(name).fetch("http://object/metrics")).text();
     const metric = (metric) => Number(new RegExp(`^redis_${metric} (.+)`, "m").exec(metrics)?.[1]);
     const names = ["storage_max_bytes", "stored_values_storage_hits_total", "stored_values_memory_hits_total"];

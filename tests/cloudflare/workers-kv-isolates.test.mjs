@@ -142,12 +142,18 @@ test("opening waits for a missing chunk, then starts empty, reports the loss and
   const { lost, keys } = await empty("open", { place, hidden: "chunk", timeouts: { patience: 400 }, save: "1 1" });
   assert.equal(keys, 0);
   assert.match(lost.join(), /^chunk\/\S+ is corrupt at byte 0: it is missing, so the database starts empty$/);
+  /** Returns the error of a SAVE that does not meet an attempt of the save point. */
+  const saveError = () =>
+    until("the save point's attempt has ended", async () => {
+      const result = await empty("save").then(() => "saved", String);
+      return !result.includes("already in progress") && result;
+    });
   await empty("set", { key: "new", value: "1" });
-  await assert.rejects(empty("save"), /could not be read when the database was opened/);
+  assert.match(await saveError(), /could not be read when the database was opened/);
   await sleep(1500);
   // The save point has not overwritten the snapshot either, and writes still work.
   await empty("set", { key: "new", value: "2" });
-  await assert.rejects(empty("save"), /could not be read when the database was opened/);
+  assert.match(await saveError(), /could not be read when the database was opened/);
   assert.deepEqual(await next("open", { place }), { found: true, lost: [], keys: 60 });
 });
 
