@@ -78,19 +78,21 @@ async function* space(workerd, plain, stored) {
   yield [label, ratio(base, live), ratio(own, live), `peak ${ratio(peak, live)}`, verdict("2", own <= 2 * live)];
 }
 
-/** Lets the first two hours of expirations pass, with an alarm every ten minutes. */
+/** Lets all keys expire, with an alarm every half hour, as in an idle object. Only late expirations rewrite pages. */
 async function* expiry(workerd, plain, stored) {
   const { call } = workerd;
   const results = [];
   for (const target of [plain, stored]) {
     const { rowsWritten } = await metered(workerd, target, async () => {
-      for (let minutes = 10; minutes <= 120; minutes += 10) {
+      for (let minutes = 30; minutes <= 25 * 60; minutes += 30) {
         await call("skip", null, { ms: 1_000 * (MIN_TTL_SECONDS + 60 * minutes) });
         await call("method", target, ["removeExpired"]);
         await call("idle", null, { ms: 300 });
       }
     });
-    results.push(rowsWritten / (target.keys - (await call("method", target, ["keyCount"]))));
+    const left = await call("method", target, ["keyCount"]);
+    if (left > 0) throw new Error(`${left} keys of ${target.kind} have not expired`);
+    results.push(rowsWritten / target.keys);
     await call("skip", null, { ms: 0 });
   }
   yield ["Billed rows per expired key", ...results.map((rows) => rows.toFixed(3)), "", ""];
