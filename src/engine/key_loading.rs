@@ -150,7 +150,11 @@ impl Engine {
                 result => return result.map_err(to_fault),
             };
             self.memory.retry_store();
-            if !self.provide(Need::default().piece((needed + RESERVE / 4).saturating_mul(attempt)), Eviction::NONE) {
+            let mut need = Need::default();
+            need.piece((needed + RESERVE / 4).saturating_mul(attempt));
+            let may_fit =
+                self.provide(&need, Eviction::NONE) || self.keyspace.tracker.held() > 0 && self.restart_snapshots();
+            if !may_fit {
                 break;
             }
         }

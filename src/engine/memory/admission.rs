@@ -282,17 +282,19 @@ impl Engine {
 
     /// The same, after freeing memory if necessary.
     fn secure(&mut self, need: &Need, eviction: Eviction) -> Result<(), Fault> {
-        if need.is_lasting() {
-            self.restore_reserve(eviction);
-        }
-        // The effects of eviction can take some of what it has freed.
+        // The effects of eviction or of unloading can take some of the freed memory, or the allocator's reserve.
         let mut attempts = 0..3;
-        while self.memory.usage().is_some_and(|usage| !self.reserve(need, usage)) {
+        loop {
+            if need.is_lasting() {
+                self.restore_reserve(eviction);
+            }
+            if self.memory.usage().is_none_or(|usage| self.reserve(need, usage)) {
+                return Ok(());
+            }
             if attempts.next().is_none() || !self.provide(need, eviction) {
                 return Err(Fault::NO_MEMORY);
             }
         }
-        Ok(())
     }
 
     /// Makes room for the need of a command that has run short, together with the memory for its admission, and for

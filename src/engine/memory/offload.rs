@@ -308,7 +308,10 @@ impl Engine {
             return true;
         }
         let is_worth_merging = self.may_merge() && self.keyspace.bytes_worth_paging() > 0;
+        self.keyspace.paging.is_blocked_by_cut.set(false);
+        // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(is_worth_merging)
+            || self.keyspace.paging.is_blocked_by_cut.get() && self.keyspace.give_up_cuts()
     }
 
     fn shed_excess_keys(&mut self) -> bool {

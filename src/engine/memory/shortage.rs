@@ -139,12 +139,17 @@ impl Engine {
             && eviction.cause.is_some()
             && self.keyspace.next_expiry().is_some_and(|at| at <= self.keyspace.now());
         let would_help = has_expired || self.memory.lacking(&self.keyspace, need, 0) <= held;
-        // Writes wait during an exclusive snapshot, which must finish.
-        let has_restarted = would_help && !self.pauses.is_active() && self.keyspace.give_up_cuts();
+        let has_restarted = would_help && self.restart_snapshots();
         if has_restarted && has_expired {
             self.remove_loaded_expired(&|_| true);
         }
         has_restarted
+    }
+
+    /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
+    pub(in crate::engine) fn restart_snapshots(&mut self) -> bool {
+        // Writes wait during an exclusive snapshot, which must finish.
+        !self.pauses.is_active() && self.keyspace.give_up_cuts()
     }
 
     /// Frees memory and compacts, in turns. Each turn frees more `extra` memory, because some holes are too small for the

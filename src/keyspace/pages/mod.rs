@@ -24,7 +24,7 @@ use super::segment_set::SegmentSet;
 use super::{Database, Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::bytes::key_slot;
 use crate::memory::{room_for, Mover, Relocate};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 /// The position after the last [`order_of`].
 pub const ORDER_END: u64 = 1 << 32;
@@ -77,6 +77,8 @@ pub struct Paging {
     pub taken: Vec<(usize, Entry)>,
     /// The tables must be logged before the next effect. Changes to access history alone can wait.
     pub must_log: bool,
+    /// A merge has left a key in memory, because a cut would have copied it.
+    pub is_blocked_by_cut: Cell<bool>,
     /// The positions at which merging and dropping continue.
     next_merge: usize,
     next_drop: usize,

@@ -143,7 +143,15 @@ impl Keyspace {
         let database = &self.databases[db];
         let can_move = |entry: &Entry| {
             let key = Handle { db, place: Place { segment, hash: hash_bytes(self.seed, entry.key()) } };
-            entry.is_pageable() && !self.is_key_in_use(key, entry) && !database.local_expiry.contains(entry.key())
+            if !entry.is_pageable() || self.is_key_in_use(key, entry) || database.local_expiry.contains(entry.key()) {
+                return false;
+            }
+            // A cut's copy would take the memory that the merge frees.
+            let is_blocked = self.tracker.would_copy(db, key.place);
+            if is_blocked {
+                self.paging.is_blocked_by_cut.set(true);
+            }
+            !is_blocked
         };
         // A segment that exceeds a batch starts at an arbitrary key, which is probably where the keys are dense.
         let is_large = database.segment_len(segment) >= 2 * MAX_BATCH;
