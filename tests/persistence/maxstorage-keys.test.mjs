@@ -159,15 +159,56 @@ test("without a policy, a full database refuses writes until keys are deleted", 
 });
 
 test("one hash tag can exceed memory, and its limit has a clear error", () => {
-  const place = new Place({ memoryLimit: 4 * MB });
+  // A checkpoint's buffers alone can take the quarter of 4 MB that a tag leaves free.
+  const place = new Place({ memoryLimit: 8 * MB });
   const tagged = (at) => `{tag}${at}`;
-  assert.throws(() => fill(place.wake(), 2 * KEYS, tagged), /OOM too many keys have the same hash tag/);
+  assert.throws(() => fill(place.wake(), 3 * KEYS, tagged), /OOM too many keys have the same hash tag/);
   const count = place.db.dbsize();
-  assert.ok(count * 300 > 4 * MB);
-  for (const at of range(count / 2)) assert.equal(place.db.expire(tagged(at), DAY), 1);
+  assert.ok(count * 300 > 8 * MB);
+  for (const at of range(count / 4)) assert.equal(place.db.expire(tagged(at), DAY), 1);
   assertSessions(place.wake(), count, tagged);
   assert.equal([...place.db.scanIterator()].length, count);
 });
+
+const growTag = (at) => ["SET", `{tag}${at}`, session(at)];
+const growValue = (at) => ["ZADD", "board", at, text(at, 1000)];
+
+for (const [kind, write, refusal, memoryLimit, maxmemory] of [
+  ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 0],
+  ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 3],
+  ["growing value", growValue, /OOM value too large to move to storage/, 32, 0],
+  ["growing value", growValue, /OOM value too large to move to storage/, 16, 8],
+]) {
+  test(`without a policy, one ${kind} blocks no other writes, in ${maxmemory || "all"} of ${memoryLimit} MB`, () => {
+    const place = new Place({ memoryLimit: memoryLimit * MB, config: { maxmemory: maxmemory * MB } });
+    const db = place.wake();
+    fill(db, 1000);
+    for (let at = 0, refusals = 0; refusals < 3000; at++) {
+      try {
+        db.call(...write(at));
+      } catch (error) {
+        assert.match(error.message, refusal);
+        refusals++;
+      }
+      if (at % 10 === 0) db.set(name(at % 1000), session(at % 1000));
+      if (at % 100 === 0) place.pass(2);
+    }
+    for (const at of range(1000)) assert.equal(db.get(name(at)), session(at));
+    fill(place.wake(), 1000);
+  });
+}
+
+for (const seed of [1, 2]) {
+  test(`checkpoints refuse no write, although they take much of a small memory, seed ${seed}`, () => {
+    const place = new Place({ memoryLimit: 2.5 * MB, seed: [seed, 1] });
+    const db = place.wake();
+    for (const at of range(12_000)) {
+      db.call("SET", name(at), session(at), "EX", DAY);
+      if (at % 20 === 0) place.pass(1);
+    }
+    assert.equal(db.dbsize(), 12_000);
+  });
+}
 
 test("without maxstorage the keys return to memory if they fit, also across a crash", () => {
   const place = sessions();

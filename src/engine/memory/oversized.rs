@@ -1,6 +1,7 @@
 //! With `maxstorage`, refuses the growth of a value that is too large to move out, once it no longer fits in memory.
 //!
 //! Evicting a key whose value is in the store frees almost no memory, so such a value would displace every other key.
+//! Without an eviction policy, it would block the writes to all of them.
 
 use super::eviction::MAX_BULK;
 use super::offload::Search;
@@ -32,7 +33,7 @@ impl Engine {
 
     /// The size of the largest value that a command grows, or 0 if its growth is never refused.
     fn grown_size(&self, db: usize, spec: &Spec, args: Args, stated: usize) -> usize {
-        let applies = STORES_VALUES && self.memory.storage_limit > 0 && self.evicts();
+        let applies = STORES_VALUES && self.memory.storage_limit > 0 && !self.replication.leaves_eviction();
         let is_accepted = self.keyspace.is_repeated() || is_margin_waived();
         if !applies || is_accepted || !spec.has(flags::WRITE) || spec.is_marked(marks::IGNORES_VALUES) {
             return 0;
@@ -104,11 +105,17 @@ impl Engine {
                 incoming = incoming.saturating_add(bytes);
             }
         });
+        self.keep_free(incoming, min_free).map_err(refusal)
+    }
+
+    /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot
+    /// leave memory may grow only if that succeeds. The error is the name of the limit.
+    pub(super) fn keep_free(&mut self, incoming: usize, min_free: usize) -> Result<(), &'static str> {
         if self.release_for(incoming, Some(Search::All)) > 0 {
-            return Err(refusal("maxmemory"));
+            return Err("maxmemory");
         }
         let is_full = |engine: &Engine| engine.memory.free_bytes() + engine.uncounted_bytes() < min_free;
         while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Search::All)) {}
-        (!is_full(self)).then_some(()).ok_or_else(|| refusal("memoryLimit"))
+        (!is_full(self)).then_some(()).ok_or("memoryLimit")
     }
 }

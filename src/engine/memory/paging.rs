@@ -11,11 +11,11 @@ use crate::rdb::StoredError;
 use crate::resp::Fault;
 
 /// A segment's pages take one key for this many bytes of the memory limit, because each lookup reads their whole directory.
-/// Dead records do not count, so that a key that was written can return.
-const MEMORY_PER_KEY: usize = 320;
+/// Dead records do not count, so that a key that was written can return. Even for tiny keys, these make up for [`FREE_SHARE`].
+const MEMORY_PER_KEY: usize = 200;
 
-/// The further keys of such a segment leave this fraction of the memory limit free, for reading it and for other keys.
-const FREE_SHARE: usize = 6;
+/// The further keys of such a segment leave this fraction of each memory limit free, for reading it and for other keys.
+const FREE_SHARE: usize = 4;
 
 /// The error once they have filled the rest.
 pub(in crate::engine) const TAG_FULL: &str =
@@ -78,17 +78,18 @@ impl Memory {
 
 impl Engine {
     /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
-    pub(in crate::engine) fn check_new_key(&self, db: usize, key: &[u8]) -> Result<(), Fault> {
+    pub(in crate::engine) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         let Engine { memory, keyspace, .. } = self;
         // A transaction was admitted as a whole.
         let is_exempt = memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.queue_in_use > 0;
         if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
             return Ok(());
         }
-        let is_full = memory.free_bytes() + self.uncounted_bytes() < memory.capacity() / FREE_SHARE
-            || self.excess_after(memory.room_for_keys() / 2) > 0;
+        // The working space that is in use is no help, because buffers such as the journal's are never freed.
+        let min_free = self.memory.capacity() / FREE_SHARE + self.uncounted_bytes();
+        let has_room = self.keep_free(self.memory.limit / FREE_SHARE, min_free);
         // A `Fault::Text` would be retried.
-        (!is_full).then_some(()).ok_or_else(|| Fault::made(TAG_FULL))
+        has_room.map_err(|_| Fault::made(TAG_FULL))
     }
 
     /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the

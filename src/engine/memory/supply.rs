@@ -219,7 +219,7 @@ impl Room for Supply<'_> {
     fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
         let mut need = self.with_margins(need);
         let is_too_large =
-            self.memory.has_policy && (self.memory.exceeds_maxmemory(&need) || self.memory.may_be_oversized(&need));
+            self.memory.has_policy && self.memory.exceeds_maxmemory(&need) || self.memory.may_be_oversized(&need);
         if !is_too_large && !self.is_measuring && self.has(&need) {
             promise(promised().max(need.total()));
             return Ok(());
