@@ -318,14 +318,20 @@ fn live(sessions: &Sessions, client: ClientRef) -> Option<&Session> {
 impl Engine {
     /// Sends an invalidation to the clients that have read `key`. `by` is the client that changed it.
     pub(super) fn invalidate_key(&mut self, key: &[u8], by: Option<ClientRef>) {
-        let Some(entry) = self.tracking.keys.remove(key) else { return };
+        if let Some(entry) = self.tracking.keys.remove(key) {
+            self.invalidate_removed(entry, by);
+        }
+    }
+
+    /// The same for an entry that has been taken out of the table.
+    fn invalidate_removed(&mut self, entry: TrackedKey, by: Option<ClientRef>) {
         self.tracking.holders -= entry.holders.len();
-        self.tracking.name_bytes -= key.len();
+        self.tracking.name_bytes -= entry.key.len();
         for holder in entry.holders {
             let tracks = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref());
             let own = by == Some(holder);
             if tracks.is_some_and(|tracks| !(tracks.bcast || tracks.noloop && own)) {
-                self.send_tracking(holder, Invalidated::Key(key));
+                self.send_tracking(holder, Invalidated::Key(&entry.key));
             }
         }
     }
@@ -353,15 +359,11 @@ impl Engine {
         if !std::mem::take(&mut self.tracking.changed) {
             return;
         }
-        let changed = self.tracking.prefixes.iter().filter(|(_, state)| !state.changed.is_empty());
-        let prefixes: Vec<Box<[u8]>> = changed.map(|(prefix, _)| prefix.clone()).collect();
-        for prefix in prefixes {
-            let Some(state) = self.tracking.prefixes.get_mut(&prefix) else { continue };
-            let changed = std::mem::take(&mut state.changed);
-            if changed.is_empty() {
-                continue;
-            }
-            let holders: Vec<ClientRef> = state.holders.iter().copied().collect();
+        // There may be no memory to copy a long prefix, so the states are emptied before anything is sent.
+        let states = self.tracking.prefixes.values_mut().filter(|state| !state.changed.is_empty());
+        let batches: Vec<(_, Vec<ClientRef>)> =
+            states.map(|state| (std::mem::take(&mut state.changed), state.holders.iter().copied().collect())).collect();
+        for (changed, holders) in batches {
             for holder in holders {
                 let noloop = live(&self.sessions, holder)
                     .and_then(|session| session.tracks.as_deref())
@@ -388,8 +390,10 @@ impl Engine {
         table.found_full += 1;
         for _ in 0..EVICTIONS_PER_ROUND.saturating_mul(self.tracking.found_full) {
             let table = &mut self.tracking;
-            let Some(key) = table.keys.random(&mut table.rng).map(|entry| entry.key.clone()) else { break };
-            self.invalidate_key(&key, None);
+            // There may be no memory to copy a long name, so its hash identifies the entry.
+            let hash = table.keys.random(&mut table.rng).map(|entry| table.keys.hash_of(&entry.key));
+            let Some(entry) = hash.and_then(|hash| table.keys.take_hashed(hash, |_| true)) else { break };
+            self.invalidate_removed(entry, None);
             if !self.tracking.is_over_limit() {
                 self.tracking.found_full = 0;
                 return;
