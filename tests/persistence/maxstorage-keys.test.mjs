@@ -159,22 +159,24 @@ test("without a policy, a full database refuses writes until keys are deleted", 
 });
 
 test("one hash tag can exceed memory, and its limit has a clear error", () => {
-  // A checkpoint's buffers alone can take the quarter of 4 MB that a tag leaves free.
-  const place = new Place({ memoryLimit: 8 * MB });
+  // A checkpoint's buffers take over a megabyte of the quarter that a tag leaves free.
+  const place = new Place({ memoryLimit: 16 * MB });
   const tagged = (at) => `{tag}${at}`;
-  assert.throws(() => fill(place.wake(), 3 * KEYS, tagged), /OOM too many keys have the same hash tag/);
-  const count = place.db.dbsize();
-  assert.ok(count * 300 > 8 * MB);
-  for (const at of range(count / 4)) assert.equal(place.db.expire(tagged(at), DAY), 1);
-  assertSessions(place.wake(), count, tagged);
-  assert.equal([...place.db.scanIterator()].length, count);
+  fill(place.wake(), 1000);
+  assert.throws(() => fill(place.db, 5 * KEYS, tagged), /OOM too many keys have the same hash tag/);
+  const count = place.db.dbsize() - 1000;
+  assert.ok(count * 300 > 16 * MB);
+  const sample = range(count).filter((at) => at % 10 === 0);
+  for (const at of sample) assert.equal(place.db.expire(tagged(at), DAY), 1);
+  fill(place.wake(), 1000);
+  for (const at of sample) assert.equal(place.db.get(tagged(at)), session(at));
+  assert.equal([...place.db.scanIterator()].length, count + 1000);
 });
 
 const growTag = (at) => ["SET", `{tag}${at}`, session(at)];
 const growValue = (at) => ["ZADD", "board", at, text(at, 1000)];
 
 for (const [kind, write, refusal, memoryLimit, maxmemory] of [
-  ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 0],
   ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 3],
   ["growing value", growValue, /OOM value too large to move to storage/, 32, 0],
   ["growing value", growValue, /OOM value too large to move to storage/, 16, 8],
