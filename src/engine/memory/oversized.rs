@@ -1,18 +1,22 @@
 //! With `maxstorage`, refuses the growth of a value that is too large to move out, once it no longer fits in memory.
 //!
 //! Evicting a key whose value is in the store frees almost no memory, so such a value would displace every other key.
-//! Without an eviction policy, it would block the writes to all of them.
+//! Without an eviction policy, it would block the writes to all of them. So would too many keys with one hash tag.
 
 use super::eviction::MAX_BULK;
 use super::offload::Search;
+use super::paging::TAG_FULL;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::STORES_VALUES;
+use crate::keyspace::{position_of, STORES_VALUES};
 use crate::memory::is_margin_waived;
 use crate::resp::{Args, Fault};
 
 /// Such a value leaves this fraction of `memoryLimit` as working space. Otherwise it would take whatever temporary needs evict.
 const FREE_SHARE: usize = 8;
+
+/// The keys that a segment's pages cannot take leave this fraction of each limit free, for reading those and for other keys.
+const TAG_FREE_SHARE: usize = 4;
 
 /// The refusal of such a write. A `Fault::Text` would be retried.
 pub(super) fn refusal(limit: &str) -> Fault {
@@ -108,9 +112,24 @@ impl Engine {
         self.keep_free(incoming, min_free).map_err(refusal)
     }
 
+    /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
+    pub(in crate::engine) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        let Engine { memory, keyspace, .. } = self;
+        // A transaction was admitted as a whole.
+        let is_exempt = memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.queue_in_use > 0;
+        if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
+            return Ok(());
+        }
+        // The working space that is in use is no help, because buffers such as the journal's are never freed.
+        let min_free = self.memory.capacity() / TAG_FREE_SHARE + self.uncounted_bytes();
+        let has_room = self.keep_free(self.memory.limit / TAG_FREE_SHARE, min_free);
+        // A `Fault::Text` would be retried.
+        has_room.map_err(|_| Fault::made(TAG_FULL))
+    }
+
     /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot
     /// leave memory may grow only if that succeeds. The error is the name of the limit.
-    pub(super) fn keep_free(&mut self, incoming: usize, min_free: usize) -> Result<(), &'static str> {
+    fn keep_free(&mut self, incoming: usize, min_free: usize) -> Result<(), &'static str> {
         if self.release_for(incoming, Some(Search::All)) > 0 {
             return Err("maxmemory");
         }

@@ -4,25 +4,22 @@
 use super::Memory;
 use crate::engine::effects::unlogged_page_bytes;
 use crate::engine::Engine;
-use crate::keyspace::{position_of, Keyspace, SEGMENTS};
-use crate::memory::{is_margin_waived, RESERVE};
+use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::memory::RESERVE;
 use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
-use crate::resp::Fault;
 
 /// A segment's pages take one key for this many bytes of the memory limit, because each lookup reads their whole directory.
-/// Dead records do not count, so that a key that was written can return. Even for tiny keys, these make up for [`FREE_SHARE`].
+/// Dead records do not count, so that a key that was written can return.
+/// Even for tiny keys, these make up for the memory that `oversized.rs` keeps free.
 const MEMORY_PER_KEY: usize = 200;
 
-/// The further keys of such a segment leave this fraction of each memory limit free, for reading it and for other keys.
-const FREE_SHARE: usize = 4;
-
-/// The error once they have filled the rest.
+/// The error once the further keys of such a segment have filled their share of memory.
 pub(in crate::engine) const TAG_FULL: &str =
     "OOM too many keys have the same hash tag to move to storage, and memory is full";
 
 impl Memory {
-    fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
+    pub(super) fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
         space.page_table(position).is_some_and(|table| table.counts.keys as usize > self.capacity() / MEMORY_PER_KEY)
     }
 
@@ -77,21 +74,6 @@ impl Memory {
 }
 
 impl Engine {
-    /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
-    pub(in crate::engine) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
-        let Engine { memory, keyspace, .. } = self;
-        // A transaction was admitted as a whole.
-        let is_exempt = memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.queue_in_use > 0;
-        if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
-            return Ok(());
-        }
-        // The working space that is in use is no help, because buffers such as the journal's are never freed.
-        let min_free = self.memory.capacity() / FREE_SHARE + self.uncounted_bytes();
-        let has_room = self.keep_free(self.memory.limit / FREE_SHARE, min_free);
-        // A `Fault::Text` would be retried.
-        has_room.map_err(|_| Fault::made(TAG_FULL))
-    }
-
     /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the
     /// latter save writes. Unless it `may_merge`, it only drops copies.
     #[inline(never)]
