@@ -1,6 +1,6 @@
 //! Errors from decoding RDB data.
 
-use super::{NEWEST, VALKEY};
+use super::versions::{NEWEST, NEWEST_VALKEY, VALKEY};
 use std::fmt;
 use std::ops::Deref;
 
@@ -61,6 +61,8 @@ pub enum Kind {
     Module(Box<str>),
     /// An array, a type of Redis 8.8.
     Array,
+    /// A type or opcode that a later version of Redis or Valkey has added, with its description.
+    Addition(Box<str>),
     /// A type whose command group this build omits.
     Lacks(&'static str),
     /// A field's expiration time is out of range.
@@ -93,7 +95,7 @@ impl Kind {
 
     /// Whether the input may be valid, but holds something that is not supported here.
     pub fn is_unsupported(&self) -> bool {
-        matches!(self, Kind::Module(_) | Kind::Array | Kind::Lacks(_))
+        matches!(self, Kind::Module(_) | Kind::Array | Kind::Addition(_) | Kind::Lacks(_))
     }
 }
 
@@ -113,11 +115,13 @@ impl fmt::Display for Kind {
             Kind::Type(number) => write!(out, "type {number} does not exist"),
             Kind::Module(name) => write!(out, "unsupported module type '{name}'"),
             Kind::Array => out.write_str("unsupported type 'array'"),
+            Kind::Addition(what) => write!(out, "unsupported {what}"),
             Kind::Lacks(family) => write!(out, "{family}, which require the full build of Cachelet,"),
             Kind::Expiry => out.write_str("invalid field expiration time"),
             Kind::Magic => out.write_str("invalid RDB header"),
             Kind::Version(version) => {
-                write!(out, "unsupported RDB version {version} (expected 1 to {NEWEST}, or Valkey's {VALKEY})")
+                write!(out, "unsupported RDB version {version} ")?;
+                write!(out, "(expected 1 to {NEWEST}, or Valkey's {VALKEY} or {NEWEST_VALKEY})")
             }
             Kind::Operation(number) => write!(out, "operation {number} does not exist"),
             Kind::Database(number) => write!(out, "database {number} is out of range"),

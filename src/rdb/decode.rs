@@ -8,7 +8,7 @@ use super::read::{module_name, Read, Reader};
 use super::stream::StreamDecoder;
 use super::text::{Length, Text};
 use super::write::{PACKED, PLAIN};
-use super::{lzf, old, types, UNIT};
+use super::{lzf, old, types, versions, UNIT};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Str, Value};
 use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
@@ -140,7 +140,8 @@ impl Decoder {
                 reader.index_bytes = hash.len();
                 let expiry = base.map_or(Ok(None), |base| field_expiry(reader, base))?;
                 let (field, value) = (reader.string()?, reader.string()?);
-                let expiry = if reader.is_valkey && self.kind != types::HASH { valkey_expiry(reader)? } else { expiry };
+                let expiry =
+                    if reader.is_valkey() && self.kind != types::HASH { valkey_expiry(reader)? } else { expiry };
                 let (field, value) = (field.bytes(&mut one), value.bytes(&mut other));
                 // Adding a TTL copies the field, so a long value is stored after that.
                 let is_late = expiry.is_some() && field.len() + value.len() > UNCHECKED / 4;
@@ -162,7 +163,9 @@ impl Decoder {
     fn begin(&mut self, reader: &mut Reader, limits: &EncodingLimits) -> Read<Option<Value>> {
         let at = reader.position();
         (self.left, self.partial) = match self.kind {
-            kind if reader.is_valkey && kind > types::VALKEY_HASH_2 => return reader.damage(Kind::Type(kind)),
+            kind if reader.is_valkey() && kind > types::VALKEY_HASH_2 => {
+                return reader.damage(versions::unknown(reader.version, kind))
+            }
             types::ARRAY => return reader.damage(Kind::Array),
             types::STRING => match large_string(reader)? {
                 Some(begun) => begun,
@@ -188,7 +191,7 @@ impl Decoder {
                 let base = match self.kind {
                     types::HASH => None,
                     types::HASH_METADATA => Some(u64::from_le_bytes(reader.fixed()?)),
-                    _ => (!reader.is_valkey).then_some(1),
+                    _ => (!reader.is_valkey()).then_some(1),
                 };
                 let (count, mut hash) = (reader.count(2 + base.is_some() as usize)?, Hash::new());
                 hash.make_room(count, limits.hash);
@@ -370,7 +373,7 @@ fn compact(kind: u8, reader: &mut Reader, limits: &EncodingLimits) -> Read<Value
             return reader.damage_at(at, Kind::Module(module_name(id)));
         }
         types::MODULE_PRE_GA => return reader.damage(Kind::Module("pre-4.0".into())),
-        other => return reader.damage(Kind::Type(other)),
+        other => return reader.damage(versions::unknown(reader.version, other)),
     };
     // Validation needs an index, and the value may become a table.
     reader.reserve(32 * pack.len())?;

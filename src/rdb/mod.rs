@@ -5,9 +5,9 @@
 //! ```
 //!
 //! Each encoding of each type has its own type number. [`Reader`] accepts everything that Redis writes up to version 14
-//! (8.8), and Valkey's version 80. [`Writer`] writes the oldest version that can hold a value, and at least 10 (Redis
-//! 7.0): see [`version_for`]. Both work on slices and handle only values. Payload footers are added in this module, and
-//! files are in [`mod@file`].
+//! (8.8), and Valkey's version 80, and the same types in the later versions of `versions.rs`. [`Writer`] writes the oldest
+//! version that can hold a value, and at least 10 (Redis 7.0): see [`version_for`]. Both work on slices and handle only
+//! values. Payload footers are added in this module, and files are in [`mod@file`].
 //!
 //! External input is fully validated before it becomes a value. A stated length is never allocated until the data, or
 //! for a large string a fixed fraction of it, has arrived.
@@ -32,6 +32,7 @@ mod skip;
 mod stored;
 mod stream;
 mod text;
+mod versions;
 mod write;
 #[cfg(test)]
 mod piece_tests;
@@ -50,6 +51,7 @@ pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
 pub use stored::{describe_unreadable, restore_reference, store_value, StoredError, ValueLoader};
 pub use text::{Length, Text};
+pub use versions::NEWEST;
 pub use write::Writer;
 
 use crate::keyspace::{EncodingLimits, Value, ValueRef};
@@ -97,12 +99,6 @@ pub const WRITTEN: u16 = 10;
 
 /// The version that is written for a hash with field TTLs: that of Redis 7.4.
 pub const WRITTEN_FIELDS: u16 = 12;
-
-/// The latest Redis version that can be read: that of Redis 8.8.
-pub const NEWEST: u16 = 14;
-
-/// The version of Valkey 9.
-pub const VALKEY: u16 = 80;
 
 /// The version that is written for a value of this type.
 pub fn version_for(kind: u8) -> u16 {
@@ -212,7 +208,8 @@ pub fn open(payload: &[u8]) -> Option<&[u8]> {
     let (body, footer) = payload.split_at(payload.len().checked_sub(FOOTER)?);
     let version = u16::from_le_bytes([footer[0], footer[1]]);
     let sum = u64::from_le_bytes(footer[2..].try_into().expect("eight bytes"));
-    ((version <= NEWEST || version == VALKEY) && (crc64(crc64(0, body), &footer[..2]) == sum)).then_some(body)
+    let is_readable = version <= NEWEST || versions::is_valkey(version);
+    (is_readable && (crc64(crc64(0, body), &footer[..2]) == sum)).then_some(body)
 }
 
 /// The version of a payload that [`open`] accepts.
@@ -222,13 +219,13 @@ pub fn version_of(payload: &[u8]) -> u16 {
 
 /// Decodes the body of a Redis payload, which is a type and a value. O(bytes of the value).
 pub fn restore(body: &[u8], limits: &EncodingLimits) -> Result<Value, Damage> {
-    restore_version(body, NEWEST, limits)
+    restore_version(body, versions::NEWEST_KNOWN, limits)
 }
 
 /// Like [`restore`], for a payload of any version.
 pub fn restore_version(body: &[u8], version: u16, limits: &EncodingLimits) -> Result<Value, Damage> {
     let mut reader = Reader::new(body);
-    reader.is_valkey = version == VALKEY;
+    reader.version = version;
     let mut kind = reader.byte()?;
     if kind == file::ops::KEY_METADATA && (13..=NEWEST).contains(&version) {
         // Like Redis, drop the metadata of a missing module only if the module allows that.

@@ -6,7 +6,7 @@
 
 use super::damage::{Damage, Kind};
 use super::text::{Length, Text};
-use super::{lzf, Decoder};
+use super::{lzf, versions, Decoder};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Value};
 use crate::memory::{can_allocate_block, RESERVE};
@@ -31,8 +31,8 @@ pub struct Reader<'b> {
     wanted: u64,
     /// More input may follow `bytes`.
     pub(super) is_partial: bool,
-    /// Type numbers are those of Valkey 9.
-    pub(super) is_valkey: bool,
+    /// The RDB version, on which the meaning of a type number depends.
+    pub(super) version: u16,
     /// The largest index that the current value may allocate as it grows.
     pub(super) index_bytes: usize,
     /// An estimate of the bytes allocated so far, and its value at the next check of free memory.
@@ -56,12 +56,17 @@ impl<'b> Reader<'b> {
             base,
             wanted: 0,
             is_partial: true,
-            is_valkey: false,
+            version: versions::NEWEST_KNOWN,
             index_bytes: 0,
             cost: 0,
             next_check: 0,
             needed: 0,
         }
+    }
+
+    /// Whether type numbers are those of Valkey 9.
+    pub(super) fn is_valkey(&self) -> bool {
+        versions::is_valkey(self.version)
     }
 
     /// The position in the whole input.

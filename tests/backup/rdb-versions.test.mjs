@@ -1,8 +1,10 @@
-// RDB 13 and 14 and Valkey's 80, in files, payloads and full synchronization.
+// RDB 13 to 17 and Valkey's 80 and 81, in files, payloads and full synchronization.
 // The files in fixtures/ were written by Redis 8.6.2, the only version at hand that writes RDB 13.
 // needs: redis8-server, valkey-server
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as steps from "../../dist/generated/numbers.js";
@@ -192,3 +194,111 @@ test("a Valkey replica gets hashes with field TTLs in its own format", async () 
     assert.deepEqual(await link.call("HPEXPIRETIME", "persisted", "FIELDS", 1, "a"), [-1]);
   }
 });
+
+/** A DUMP payload with another version. */
+function relabelled(payload, version) {
+  const copy = Buffer.from(payload);
+  copy.writeUInt16LE(version, copy.length - 10);
+  let sum = 0n;
+  for (const byte of copy.subarray(0, -8)) {
+    sum ^= BigInt(byte);
+    for (let bit = 0; bit < 8; bit++) sum = (sum >> 1n) ^ (sum & 1n ? 0x95ac9329ac4bc9b5n : 0n);
+  }
+  copy.writeBigUInt64LE(sum, copy.length - 8);
+  return copy;
+}
+
+/** Starts a master that answers every PSYNC with `file`. Returns its port. */
+async function serveFile(t, file) {
+  const sockets = new Set();
+  const server = createServer((socket) => {
+    sockets.add(socket.on("error", () => {}));
+    socket.on("data", (data) => {
+      for (const [command] of data.toString("latin1").matchAll(/PING|REPLCONF(?!\r\n\$3\r\nACK)|PSYNC/g)) {
+        if (command !== "PSYNC") socket.write(command === "PING" ? "+PONG\r\n" : "+OK\r\n");
+        else socket.write(Buffer.concat([bytes(`+FULLRESYNC ${"a".repeat(40)} 0\r\n$${file.length}\r\n`), file]));
+      }
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return server.address().port;
+}
+
+// No server that writes these versions can be installed, so the data of its predecessor gets their number.
+for (const [header, version, start] of [
+  ["REDIS0015", 15, redis],
+  ["REDIS0017", 17, redis],
+  ["VALKEY081", 81, valkey],
+]) {
+  test(`ordinary types load from ${header}, as a file, as payloads and on a replica`, async (t) => {
+    const [ours, replica, theirs] = await Promise.all([cachelet(), cachelet(), start()]);
+    await run(theirs, ["SET k v", "RPUSH l a 1", "SADD s a b", "ZADD z 1.5 a", "XADD x 1-1 a 1", "HSET h a 1 b 2"]);
+    await run(theirs, [`HPEXPIREAT h ${FAR} FIELDS 1 a`]);
+    const file = Buffer.concat([bytes(header), (await saved(theirs)).subarray(9, -8), Buffer.alloc(8)]);
+    assert.deepEqual(load(t, file, { size: 1 }).report, { version, keys: 6, modules: [], skipped: [] });
+    for (const key of "klszxh") {
+      await ours.call("RESTORE", key, 0, relabelled(await theirs.link.call("DUMP", key), version));
+    }
+    await replica.call("REPLICAOF", "127.0.0.1", await serveFile(t, file));
+    await until(async () => /master_link_status:up/.test(await replica.call("INFO", "replication")));
+    const reads = ["GET k", "LRANGE l 0 -1", "SMISMEMBER s a b c", "ZSCORE z a", "XRANGE x - +", "HMGET h a b"];
+    for (const read of [...reads, "HPEXPIRETIME h FIELDS 2 a b"]) {
+      const ask = ({ link }) => link.call(...read.split(" "));
+      assert.deepEqual([await ask(ours), await ask(replica)], [await ask(theirs), await ask(theirs)], read);
+    }
+  });
+}
+
+test("the additions of later versions are refused by name, even when unsupported types are skipped", async (t) => {
+  const ours = await cachelet();
+  for (const [header, number, name] of [
+    ["REDIS0015", 30, "type 30 (hash with shared field names)"],
+    ["REDIS0015", 242, "opcode 242 (shared field names of hashes)"],
+    ["REDIS0017", 33, "type 33 (roaring bitmap)"],
+    ["REDIS0017", 34, "type 34 (set with member TTLs)"],
+    ["REDIS0017", 40, "type 40 (unknown)"],
+    ["REDIS0017", 241, "opcode 241 (protection from eviction)"],
+    // In Redis, this number is a hash with field TTLs.
+    ["VALKEY081", 23, "type 23 (path hash)"],
+    ["VALKEY081", 242, "opcode 242 (unknown)"],
+  ]) {
+    const version = Number(header.slice(-2));
+    const message = `unsupported ${name} of RDB version ${version}`;
+    const code = String.fromCharCode(number);
+    const { error } = load(t, bytes(`${header}${code}\x01k\x01v\xff${"\0".repeat(8)}`), { skips: true });
+    assert.ok(error[0].startsWith(message), error[0]);
+    const payload = relabelled(bytes(`${code}\x01v${"\0".repeat(10)}`), version);
+    assert.equal((await ours.link.ask("RESTORE", "k", 0, payload)).message, `ERR Bad data format: ${message}`);
+  }
+});
+
+for (const [name, start] of Object.entries({ "Redis 8.8": redis, "Valkey 9.1": valkey })) {
+  test(`listpack entries of exactly 16,383 and 2,097,151 bytes load from ${name}`, async (t) => {
+    const [ours, replica, theirs] = await Promise.all([cachelet(), cachelet(), start()]);
+    const value = "v".repeat(16_378);
+    const huge = "h".repeat(2_097_146);
+    await run(
+      theirs,
+      ["hash", "set", "zset"].map((type) => `CONFIG SET ${type}-max-listpack-value 20000`),
+    );
+    await run(theirs, [`XADD x 1 a ${value}`, "XADD x 2 a b", `XADD huge 1 a ${huge} b ${value}`]);
+    await run(theirs, [`HSET h a ${value} b 1`, `SADD s ${value} b`, `ZADD z 1 ${value} 2 b`]);
+    await run(theirs, ["CONFIG SET list-max-listpack-size -5", `RPUSH l a ${value} b`]);
+    const { db } = load(t, await saved(theirs), { size: 5000 });
+    assert.deepEqual([db.dbsize(), db.hget("h", "a")], [6, value]);
+    await follow(replica, theirs);
+    for (const key of ["x", "huge", "h", "s", "z", "l"]) {
+      await ours.call("RESTORE", key, 0, await theirs.link.call("DUMP", key));
+    }
+    const reads = ["XRANGE x - +", "XREVRANGE x + -", "XREVRANGE huge + -", "HMGET h a b", `SMISMEMBER s ${value} b`];
+    for (const read of [...reads, "ZREVRANGE z 0 -1", "LRANGE l 0 -1", "LINDEX l -3"]) {
+      const ask = ({ link }) => link.call(...read.split(" "));
+      const expected = await ask(theirs);
+      assert.deepEqual([await ask(ours), await ask(replica)], [expected, expected], read.slice(0, 20));
+    }
+  });
+}

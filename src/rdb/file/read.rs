@@ -6,7 +6,7 @@
 
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
-use super::super::{FOOTER, NEWEST, UNIT, VALKEY};
+use super::super::{versions, FOOTER, NEWEST, UNIT};
 use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Changes, Expiry, Keyspace, Value};
@@ -149,7 +149,7 @@ impl FileReader {
         let mut reader = Reader::within(bytes, self.offset);
         let (damage, start) = loop {
             let start = reader.position();
-            reader.is_valkey = self.report.version == VALKEY;
+            reader.version = self.report.version;
             match self.item(&mut reader, bytes, space) {
                 Ok(false) => {}
                 Ok(true) => return Ok(Some(bytes[reader.position()..].to_vec())),
@@ -262,7 +262,7 @@ impl FileReader {
                 self.report.functions += 1;
             }
             ops::MODULE_AUX => self.skip_module_data(module_name(reader.length()?)),
-            ops::VALKEY_SLOT_IMPORT if reader.is_valkey => {
+            ops::VALKEY_SLOT_IMPORT if reader.is_valkey() => {
                 self.read_string(reader)?;
                 self.slots_left = reader.length()?.saturating_mul(2);
             }
@@ -276,6 +276,9 @@ impl FileReader {
                     }
                 }
                 return Ok(true);
+            }
+            _ if versions::is_added_opcode(reader.version, op) => {
+                return reader.damage_at(at, versions::unknown(reader.version, op));
             }
             _ if op >= ops::SLOT_INFO => return reader.damage_at(at, Kind::Operation(op)),
             kind => {
@@ -412,7 +415,7 @@ fn header(reader: &mut Reader) -> Result<u16, Damage> {
     };
     match digits.iter().fold(0, |number, digit| number * 10 + (digit - b'0') as u16) {
         version @ 1..=NEWEST if bytes.starts_with(MAGIC) => Ok(version),
-        VALKEY if bytes.starts_with(VALKEY_MAGIC) => Ok(VALKEY),
+        version if versions::is_valkey(version) && bytes.starts_with(VALKEY_MAGIC) => Ok(version),
         version => reader.damage_at(0, Kind::Version(version)),
     }
 }

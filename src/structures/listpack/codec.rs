@@ -18,7 +18,7 @@ use std::ptr::NonNull;
 pub(super) const END: u8 = 0xFF;
 
 /// The length of the backlen for an entry of `size` bytes. From two bytes on, each bound is one less than seven bits
-/// per byte could hold. This is a quirk of Redis' format that every reader relies on.
+/// per byte could hold. This is a quirk of Redis' format that most readers rely on.
 #[inline]
 pub(super) fn backlen_size(size: usize) -> usize {
     match size {
@@ -28,6 +28,15 @@ pub(super) fn backlen_size(size: usize) -> usize {
         2_097_151..=268_435_454 => 4,
         _ => 5,
     }
+}
+
+/// The length of the backlen in external data, after an entry of `size` bytes. `first` is its first byte.
+///
+/// Redis 8.8 to 8.10 and Valkey 9.1 lack the quirk, so at each bound they omit the leading zero that others write.
+#[inline]
+fn external_backlen_size(size: usize, first: u8) -> usize {
+    let is_shortened = matches!(size, 16_383 | 2_097_151 | 268_435_455) && first != 0;
+    backlen_size(size) - usize::from(is_shortened)
 }
 
 /// The encoded backlen for an entry of `size` bytes, and its length.
@@ -179,18 +188,28 @@ pub(super) fn validate(bytes: &[u8]) -> Option<usize> {
             _ => return None,
         };
         // The length may be near u32::MAX, so check it before adding to it.
-        if length > left || head + length + backlen_size(head + length) > left {
+        if length > left || head + length >= left {
             return None;
         }
         let size = head + length;
-        let end = at + size + backlen_size(size);
-        if read_backlen(&bytes[at..], end - at)? != (size, backlen_size(size)) {
+        let width = external_backlen_size(size, bytes[at + size]);
+        if read_backlen(&bytes[at..], size + width)? != (size, width) {
             return None;
         }
-        at = end;
+        at += size + width;
         count += 1;
     }
     Some(count)
+}
+
+/// Visits the entries that [`validate`] has accepted.
+pub(super) fn visit_external(bytes: &[u8], visit: &mut dyn FnMut(Item)) {
+    let mut at = 0;
+    while at < bytes.len() {
+        let (item, size) = decode(bytes, at);
+        visit(item);
+        at += size + external_backlen_size(size, bytes[at + size]);
+    }
 }
 
 /// An entry ready to be written.
@@ -248,8 +267,8 @@ impl<'a> Encoded<'a> {
     }
 }
 
-/// Appends the entries of `bytes` to `out`. `has_backlens` says whether the input has backlens, and `add_backlens`
-/// whether the output gets them.
+/// Appends the entries of `bytes` to `out`. `has_backlens` says whether the input has backlens, which may be
+/// external ones, and `add_backlens` whether the output gets them.
 pub(super) fn copy_entries(bytes: &[u8], has_backlens: bool, add_backlens: bool, out: &mut Vec<u8>) {
     let mut at = 0;
     while at < bytes.len() {
@@ -261,7 +280,7 @@ pub(super) fn copy_entries(bytes: &[u8], has_backlens: bool, add_backlens: bool,
             let (encoded, count) = backlen(size);
             encoded[..count].iter().for_each(|&byte| out.push(byte));
         }
-        at += framed(size, has_backlens);
+        at += size + if has_backlens { external_backlen_size(size, bytes[at + size]) } else { 0 };
     }
 }
 

@@ -121,12 +121,12 @@ impl Listpack {
 
     /// Like [`Listpack::from_bytes`], but keeps the backlens, which avoids a temporary copy.
     pub fn from_bytes_with_backlens(bytes: &[u8]) -> Option<Self> {
-        let ((entries, count), mut pack) = (Self::validate(bytes)?, Listpack::with_backlens());
-        if count > 0 {
-            pack.buffer.splice(0, 0, entries);
-            pack.buffer.set_count(count);
+        let (entries, count) = Self::validate(bytes)?;
+        if count == 0 {
+            return Some(Listpack::with_backlens());
         }
-        Some(pack)
+        // External backlens can have another width, so the entries are encoded again.
+        Some(Self::from_visitor(|visit| codec::visit_external(entries, visit)))
     }
 
     /// The entries of a listpack in Redis' format and their number, if it is valid.
@@ -241,7 +241,8 @@ impl Listpack {
 
     /// A bound on the heap bytes of a listpack that is parsed from `bytes`. Its allocation is rounded up by up to an eighth.
     pub fn max_heap_bytes(bytes: usize) -> usize {
-        Buffer::new(true).size(0, bytes.saturating_sub(HEADER + 1))
+        // An entry of 16,383 bytes or more may get a longer backlen than it has in the input.
+        Buffer::new(true).size(0, bytes.saturating_sub(HEADER + 1).saturating_add(bytes / 16_383))
     }
 
     /// Number of entries. O(1) below 65,535, else O(entries).

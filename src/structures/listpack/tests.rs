@@ -323,3 +323,23 @@ fn the_bytes_match_redis() {
     pack.set_backlens(true);
     assert_eq!(&pack.to_bytes()[HEADER..pack.byte_len() - 1], expected);
 }
+
+#[test]
+fn a_backlen_without_its_leading_zero_is_read() {
+    for (size, short) in [(16_383, &b"\x7f\xff"[..]), (2_097_151, b"\x7f\xff\xff")] {
+        let long = vec![b'w'; size - 5];
+        let mut expected = Listpack::new();
+        [&b"first"[..], &long, &long, b"last"].iter().for_each(|&entry| expected.push_back(entry));
+        let entry = [&[0xF0][..], &(long.len() as u32).to_le_bytes(), &long].concat();
+        let usual = [&[0][..], &vec![0xFF; short.len()]].concat();
+        let build = |backlen: &[u8]| {
+            let entries = [b"\x85first\x06", &entry[..], backlen, &entry, &usual, b"\x84last\x05\xff"].concat();
+            [&((HEADER + entries.len()) as u32).to_le_bytes()[..], &[4, 0], &entries].concat()
+        };
+        for read in [Listpack::from_bytes, Listpack::from_bytes_with_backlens] {
+            let pack = read(&build(short)).expect("a valid listpack");
+            assert!(pack.to_bytes() == expected.to_bytes());
+            assert!(read(&build(&[&[0x7E], &short[1..]].concat())).is_none());
+        }
+    }
+}
