@@ -42,8 +42,9 @@ impl Engine {
         if stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes) {
             self.load_stored_candidates();
         }
-        // A page is a random sample, which lasts for several evictions.
-        let wanted = self.keyspace.samples_per_eviction();
+        // A page is a random sample, which lasts for several evictions. Its draws are more even than those in memory, so
+        // one less is as accurate.
+        let wanted = self.keyspace.samples_per_eviction().saturating_sub(1).max(1);
         while self.loading.paged_candidates < wanted && self.sample_page(&mut Victim::Best(victims)).is_some() {}
         self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(wanted);
         let mut samples = 0..MAX_FUTILE_SAMPLES;
@@ -82,7 +83,16 @@ impl Engine {
         self.load_segment(position).ok()?;
         let mut count = 0;
         self.read_pages(&mut |space| load_victims(space, position, wanted).map(|seen| count = seen)).ok()?;
-        self.loading.paged_candidates += if matches!(wanted, Victim::Best(_)) { count } else { 0 };
+        self.loading.paged_candidates += match wanted {
+            // A sample in memory also spends draws on the recent keys, which are resident here. More accuracy than that
+            // would cost reads, and hits in loops.
+            Victim::Best(Victims::StoredOrPaged) => {
+                let paged = u64::from(self.keyspace.stored.paged().keys.max(1));
+                count.max((count as u64 * self.keyspace.key_count() as u64 / paged) as usize)
+            }
+            Victim::Best(_) => count,
+            Victim::WholePage(_) => 0,
+        };
         (count > 0).then_some(position)
     }
 }
