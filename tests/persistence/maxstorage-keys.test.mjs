@@ -1,6 +1,7 @@
 // `maxstorage` with more small keys than memory holds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { keySlot } from "../../dist/client/scatter.js";
 import { openSync } from "../../dist/platform/node.js";
 import { Chance } from "../js/oracle/generate.mjs";
 import { MB, Place, range, text } from "./maxstorage/place.mjs";
@@ -159,18 +160,25 @@ test("without a policy, a full database refuses writes until keys are deleted", 
 });
 
 test("one hash tag can exceed memory, and its limit has a clear error", () => {
-  // A checkpoint's buffers take over a megabyte of the quarter that a tag leaves free.
-  const place = new Place({ memoryLimit: 16 * MB });
+  const place = new Place({ memoryLimit: 4 * MB });
   const tagged = (at) => `{tag}${at}`;
   fill(place.wake(), 1000);
   assert.throws(() => fill(place.db, 5 * KEYS, tagged), /OOM too many keys have the same hash tag/);
   const count = place.db.dbsize() - 1000;
-  assert.ok(count * 300 > 16 * MB);
+  assert.ok(count * 300 > 4 * MB);
   const sample = range(count).filter((at) => at % 10 === 0);
   for (const at of sample) assert.equal(place.db.expire(tagged(at), DAY), 1);
   fill(place.wake(), 1000);
   for (const at of sample) assert.equal(place.db.get(tagged(at)), session(at));
   assert.equal([...place.db.scanIterator()].length, count + 1000);
+
+  const segmentOf = (key) => keySlot(key) % 1024;
+  const neighbors = range(20_000).filter((at) => segmentOf(`other${at}`) === segmentOf("tag"));
+  assert.throws(() => fill(place.db, 5 * KEYS, (at) => tagged(count + at)), /same hash tag/);
+  assert.ok(neighbors.length > 0);
+  for (const at of neighbors) {
+    for (const key of [`other${at}`, `{other${at}}:cart`]) assert.equal(place.db.set(key, session(at)), "OK");
+  }
 });
 
 const growTag = (at) => ["SET", `{tag}${at}`, session(at)];
@@ -178,7 +186,9 @@ const growValue = (at) => ["ZADD", "board", at, text(at, 1000)];
 
 for (const [kind, write, refusal, memoryLimit, maxmemory] of [
   ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 3],
-  ["growing value", growValue, /OOM value too large to move to storage/, 32, 0],
+  ["hash tag", growTag, /OOM too many keys have the same hash tag/, 4, 0],
+  ["growing value", growValue, /OOM value too large to move to storage/, 8, 0],
+  ["growing value", growValue, /OOM value too large to move to storage/, 16, 0],
   ["growing value", growValue, /OOM value too large to move to storage/, 16, 8],
 ]) {
   test(`without a policy, one ${kind} blocks no other writes, in ${maxmemory || "all"} of ${memoryLimit} MB`, () => {
@@ -196,7 +206,12 @@ for (const [kind, write, refusal, memoryLimit, maxmemory] of [
       if (at % 100 === 0) place.pass(2);
     }
     for (const at of range(1000)) assert.equal(db.get(name(at)), session(at));
-    fill(place.wake(), 1000);
+    // The first checkpoint after a restart rewrites the large value, while new keys arrive.
+    place.wake();
+    for (const at of range(4000)) {
+      place.db.set(name(at), session(at));
+      if (at % 100 === 0) place.pass(2);
+    }
   });
 }
 

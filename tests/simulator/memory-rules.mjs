@@ -72,6 +72,9 @@ const STORE_RETRY_MS = 1000;
 /** The stack, static data, the emergency reserve and fragmentation, which `used_memory` does not include. */
 const unusable = (memoryLimit) => 1.25 * MB + memoryLimit / 16;
 
+/** A value that cannot move out leaves this much more free than other data does. See docs/maxstorage.md. */
+const LEFT_BY_OVERSIZED = MB;
+
 export const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 export const largestOf = (numbers) => numbers.reduce((a, b) => Math.max(a, b), 0);
 
@@ -233,7 +236,8 @@ export class MemoryRules {
     if (!this.maxstorage || cost.own === 0 || size <= this.maxMovable) return false;
     // A value that could move out until now is not yet among the resident bytes.
     const added = cost.own + (cost.named <= this.maxMovable ? cost.named : 0);
-    return this.#overMaxmemory(resident, added + this.slack) > 0 || this.#overLimit(resident, needOf(cost)) > 0;
+    const isOverLimit = this.#overLimit(resident, needOf(cost) + LEFT_BY_OVERSIZED) > 0;
+    return this.#overMaxmemory(resident, added + this.slack) > 0 || isOverLimit;
   }
 
   /** Checks that a short read, alone or in a script, has not evicted its own keys from a database that was not full. */

@@ -311,7 +311,7 @@ impl Engine {
         self.keyspace.paging.is_blocked_by_cut.set(false);
         // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(is_worth_merging)
-            || self.keyspace.paging.is_blocked_by_cut.get() && self.keyspace.give_up_cuts()
+            || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
     }
 
     fn shed_excess_keys(&mut self) -> bool {
@@ -363,12 +363,13 @@ impl Engine {
     fn shed_loaded(&mut self) -> bool {
         // Snapshots start over if they are all that keeps values in memory.
         self.shed_one(usize::MAX, &|_, _| true)
-            || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.keyspace.give_up_cuts()
+            || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.restart_snapshots()
     }
 
     /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
     pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
-        let budget = self.memory.budget();
+        // A checkpoint's buffers belong to the other half of memory. Making room for them would store many pages at once.
+        let budget = self.memory.budget().saturating_add(self.persist.snapshots.heap_bytes());
         // Timers may not run while requests keep arriving.
         if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
             self.tidy_pages(position);

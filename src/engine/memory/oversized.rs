@@ -6,17 +6,27 @@
 use super::eviction::MAX_BULK;
 use super::offload::Search;
 use super::paging::TAG_FULL;
+use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{position_of, STORES_VALUES};
 use crate::memory::is_margin_waived;
 use crate::resp::{Args, Fault};
 
-/// Such a value leaves this fraction of `memoryLimit` as working space. Otherwise it would take whatever temporary needs evict.
+/// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
+/// Half is for the journal, a quarter for a checkpoint's parts, and a quarter for the margin of other writes.
 const FREE_SHARE: usize = 8;
 
-/// The keys that a segment's pages cannot take leave this fraction of each limit free, for reading those and for other keys.
-const TAG_FREE_SHARE: usize = 4;
+/// It also leaves this much for the buffers that do not depend on the limit: the compressor's, the log's and a merge's.
+const FIXED_BUFFERS: usize = 1 << 20;
+
+impl Memory {
+    /// The working space that data which cannot leave memory must keep free. It may always fill two thirds.
+    fn room_beside_immovable(&self) -> usize {
+        let limit = self.hard_limit();
+        (limit / FREE_SHARE + FIXED_BUFFERS).min(limit / 3)
+    }
+}
 
 /// The refusal of such a write. A `Fault::Text` would be retried.
 pub(super) fn refusal(limit: &str) -> Fault {
@@ -86,7 +96,7 @@ impl Engine {
         let parts = if self.memory.queue_in_use > 0 { 2 } else { 1 };
         let reserved = self.memory.room_for_keys() / parts;
         let mut incoming = args.size().max(stated).saturating_add(reserved);
-        let min_free = self.memory.hard_limit() / FREE_SHARE / parts;
+        let min_free = self.memory.room_beside_immovable() / parts;
         let is_near = (1..self.memory.data_bytes().saturating_add(incoming)).contains(&self.memory.limit)
             || self.memory.free_bytes() < min_free;
         if !is_near || !self.grows_oversized(db, spec, args, stated) {
@@ -120,9 +130,11 @@ impl Engine {
         if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
             return Ok(());
         }
-        // The working space that is in use is no help, because buffers such as the journal's are never freed.
-        let min_free = self.memory.capacity() / TAG_FREE_SHARE + self.uncounted_bytes();
-        let has_room = self.keep_free(self.memory.limit / TAG_FREE_SHARE, min_free);
+        // The few other keys of its segment use the free memory.
+        if !keyspace.has_common_tag(db, key) {
+            return Ok(());
+        }
+        let has_room = self.keep_free(self.memory.room_for_keys(), self.memory.room_beside_immovable());
         // A `Fault::Text` would be retried.
         has_room.map_err(|_| Fault::made(TAG_FULL))
     }

@@ -4,9 +4,10 @@
 //! goes too, and costs one read to come back.
 
 use super::{order_of, PageTable, ORDER_END};
+use crate::bytes::crc16::hash_tag;
 use crate::bytes::hash_bytes;
 use crate::keyspace::database::Place;
-use crate::keyspace::{Entry, Handle, Keyspace, MIN_STORED, SEGMENTS};
+use crate::keyspace::{position_of, Entry, Handle, Keyspace, MIN_STORED, SEGMENTS};
 use crate::memory::room_for;
 use crate::structures::order::sort_by_key;
 
@@ -87,6 +88,13 @@ impl Keyspace {
             total = total.saturating_add(mean.saturating_mul(database.len + unloaded.keys as usize));
         }
         total
+    }
+
+    /// Whether a sample of the keys in memory that share a key's segment has its hash tag.
+    pub fn has_common_tag(&self, db: usize, key: &[u8]) -> bool {
+        let tag = hash_tag(key);
+        let mut sample = self.databases[db].segment(position_of(db, key) % SEGMENTS).take(SAMPLES);
+        sample.any(|entry| hash_tag(entry.key()) == tag)
     }
 
     /// The next segment in turn that has at least `min_keys` resident keys. `left` is the number of positions to try.
