@@ -19,6 +19,10 @@ export interface ClientTraits {
   readonly readCache?: (() => ReadCache) | undefined;
   /** Keeps this client's later reads from caches and replicas whose data is older than this call. */
   requireFreshReads?(): void;
+  /** Returns the sync token that covers this client's writes. */
+  syncToken?(): string;
+  /** Creates another backend for the same database, whose reads see the writes that `token` covers. */
+  withSyncToken?(token: string): Backend;
   /** Functions to call before each in-process request. A loop that awaits only such requests lets no timer fire. */
   readonly pollers?: Set<() => void> | undefined;
   /** Set if the client follows single keys itself, so that live stores need no tracking connection. */
@@ -55,6 +59,8 @@ export interface CommandRunner {
   readonly traits?: ClientTraits | undefined;
   /** The selected database. */
   readonly database: number;
+  /** @internal The last successful AUTH command, if the sessions of {@link resp2} repeat it. */
+  readonly auth?: readonly Arg[] | undefined;
   /** Whether `script()` always sends EVAL, and so never has to interpret a NOSCRIPT error. */
   readonly sendsSource?: boolean | undefined;
   /** Runs one command. An error reply rejects the promise. */
@@ -63,6 +69,13 @@ export interface CommandRunner {
   batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
   /** Resolves when all writes so far are durable. */
   durable(): Promise<void>;
+  /**
+   * @internal Opens a session in the same database, whose replies have RESP2's shapes. They cannot be derived from decoded
+   * RESP3 replies, in which a double looks like an integer, and only the command tells whether pairs are nested.
+   */
+  resp2?(): CommandRunner;
+  /** @internal Whether the sessions of {@link resp2} accept Upstash's options in a script's shebang. */
+  readonly acceptsUpstashScripts?: boolean;
   /** Ends the session. */
   close(): Promise<void>;
 }
@@ -98,6 +111,8 @@ export interface Backend extends CommandRunner {
   client(): Backend;
   /** Takes a session from the pool, in the same database and as the same user. Closing it returns it. */
   borrow?(): Promise<Backend>;
+  /** @internal */
+  resp2?(): Backend;
 }
 
 /** A backend that reports the state of its sessions to the layers above it. */

@@ -145,6 +145,25 @@ export class LocalExecutor implements Executor {
     return new LocalExecutor(this.#instance);
   }
 
+  /** @internal */
+  get acceptsUpstashScripts(): boolean {
+    // A replica's scripts may run on its master.
+    return !this.traits.isServer;
+  }
+
+  /** @internal */
+  resp2(): LocalExecutor {
+    return this.switchToResp2(new LocalExecutor(this.#instance));
+  }
+
+  /** @internal Prepares a new executor as the result of `resp2()`. */
+  protected switchToResp2(other: LocalExecutor): LocalExecutor {
+    this.#instance.door.rarely((engine) => engine.allow_key_locking(other.#session));
+    other.#call(["HELLO", 2], false);
+    if (this.database !== 0) other.#call(["SELECT", this.database], false);
+    return other;
+  }
+
   async close(): Promise<void> {
     if (this.#session >= 0 && !this.#instance.closed) this.#instance.door.end(this.#session);
     this.#session = -1;

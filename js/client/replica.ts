@@ -303,6 +303,11 @@ export class ReplicaExecutor extends LocalExecutor {
     return new ReplicaExecutor(this.#instance, this.#master.client(), this.#arrivals);
   }
 
+  /** @internal */
+  override resp2(): LocalExecutor {
+    return this.switchToResp2(new ReplicaExecutor(this.#instance, this.#master.resp2(), this.#arrivals));
+  }
+
   async borrow(): Promise<Executor> {
     return new ReplicaExecutor(this.#instance, await this.#master.borrow(), this.#arrivals);
   }

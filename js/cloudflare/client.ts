@@ -46,8 +46,8 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   let identity: string | undefined;
   const identify = () => (identity ??= `object ${id}`);
   return new AsyncClient(
-    new SyncableExecutor((sync) => (role, like) => {
-      const endpoint = objectEndpoint(access);
+    new SyncableExecutor((sync) => (role, like, isForRest) => {
+      const endpoint = objectEndpoint(access, isForRest);
       // Stubs without an ID must not share an identity.
       const pool = new Pool(id ? endpoint : { ...endpoint, traits: {} });
       return new CachingExecutor(new SessionExecutor(pool, newSession(pool, role, like?.database, like?.auth)), identify, limits, sync);

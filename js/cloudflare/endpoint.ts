@@ -48,7 +48,8 @@ const COMMAND_TIMEOUT_MS = 30_000;
 export const commandTimeoutOf = (given: Duration = COMMAND_TIMEOUT_MS): number =>
   timeoutOption("commandTimeout", given);
 
-export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>): Endpoint {
+/** With `sendsHello`, each call begins with HELLO 2, which objects of every release understand. */
+export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>, sendsHello = false): Endpoint {
   const commandTimeout = commandTimeoutOf(access.commandTimeout);
   return {
     name: "the Durable Object",
@@ -57,7 +58,7 @@ export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>):
     // An idle session would keep the object awake, and its request may end before a timer could dispose of its stub.
     closesIdle: true,
     refusesBlocking: true,
-    open: (events, role) => new ObjectConnection(access, events, role),
+    open: (events, role) => new ObjectConnection(access, events, role, sendsHello),
     durable: () => access.stub().durable(),
   };
 }
@@ -91,6 +92,8 @@ const wasSkipped = ({ commands }: Exchange, [reply]: readonly Reply[]) =>
   reply.message.startsWith("ERR not run:") &&
   (isWrite(commands[0]!) || commands.every(isRepeatable));
 
+const HELLO_2: Exchange = { commands: [["HELLO", 2]], atomic: false, binary: false, resolve() {}, reject() {} };
+
 const needsSession = (args: Args) => isMarked(args, "state");
 const isSelect = (args: Args) => args.length === 2 && word(args[0]) === "select";
 
@@ -102,6 +105,8 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   readonly #access: ObjectAccess<S>;
   readonly #events: ConnectionEvents;
   readonly #role: Role;
+  /** The exchanges that precede those of each call. */
+  readonly #preamble: readonly Exchange[];
   /** Calls on one stub arrive in order, so it is kept while calls are outstanding. An idle one may be broken. */
   #stub: S | undefined;
   /** Whether that stub was created for a retry. */
@@ -112,10 +117,11 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   #database = 0;
   #isClosed = false;
 
-  constructor(access: ObjectAccess<S>, events: ConnectionEvents, role: Role) {
+  constructor(access: ObjectAccess<S>, events: ConnectionEvents, role: Role, sendsHello: boolean) {
     this.#access = access;
     this.#events = events;
     this.#role = role;
+    this.#preamble = sendsHello ? [HELLO_2] : [];
   }
 
   get canDrain(): boolean {
@@ -147,9 +153,13 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
 
   async #execute(batch: readonly Exchange[], database = this.#database): Promise<void> {
     const { atomic, isStateful } = batch[0]!;
-    const commands = commandsIn(batch);
-    const selectAt = isStateful === false ? -1 : commands.map(isSelect).lastIndexOf(true);
-    if (selectAt >= 0) this.#database = Number(word(commands[selectAt]![1]));
+    const preamble = this.#preamble;
+    const sent = preamble.length === 0 ? batch : [...preamble, ...batch];
+    const commands = commandsIn(sent);
+    // A stateful exchange is alone in its batch.
+    const own = batch[0]!.commands;
+    const selectAt = isStateful === false ? -1 : own.map(isSelect).lastIndexOf(true);
+    if (selectAt >= 0) this.#database = Number(word(own[selectAt]![1]));
     this.#calls++;
     try {
       if (!this.#stub || this.#isRetry) {
@@ -158,7 +168,9 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       }
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
-      await readReplies(body, batch, this.#events, (replies, at) => {
+      await readReplies(body, sent, this.#events, (replies, position) => {
+        const at = position - preamble.length;
+        if (at < 0) return;
         const exchange = batch[at]!;
         this.#observed(replies, stub, commands);
         if (selectAt >= 0) {
@@ -235,7 +247,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
         },
       };
     });
-    const commands: Args[] = this.#access.resp2 ? [["HELLO", 2]] : [];
+    const commands: Args[] = this.#access.resp2 || this.#preamble.length > 0 ? [...HELLO_2.commands] : [];
     if (this.#database !== 0) commands.push(["SELECT", this.#database]);
     if (commands.length > 0) connection.send([{ commands, atomic: false, binary: false, resolve() {}, reject() {} }]);
     return { connection, stub };

@@ -6,8 +6,12 @@ import { isStateful } from "../client/core/traits.js";
 import { border } from "../database/requests.js";
 import type { Reply } from "../resp/codec.js";
 
-/** Creates a backend, with the database and user of `like`. */
-export type CreateBackend = (role: "shared" | "exclusive", like?: SessionBackend) => SessionBackend;
+/** Creates a backend, with the database and user of `like`. With `isForRest`, it is one for `resp2()`. */
+export type CreateBackend = (
+  role: "shared" | "exclusive",
+  like?: Pick<SessionBackend, "database" | "auth">,
+  isForRest?: boolean,
+) => SessionBackend;
 
 interface Scope {
   readonly backend: SessionBackend;
@@ -24,6 +28,7 @@ const MAX_SCOPES = 16;
 const MAX_TRANSACTIONS = 256;
 
 export class PerRequestExecutor implements Backend {
+  readonly acceptsUpstashScripts = true;
   readonly #create: CreateBackend;
   readonly #role: "shared" | "exclusive";
   /** Most recently used first. */
@@ -65,6 +70,10 @@ export class PerRequestExecutor implements Backend {
     return this.#current().database;
   }
 
+  get auth(): Args | undefined {
+    return this.#current().auth;
+  }
+
   run(args: Args, binary: boolean): Promise<Reply> {
     return this.#current([args]).run(args, binary);
   }
@@ -87,6 +96,11 @@ export class PerRequestExecutor implements Backend {
 
   client(): Backend {
     return new PerRequestExecutor(this.#create, "exclusive");
+  }
+
+  resp2(): Backend {
+    const { database, auth } = this.#current();
+    return new PerRequestExecutor((role) => this.#create(role, { database, auth }, true));
   }
 
   borrow(): Promise<Backend> {

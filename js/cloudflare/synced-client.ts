@@ -26,7 +26,8 @@ export class SyncableExecutor extends PerRequestExecutor {
   }
 
   override get traits(): SyncTraits {
-    return { ...super.traits, synced: (sync) => new PerRequestExecutor(this.#createFor(sync, true)) };
+    const synced = (sync: SyncState) => new PerRequestExecutor(this.#createFor(sync, true));
+    return { ...super.traits, synced, withSyncToken: (token) => synced(new SyncState(token)) };
   }
 }
 

@@ -165,8 +165,11 @@ export function engineEvents(
 
 const errorOf = (message: string) => `event: error\ndata: ${message}\n\n`;
 
+/** The text of a message or a confirmation, such as `message,chat,hello`. */
+export const eventText = (parts: readonly Reply[]): string =>
+  parts.map((part) => (part === null ? "" : String(part))).join(",");
+
 /** Formats a message as an event. Each of its lines becomes a `data` line, and the receiver joins them again. */
 export function eventOf(parts: readonly Reply[]): string {
-  const text = parts.map((part) => (part === null ? "" : String(part))).join(",");
-  return `data: ${text.replace(/\r\n|\r|\n/g, "\ndata: ")}\n\n`;
+  return `data: ${eventText(parts).replace(/\r\n|\r|\n/g, "\ndata: ")}\n\n`;
 }

@@ -25,6 +25,7 @@ export {
 export { revokeTokens } from "./scoped/revocation.js";
 export type { ScopeEntry } from "./scoped/scope.js";
 export { createToken, type TokenOptions } from "./scoped/token.js";
+export { type UpstashRequester, upstashRequester } from "./upstash-requester.js";
 export { upgradeWebSocket, type UpgradeOptions } from "./websocket.js";
 
 /** How a database is served over HTTP. */

@@ -66,6 +66,11 @@ export class Router {
     return { ...answer, headers: { [SYNC_HEADER]: syncToken, ...answer.headers, ...(needsToken ? READABLE : {}) } };
   }
 
+  /** Handles a request from this process, which needs no token. It rejects with the errors that `answer` converts. */
+  answerTrusted(call: Call): Promise<Answer> {
+    return this.#route(call, false);
+  }
+
   async #route(call: Call, needsToken: boolean): Promise<Answer> {
     const { method, target } = call;
     const hasBody = method === "POST" || method === "PUT";

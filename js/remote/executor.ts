@@ -53,6 +53,10 @@ class InvalidatingExecutor implements Backend {
     return this.executor.database;
   }
 
+  get auth(): Args | undefined {
+    return this.executor.auth;
+  }
+
   resumable<T>(page: ScanPage<T>): ScanPage<T> {
     const { session, pool } = this.executor;
     const { cursorResets = () => session.disconnections }: RemoteEndpoint = pool.endpoint;
@@ -102,6 +106,10 @@ class InvalidatingExecutor implements Backend {
 
   client(): Backend {
     return new RemoteExecutor(this.executor.pool, this.database, new ReplyCache(this.cache.limits));
+  }
+
+  resp2(): Backend {
+    return new InvalidatingExecutor(this.executor.resp2(), this.cache);
   }
 
   async borrow(): Promise<Backend> {

@@ -56,6 +56,13 @@ export async function abortable<T>(
 export const newSession = (pool: Pool, role: "shared" | "exclusive", database = 0, auth?: Args): Session =>
   new Session(pool.endpoint, role, new SessionState(database, auth), { probe: pool.probe });
 
+/** Like {@link newSession}, but each of its connections switches to RESP2. */
+export const newResp2Session = (pool: Pool, database: number, auth: Args | undefined): Session =>
+  new Session(pool.endpoint, "exclusive", new SessionState(database, auth), {
+    setup: ["HELLO", 2],
+    acceptSetup: (reply) => !(reply instanceof ReplyError),
+  });
+
 export class SessionExecutor implements SessionBackend {
   readonly pool: Pool;
   readonly session: Session;
@@ -216,6 +223,10 @@ export class SessionExecutor implements SessionBackend {
 
   client(): SessionExecutor {
     return new SessionExecutor(this.pool, newSession(this.pool, "exclusive"));
+  }
+
+  resp2(): SessionExecutor {
+    return new SessionExecutor(this.pool, newResp2Session(this.pool, this.database, this.auth));
   }
 
   async borrow(): Promise<SessionExecutor> {

@@ -1,7 +1,8 @@
 // The backend of an async client for a fixed list of endpoints, each of which owns an equal range of hash slots.
 import { word } from "../marks.js";
 import { slotOf } from "../scatter.js";
-import type { Endpoint } from "./endpoint.js";
+import type { Args, Endpoint } from "./endpoint.js";
+import { newResp2Session, SessionExecutor } from "./executor.js";
 import { Pool } from "./pool.js";
 import { FanOut, ShardedExecutor, type Topology } from "./sharded.js";
 
@@ -56,6 +57,10 @@ export class FixedShardsExecutor extends ShardedExecutor<Pool> {
     return new FixedShardsExecutor(this.topology);
   }
 
+  resp2(): FixedShardsExecutor {
+    return new Resp2ShardsExecutor(this.topology, this.auth);
+  }
+
   override async close(): Promise<void> {
     if (this.isClosed) return;
     this.#flush();
@@ -63,5 +68,18 @@ export class FixedShardsExecutor extends ShardedExecutor<Pool> {
     const cancelled = this.#onClose ? this.topology.all().flatMap((pool) => pool.cancelCalls() ?? []) : [];
     await Promise.all([super.close(), ...cancelled, this.#onClose && this.pipelinesFinished()]);
     await this.#onClose?.();
+  }
+}
+
+class Resp2ShardsExecutor extends FixedShardsExecutor {
+  readonly #auth: Args | undefined;
+
+  constructor(topology: Topology<Pool>, auth: Args | undefined) {
+    super(topology);
+    this.#auth = auth;
+  }
+
+  protected override newExecutor(pool: Pool): SessionExecutor {
+    return new SessionExecutor(pool, newResp2Session(pool, 0, this.#auth));
   }
 }

@@ -15,7 +15,7 @@ import { ClusterExecutor } from "./executor.js";
 import { CLUSTER_VERSION, type ObjectNamespace, stubOf } from "./peers.js";
 import { checkPrefix } from "./ratelimit-keys.js";
 import { type Region, regionOf } from "./regions.js";
-import { answerRest } from "./rest.js";
+import { answerRest, RestExecutor } from "./rest.js";
 import { upgradeScoped } from "./scoped.js";
 import { upgrade } from "./socket.js";
 import { restoredWithoutMap } from "./restore-messages.js";
@@ -81,13 +81,21 @@ export interface ClusterStatus {
   problem?: string;
 }
 
-function executorOf(view: View, resp2: boolean, limits?: ReadCacheLimits, sync?: SyncState): CachingExecutor {
+function withReadCache(
+  executor: ClusterExecutor,
+  view: View,
+  limits?: ReadCacheLimits,
+  sync?: SyncState,
+): CachingExecutor {
   const { name, jurisdiction } = view.cluster;
   let identity: string | undefined;
   // An object ID is the same through every binding of its class.
   const identify = () => (identity ??= `cluster ${view.namespace.idFromName(name)} ${jurisdiction ?? ""}`);
-  return new CachingExecutor(new ClusterExecutor(view, resp2, sync), identify, limits, sync);
+  return new CachingExecutor(executor, identify, limits, sync);
 }
+
+const restExecutorOf = (view: View, sync: SyncState): CachingExecutor =>
+  withReadCache(new RestExecutor(view, sync), view, undefined, sync);
 
 /**
  * The client of a cluster. It has the methods of `db.asyncClient()`, and methods to resize, inspect and serve the
@@ -102,7 +110,10 @@ export class Cluster extends AsyncClient {
     super(
       new SyncableExecutor((sync, isDerived) => {
         const own = isDerived ? view.fork() : view;
-        return () => executorOf(own, false, limits, sync);
+        return (_role, _like, isForRest) =>
+          isForRest
+            ? restExecutorOf(own, sync)
+            : withReadCache(new ClusterExecutor(own, false, sync), own, limits, sync);
       }),
     );
     this.#view = view;
@@ -119,7 +130,7 @@ export class Cluster extends AsyncClient {
       });
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
-    const executors = (resp2: boolean) => executorOf(this.#view, resp2);
+    const executors = (resp2: boolean) => withReadCache(new ClusterExecutor(this.#view, resp2), this.#view);
     if (header("upgrade")?.toLowerCase() === "websocket") {
       const offered = offeredProtocols(header);
       if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);
@@ -134,7 +145,7 @@ export class Cluster extends AsyncClient {
       body: (most: number) => bodyOf(request, most),
       sync: restSync(sync),
     };
-    const executor = executorOf(this.#view, true, undefined, sync);
+    const executor = restExecutorOf(this.#view, sync);
     const { status, headers, body } = await answerRest(call, token, executor, this.#view);
     return new Response(body, { status, headers });
   }

@@ -46,6 +46,10 @@ interface Batch {
 
 const RESP_ERROR = 0x2d;
 
+/** Whether a batch asks for RESP2 with its first command, as those of `upstashRequester()` do. */
+const beginsWithHello2 = ([first]: Commands): boolean =>
+  first?.length === 2 && word(first[1]) === "2" && word(first[0]) === "hello";
+
 /** The replies to the last `count` commands of a batch, of which the first would block. */
 export const refusedToBlock = (count: number): Uint8Array[] =>
   Array.from({ length: count }, (_, at) =>
@@ -66,7 +70,7 @@ export class BatchRunner {
   /** Runs commands in order, with no other command in between, until their replies are large. Small ones share a buffer. */
   run(commands: Commands, options: BatchOptions): BatchResult {
     const isReusable = !options.database && !options.resp2 && commands.every(this.#leavesNoState);
-    const session = this.#takeSession(isReusable, options);
+    const session = this.#takeSession(isReusable, beginsWithHello2(commands) ? { ...options, resp2: true } : options);
     return this.#runPart({ commands, options, session, isReusable, next: 0 }, MAX_BUFFERED_BYTES);
   }
 
@@ -94,7 +98,11 @@ export class BatchRunner {
           replies.push(reply);
           size += reply.length;
           if (options.stopsAt?.(reply)) return;
-          if (batch.next === 1 && reply[0] === RESP_ERROR && word(args[0]) === "multi")
+          if (
+            reply[0] === RESP_ERROR &&
+            word(args[0]) === "multi" &&
+            batch.next === (beginsWithHello2(commands) ? 2 : 1)
+          )
             return void skipTransaction(replies, commands.length);
         }
       });

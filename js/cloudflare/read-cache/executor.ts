@@ -9,6 +9,7 @@ import { isRepeatable, isStateful } from "../../client/core/traits.js";
 import { sleep } from "../../client/core/watchdog.js";
 import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
+import { NO_SYNC_TOKEN } from "../../http/sync-header.js";
 import type { Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
 import {
@@ -85,6 +86,7 @@ export class CachingExecutor implements SessionBackend {
       ...traits,
       readCache: this.#limits && (() => readCache),
       requireFreshReads: () => this.#sync?.requireFreshReads(),
+      syncToken: () => this.#sync?.token ?? NO_SYNC_TOKEN,
     };
   }
 

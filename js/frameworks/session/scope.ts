@@ -139,6 +139,10 @@ class ScopedBackend implements Backend {
     return new ScopedBackend(this.#scope, this.#inner.client(), true);
   }
 
+  resp2(): Backend {
+    return new ScopedBackend(this.#scope, this.#inner.resp2!(), true);
+  }
+
   async borrow(): Promise<Backend> {
     return new ScopedBackend(this.#scope, await (this.#inner.borrow?.() ?? this.#inner.client()), true);
   }

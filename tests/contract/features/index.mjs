@@ -9,6 +9,7 @@ import "./live.mjs";
 import "./hono.mjs";
 import "./adapters.mjs";
 import "./better-auth.mjs";
+import "./upstash.mjs";
 import "./recipes.mjs";
 import "./rdb.mjs";
 import "./maxstorage.mjs";
