@@ -27,16 +27,34 @@ const LOST =
   "ERR the incomplete key was evicted, expired or overwritten on the target. Raise maxmemory, and run one import at a time";
 const EXISTS = "BUSYKEY Target key name already exists.";
 
-/** A name in the key's hash slot. It is always the same, so a repeated import replaces what the last one left behind. */
-export function temporaryName(key: Uint8Array): Uint8Array {
+/** A hash tag that every target uses as it is. Below a cluster's `ratelimitPrefix`, one with glob characters is replaced. */
+const PLAIN_TAG = /^[^{]*\{[^*?[\]\\}]+\}/;
+
+const OPENING_BRACE = 0x7b;
+
+/**
+ * A name for `key` in the hash slot `slot`. It always has a hash tag, because a target may add its own to other names.
+ * It is always the same, so a repeated import replaces what the last one left behind.
+ */
+export function temporaryName(key: Uint8Array, slot = keySlot(key)): Uint8Array {
   const sum = new Sum();
   sum.add(key);
   const digest = Array.from(sum.bytes(), (byte) => byte.toString(16).padStart(2, "0")).join("");
-  const [prefix, slot] = [concat([key.subarray(0, PREFIX_BYTES), encode(`:importing:${digest}:`)]), keySlot(key)];
-  for (let number = 0; ; number++) {
-    const name = concat([prefix, encode(String(number))]);
-    if (keySlot(name) === slot) return name;
-  }
+  const suffix = `:importing:${digest}:`;
+  const start = key.subarray(0, PREFIX_BYTES);
+  if (PLAIN_TAG.test(String.fromCharCode(...start)) && keySlot(start) === slot) return concat([start, encode(suffix)]);
+  let tag = 0;
+  while (keySlot(String(tag)) !== slot) tag++;
+  // Only the first opening brace can begin a tag.
+  const braceAt = start.indexOf(OPENING_BRACE);
+  return concat([braceAt < 0 ? start : start.subarray(0, braceAt), encode(`${suffix}{${tag}}`)]);
+}
+
+/** Asks the target, because a cluster with `ratelimitPrefix` routes some keys by another name than their own. */
+async function slotOn(target: Runner, { db, key }: Item): Promise<number> {
+  const [slot] = await target.run(db, [["CLUSTER", "KEYSLOT", key]]);
+  // The target is not a cluster, or the user may not ask. If the slot matters and is wrong, RENAME reports it.
+  return typeof slot === "number" ? slot : keySlot(key);
 }
 
 /**
@@ -97,7 +115,7 @@ export async function sendLargeKey(
   pieces: Iterable<Uint8Array>,
   options: SendOptions,
 ): Promise<ReplyError | undefined> {
-  const name = temporaryName(item.key);
+  const name = temporaryName(item.key, await slotOn(target, item));
   try {
     await build(target, item, name, pieces, options);
     return undefined;

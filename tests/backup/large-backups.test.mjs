@@ -6,6 +6,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
+import { taggedCommand } from "../../dist/cloudflare/cluster/ratelimit-keys.js";
 import { sendLargeKey, encodedCommands, temporaryName } from "../../dist/redis-files/large-key.js";
 import { keySlot } from "../../dist/client/scatter.js";
 import { open, openSync } from "../../dist/platform/node.js";
@@ -208,9 +209,27 @@ test("an import that loses its temporary key or its connection leaves no part of
   assert.deepEqual(snapshotOf(db), snapshotOf(source));
 });
 
-test("a temporary name is in the slot of its key", () => {
-  for (const key of ["", "a", "{tag}a", "a}b", "{}{a}", "{open", `${"x".repeat(60)}{long tag}`])
-    assert.equal(keySlot(temporaryName(Buffer.from(key))), keySlot(key), key);
+test("a temporary name is in the slot of its key, also below a cluster's ratelimitPrefix", () => {
+  const endings = [
+    "",
+    "a",
+    "{tag}a",
+    "a}b",
+    "{}{a}",
+    "{open",
+    "{{a}}",
+    "{a*}",
+    "a:7",
+    "denyList:all",
+    "\xff\x00{\xfe}",
+  ];
+  endings.push(`${"x".repeat(58)}{long tag}`, `${"x".repeat(70)}{late}`);
+  for (const name of ["p", ...endings, ...endings.map((ending) => `p:${ending}`)]) {
+    const key = Buffer.from(name, "latin1");
+    assert.equal(keySlot(temporaryName(key)), keySlot(key), name);
+    const storedSlot = (bytes) => keySlot(taggedCommand("p", ["GET", bytes])[1]);
+    assert.equal(storedSlot(temporaryName(key, storedSlot(key))), storedSlot(key), name);
+  }
 });
 
 test("importRdb() stores a key of half the memory limit durably, and replicates it", async (t) => {

@@ -53,7 +53,9 @@ export function taggedCommand(prefix: string, args: Args): Args {
   // Channels are routed like keys, but subscribers must see their names unchanged.
   if (word(args[0]).includes("pub")) return args;
   const tagged = [...args];
-  for (const at of keysOf(args)) tagged[at] = taggedArg(prefix, args[at]!);
+  // CLUSTER KEYSLOT declares no key, but must report the slot in which its argument is stored.
+  const isKeySlot = args.length === 3 && word(args[0]) === "cluster" && word(args[1]) === "keyslot";
+  for (const at of isKeySlot ? [2] : keysOf(args)) tagged[at] = taggedArg(prefix, args[at]!);
   // resetUsedTokens() passes a pattern as its key, and the start of the matching keys as its argument.
   const [, , , pattern, start] = args;
   const isReset = typeof pattern === "string" && pattern.endsWith(":*") && tagged[3] !== pattern && isScript(args);
