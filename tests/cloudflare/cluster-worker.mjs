@@ -45,8 +45,9 @@ export default {
  * @param {string[]} [options.unbound] classes without a binding, which scenarios find in `env.exports`
  * @param {object[]} [options.modules] more modules for Miniflare
  * @param {object} [options.production] the options of production mode
+ * @param {(request: Request) => Response} [options.outboundService] answers the Worker's `fetch()` calls
  */
-export function scenarioRunner(name, source, classes, { unbound = [], modules = [], production } = {}) {
+export function scenarioRunner(name, source, classes, { unbound = [], modules = [], ...options } = {}) {
   const root = mkdtempSync(join(tmpdir(), `cachelet-${name}-`));
   /** @type {import("miniflare").Miniflare} */
   let miniflare;
@@ -57,7 +58,7 @@ export function scenarioRunner(name, source, classes, { unbound = [], modules = 
       durableObjects: classes,
       additionalUnboundDurableObjects: unbound.map((className) => ({ className, useSQLite: true })),
       durableObjectsPersist: root,
-      production,
+      ...options,
     });
     await miniflare.ready;
   });

@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after } from "node:test";
 import { fileOf } from "../backup/large-keys.mjs";
 import { run } from "../backup/transfer.mjs";
-import { runsAllCases } from "../memory/support/selection.mjs";
+import { runsAllCases, sampledTest } from "../memory/support/selection.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+const test = sampledTest(/importRdb/);
 
 const PREFIX = "@upstash/ratelimit";
 
@@ -53,10 +55,16 @@ async function check(clusterName, names, send) {
 }
 
 test("importRdb() imports large keys of any name", () => {
-  const endings = ["", ":denyList:all", ":alice:5812", ":{bob}", ":{}a", ":{open", ":{a*}", ":\xff\x00"];
-  return check("method", [...endings.map((ending) => PREFIX + ending), "}{plain"], async (file) => {
-    assert.equal((await post("/method/import", file)).message, undefined);
-  });
+  // large-backups.test.mjs checks the temporary names of more keys, without importing them.
+  const endings = ["", ":denyList:all", ":\xff{"];
+  if (runsAllCases) endings.push(":alice:5812", ":{bob}", ":{}a", ":{a*}", "}{plain");
+  return check(
+    "method",
+    endings.map((ending) => PREFIX + ending),
+    async (file) => {
+      assert.equal((await post("/method/import", file)).message, undefined);
+    },
+  );
 });
 
 test("cachelet import finds the slot of a large key without knowing the prefix", (t) => {

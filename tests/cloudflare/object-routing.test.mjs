@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { test } from "node:test";
 import { scenarioRunner } from "./cluster-worker.mjs";
-import { RATELIMIT_SOURCE } from "./ratelimit-scenarios.mjs";
+import { RATELIMIT_SOURCE, serveDenyList } from "./ratelimit-scenarios.mjs";
 
 const source = `
 import { meterStorage, takeCounts } from ${JSON.stringify(join(import.meta.dirname, "../bench/cloudflare/meter.mjs"))};
@@ -209,7 +209,7 @@ const run = scenarioRunner(
   "object-routing",
   RATELIMIT_SOURCE + source,
   { CACHE: "Cache" },
-  { unbound: ["Unbound", "Metered"] },
+  { outboundService: serveDenyList, unbound: ["Unbound", "Metered"] },
 );
 
 test("a script that returns a routing error runs once, on every interface", () => run("forged"));

@@ -1,22 +1,22 @@
 // Scenarios for object-routing.test.mjs: the published @upstash/ratelimit on a Durable Object cluster.
+
+/** Stands in for the network, from which the library downloads its IP deny list. */
+export const serveDenyList = ({ url }) =>
+  url.includes("/ipsum/")
+    ? new Response("192.0.2.1\n192.0.2.2\n")
+    : new Response(`unexpected: ${url}`, { status: 500 });
+
 export const RATELIMIT_SOURCE = String.raw`
 import { Analytics, MultiRegionRatelimit, Ratelimit } from "@upstash/ratelimit";
-import { Redis } from "@upstash/redis/cloudflare";
+import { Redis } from "@upstash/redis";
+import { upstashRequester } from "cachelet/http";
 
 const PREFIX = "@upstash/ratelimit";
 const WINDOW = "10000 d";
 
-/** Replaces the network: requests go to a cluster in this Worker, and the library's download gets a fixed list. */
-const servers = new Map();
-globalThis.fetch = async (url, init) => {
-  if (String(url).includes("/ipsum/")) return new Response("192.0.2.1\n192.0.2.2\n");
-  return servers.get(new URL(url).host).fetch(new Request(url, init));
-};
-
 function limiterCluster(env, name, options = { ratelimitPrefix: PREFIX }) {
-  const cache = cluster(env.CACHE, { name, shards: 4, token: "token", ...options });
-  servers.set(name, cache);
-  const redis = new Redis({ url: "https://" + name, token: "token", retry: false, enableTelemetry: false });
+  const cache = cluster(env.CACHE, { name, shards: 4, ...options });
+  const redis = new Redis(upstashRequester(cache));
   // With a timeout, the library would allow a request that a slow machine has not answered yet.
   const limiter = (algorithm, rest) => new Ratelimit({ redis, limiter: algorithm, ephemeralCache: false, timeout: 0, ...rest });
   return { cache, redis, limiter };
@@ -86,8 +86,9 @@ const ratelimitScenarios = {
       same(await attempts(dynamic, "alice", 3), [true, true, false]);
       await dynamic.setDynamicLimit({ limit: 3 });
       same(await dynamic.getDynamicLimit(), { dynamicLimit: 3 });
-      // The client sends concurrent calls as one pipeline.
-      const outcomes = await Promise.all(["bob", "carol", "[::1]"].map((id) => attempts(dynamic, id, 4)));
+      // Over HTTP, the client sends concurrent calls as one pipeline.
+      const pipelined = limiter(algorithm, { dynamicLimits: true, prefix: PREFIX + ":" + name, redis: redis.autoPipeline() });
+      const outcomes = await Promise.all(["bob", "carol", "[::1]"].map((id) => attempts(id === "bob" ? dynamic : pipelined, id, 4)));
       same(outcomes, Array(3).fill([true, true, true, false]));
       same((await dynamic.getRemaining("dave")).remaining, 3);
       await dynamic.setDynamicLimit({ limit: false });

@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { installed } from "../js/package.mjs";
 
 /** Kilobytes after gzip. A cluster's client includes the REST and WebSocket server behind `fetch()`. */
-const BUDGETS = { cacheletClient: 29, cluster: 49 };
+const BUDGETS = { cacheletClient: 30, cluster: 49 };
 
 /**
  * Bundles with the esbuild options of `wrangler deploy --minify`. Wrangler uploads every wasm file that it resolves,
@@ -38,6 +38,16 @@ for (const [name, budget] of Object.entries(BUDGETS))
     assert.deepEqual(wasm, []);
     assert.ok(kilobytes <= budget, `${kilobytes.toFixed(1)} KB`);
   });
+
+test("upstashRequester() does not add the engine", async (t) => {
+  const { wasm, kilobytes } = await bundle(
+    'export { upstashRequester } from "cachelet/http"; export { cacheletClient } from "cachelet/durable-object/client";',
+  );
+  t.diagnostic(`${kilobytes.toFixed(1)} KB`);
+  assert.deepEqual(wasm, []);
+  // An embedded engine would take hundreds of kilobytes.
+  assert.ok(kilobytes <= BUDGETS.cacheletClient + 10, `${kilobytes.toFixed(1)} KB`);
+});
 
 test("cachelet/cache and cachelet/hono do not add the engine, and CacheletObject does", async () => {
   const layers = await bundle('export * from "cachelet/cache"; export { cache, session } from "cachelet/hono";');

@@ -2,13 +2,14 @@
 // and gets a server of its own. The programs with the assertions are in libraries/.
 // needs: recent-node
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { connect } from "cachelet/remote";
 import { startServer } from "../clients/_server.mjs";
 import { until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 import { install, served, shell, useRecentNode } from "./projects.test.mjs";
 
 const IOREDIS = { ioredis: "5.11.1" };
@@ -75,6 +76,25 @@ for (const [name, packages] of Object.entries(PROGRAMS)) {
     assert.notEqual(await db.dbsize(), 0, "the library has stored its data in this server");
   });
 }
+
+test("@upstash/lock admits one holder at a time, on a Durable Object and on a cluster", async (t) => {
+  const { folder } = await createProject(t, { "@upstash/lock": "0.2.1", ...UPSTASH });
+  const source = readFileSync(join(import.meta.dirname, "libraries/upstash-lock.mjs"), "utf8");
+  const worker = startWorker(await bundleWorker(source, { directory: folder }), { durableObjects: { CACHE: "Cache" } });
+  t.after(() => worker.dispose());
+  for (const kind of ["object", "cluster"]) {
+    const response = await worker.dispatchFetch(`http://worker/${kind}`);
+    assert.deepEqual(await response.json(), {
+      holders: 1,
+      status: "ACQUIRED",
+      isExtended: true,
+      hasLongerLease: true,
+      isReleasedByOther: false,
+      isReleased: true,
+      isAcquiredAgain: true,
+    });
+  }
+});
 
 test("astro: a session outlives its process, has a TTL and can be destroyed", async (t) => {
   const { folder, db } = await createProject(
