@@ -2,7 +2,7 @@
 // responses.
 import { isBytes } from "../resp/bytes.js";
 import { commands } from "../client/chain.js";
-import { isMarked } from "../client/marks.js";
+import { isMarked, word } from "../client/marks.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import { BadBody } from "./json.js";
@@ -39,13 +39,30 @@ function waits(args: readonly Arg[]): boolean {
   const name = nameOf(args).toUpperCase();
   if (!commands.some(({ words }) => words[0] === name)) return true;
   for (let at = 1; at < args.length; at++) {
-    const word = textOf(args[at]!).toUpperCase();
-    if (word === "BLOCK") return true;
-    if (word === "STREAMS") return false;
+    const option = textOf(args[at]!).toUpperCase();
+    if (option === "BLOCK") return true;
+    if (option === "STREAMS") return false;
     // A group and its consumer may have any name.
-    if (word === "GROUP") at += 2;
+    if (option === "GROUP") at += 2;
   }
   return false;
+}
+
+/**
+ * Removes the options that only Upstash and the REST API accept from a script's shebang. They have no effect here. The
+ * script's SHA-1 changes, so a caller that computes it gets NOSCRIPT from EVALSHA, and falls back to EVAL.
+ */
+export function withoutUpstashOptions(args: readonly Arg[]): readonly Arg[] {
+  const name = word(args[0]);
+  const isLoad = name === "script" && word(args[1]) === "load";
+  if (!isLoad && name !== "eval" && name !== "eval_ro") return args;
+  const at = isLoad ? 2 : 1;
+  const script = args[at];
+  if (typeof script !== "string") return args;
+  const plain = script.replace(/^#!lua .*/, (shebang) =>
+    shebang.replace(/,allow-key-locking\b|\ballow-key-locking\b,?|\sscript_name=\S*/g, ""),
+  );
+  return args.map((arg, index) => (index === at ? plain : arg));
 }
 
 /** Builds a command from the path segments, followed by the body and the query parameters. */

@@ -8,10 +8,11 @@ import type { AsyncClient } from "../client/portable.js";
 import { hookOf } from "../client/trace.js";
 import { SESSIONS } from "../client/tracking-access.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
-import type { Arg, Reply } from "../resp/codec.js";
+import type { Reply } from "../resp/codec.js";
 import { encode } from "../resp/text.js";
 import { eventText } from "./events.js";
 import { BadBody } from "./json.js";
+import { withoutUpstashOptions } from "./rest-protocol.js";
 import { Router } from "./router.js";
 import { type Commands, RunnerRequest, subscribeForEvents } from "./runner-request.js";
 import { NO_SYNC_TOKEN } from "./sync-header.js";
@@ -209,20 +210,3 @@ function sharedSession({ source, subscriptions }: Source): CommandRunner {
 /** The client may come from the package's other module format, whose errors the router would encode as values. */
 const withOwnErrorClass = (reply: Reply): Reply =>
   reply instanceof Error && !((reply as Error) instanceof ReplyError) ? new ReplyError(reply.message) : reply;
-
-/**
- * Removes the options that only Upstash and the REST API accept from a script's shebang. They have no effect here. The
- * script's SHA-1 changes, so a caller that computes it gets NOSCRIPT from EVALSHA, and falls back to EVAL.
- */
-function withoutUpstashOptions(args: readonly Arg[]): readonly Arg[] {
-  const name = word(args[0]);
-  const isLoad = name === "script" && word(args[1]) === "load";
-  if (!isLoad && name !== "eval" && name !== "eval_ro") return args;
-  const at = isLoad ? 2 : 1;
-  const script = args[at];
-  if (typeof script !== "string") return args;
-  const plain = script.replace(/^#!lua .*/, (shebang) =>
-    shebang.replace(/,allow-key-locking\b|\ballow-key-locking\b,?|\sscript_name=\S*/g, ""),
-  );
-  return args.map((arg, index) => (index === at ? plain : arg));
-}

@@ -20,6 +20,7 @@ const TOKEN = "a-token-of-the-test";
 
 const source = `
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
+import { upstashRequester } from "cachelet/http";
 
 class Replica extends CacheletObject {
   born = crypto.randomUUID();
@@ -92,6 +93,12 @@ const works = {
       { ...(await db.hgetall("h")) },
       await db.publish("nobody", "hears"),
     ];
+  },
+  async requester(db) {
+    const requester = upstashRequester(db);
+    const write = ["EVAL", "#!lua flags=allow-key-locking\\nreturn redis.call('ZADD', KEYS[1], 2, 'm')", 1, "scores"];
+    const read = ["ZRANGE", "scores", 0, -1, "WITHSCORES"];
+    return [await requester.request({ path: ["multi-exec"], body: [write, read] }), await requester.request({ body: read })];
   },
   async sessions(db, stub) {
     const waiting = db.blpop("jobs", 0);
@@ -220,6 +227,8 @@ test("writes go to the master, and are in the object's memory when their promise
     0,
   ]);
   assert.deepEqual(await ask("CALLS/sessions"), [["jobs", "one"], ["OK"], [null, "105"]]);
+  const scores = { result: ["m", "2"] };
+  assert.deepEqual(await ask("CALLS/requester"), [[{ result: 1 }, scores], scores]);
   assert.equal(await ask("CALLS/inside"), "1");
   assert.equal(await master.call("GET", "n"), "105");
 });

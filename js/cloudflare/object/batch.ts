@@ -47,7 +47,7 @@ interface Batch {
 const RESP_ERROR = 0x2d;
 
 /** Whether a batch asks for RESP2 with its first command, as those of `upstashRequester()` do. */
-const beginsWithHello2 = ([first]: Commands): boolean =>
+export const beginsWithHello2 = ([first]: Commands): boolean =>
   first?.length === 2 && word(first[1]) === "2" && word(first[0]) === "hello";
 
 /** The replies to the last `count` commands of a batch, of which the first would block. */

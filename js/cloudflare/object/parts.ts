@@ -4,8 +4,9 @@ import type { Instance } from "../../database/instance.js";
 import type { Awaitable } from "../../http/backend.js";
 import type { Part, Remainder } from "../../http/reply-streams.js";
 import { dropTails, hasTail } from "../../http/reply-tail.js";
+import { withoutUpstashOptions } from "../../http/rest-protocol.js";
 import type { Following } from "../object-replica.js";
-import type { BatchOptions, BatchResult, BatchRunner, Commands } from "./batch.js";
+import { type BatchOptions, type BatchResult, type BatchRunner, beginsWithHello2, type Commands } from "./batch.js";
 
 interface PartHost {
   readonly instance: Instance;
@@ -23,7 +24,11 @@ export function runInParts(host: PartHost, commands: Commands, options: BatchOpt
   /** The master would lack the state that an earlier part has left in the session, such as its database. */
   const canForward = (): boolean => !commands.slice(0, answered).some(isStateful);
 
-  const forward = (): Promise<Part> => following!.run(commands.slice(answered), options.database ?? 0);
+  function forward(): Promise<Part> {
+    const rest = commands.slice(answered);
+    // A master rejects the options that this object accepts in the scripts of upstashRequester().
+    return following!.run(beginsWithHello2(rest) ? rest.map(withoutUpstashOptions) : rest, options.database ?? 0);
+  }
 
   function release({ replies, hasWritten, rest }: BatchResult): Awaitable<Part> {
     if (following && replies.some((reply) => !hasTail(reply) && following.isRefused(reply)) && canForward()) {

@@ -23,7 +23,7 @@ quietScenario("upstash", "@upstash/redis gets RESP2's replies, and leaves the cl
   same([await script.exec([count], []), await script.exec([count], [])], [2, 3], "the results of a script");
   same(await client.hgetall(hash), { field: "x" }, "the client's own reply");
 
-  check(/^WRONGTYPE/.test(await messageOf(redis.get(hash))), "an error reply is thrown");
+  check((await messageOf(redis.get(hash))).startsWith("WRONGTYPE"), "an error reply is thrown");
   for (const args of [
     ["SELECT", 1],
     ["WATCH", count],
