@@ -1,0 +1,134 @@
+// Decodes a file in a private in-process database, a few megabytes at a time.
+//
+// Whenever the database holds enough complete keys, the caller takes them and they are deleted. Commands can change any
+// earlier key, so an append-only file is one stage. Nothing expires in the database, because its import stays open.
+import type { Cachelet } from "../client/client.js";
+import { isBytes } from "../resp/bytes.js";
+import type { Arg, Reply } from "../resp/codec.js";
+import { checkChunk } from "./arguments.js";
+import { addLibraries, infoOf, LIST_LIBRARIES, readKeys } from "./dump.js";
+import { Import, type ImportReport, type Source } from "./index.js";
+import { ask, type Item, type Libraries } from "./items.js";
+import { streamCommands } from "./large-key.js";
+import { ImportError } from "./log.js";
+import type { Staging } from "./send.js";
+import type { ReadOptions } from "./values.js";
+
+/** A stage ends once the database has grown by this much. */
+const STAGED_BYTES = 4 << 20;
+
+/** The size of the database is checked after this many bytes of the file. */
+const BLOCK_BYTES = 64 << 10;
+
+/** The auxiliary field with which Redis announces commands after RDB data. It is within the first `HEADER_BYTES`. */
+const PREAMBLE_FIELD = /aof-(?:base|preamble)(?:\xc0\cA|\cA1)/;
+const HEADER_BYTES = 512;
+
+/** Commands have appeared after keys that they may change were deleted. */
+export class LateCommandsError extends ImportError {
+  constructor() {
+    super("commands follow RDB data that is not marked as the start of an append-only file. Use cachelet import");
+  }
+}
+
+export class StagedFile implements Staging {
+  /** The bytes of the file that have been decoded. */
+  bytes = 0;
+  readonly #db: Cachelet;
+  readonly #file: Import;
+  /** The start of the file, as Latin-1. */
+  #header = "";
+  #isSplit = false;
+
+  /** `db` must be empty. */
+  constructor(db: Cachelet, skipUnsupported: boolean) {
+    this.#db = db;
+    this.#file = new Import(db.instance, { skipUnsupported });
+  }
+
+  get report(): ImportReport {
+    return this.#file.report;
+  }
+
+  /** Whether a stage has ended before the end of the file. */
+  get isSplit(): boolean {
+    return this.#isSplit;
+  }
+
+  run(db: number, commands: readonly Arg[][]): Promise<Reply[]> {
+    this.#file.call(["SELECT", db]);
+    return Promise.resolve(commands.map((args) => this.#file.call(args)));
+  }
+
+  commandsOf(item: Item): Iterable<Uint8Array> {
+    return { [Symbol.iterator]: () => streamCommands(this.#db, item) };
+  }
+
+  /** Yields at the end of each stage. The keys of the last stage stay in the database. */
+  async *stages(parts: readonly Source[], onBlock?: () => void): AsyncGenerator<void> {
+    const file = this.#file;
+    const limit = (await this.#usedMemory()) + STAGED_BYTES;
+    for (const [at, part] of parts.entries()) {
+      file.begin();
+      for await (const block of blocksOf(part)) {
+        this.#feed(block);
+        onBlock?.();
+        const mayHaveCommands = parts.length > 1 || file.hasCommands || PREAMBLE_FIELD.test(this.#header);
+        if (mayHaveCommands || file.instance.stats().keys === 0 || (await this.#usedMemory()) < limit) continue;
+        this.#isSplit = true;
+        yield;
+        await ask(this, 0, "FLUSHALL", "SYNC");
+      }
+      file.endPart(at + 1 === parts.length);
+      this.#checkNoLateCommands();
+    }
+    file.restart();
+    yield;
+  }
+
+  /** Yields the keys of the current stage. By default, a large value is read as it is consumed. */
+  async *keys(options: ReadOptions = { bufferBytes: 0 }): AsyncGenerator<Item[]> {
+    for await (const items of readKeys(this, options)) {
+      yield items;
+      // A key that was sent as commands is still being read, and deleting it would make the engine copy the rest.
+      const { payload } = items[0]!;
+      if (!isBytes(payload)) for await (const _ of payload.parts);
+    }
+  }
+
+  /** The function libraries that have been decoded. */
+  async libraries(): Promise<Libraries> {
+    return addLibraries(new Map(), await ask(this, 0, ...LIST_LIBRARIES));
+  }
+
+  /** Hands the database back, with the keys of the last stage and the libraries, or else empty. */
+  end(keepsData: boolean): void {
+    this.#file.end(keepsData);
+  }
+
+  #feed(block: Uint8Array): void {
+    this.#header += String.fromCharCode(...block.subarray(0, HEADER_BYTES - this.#header.length));
+    this.bytes += block.length;
+    try {
+      this.#file.feed(block);
+    } finally {
+      // This takes precedence, because a command may have failed for lack of a deleted key.
+      this.#checkNoLateCommands();
+    }
+  }
+
+  #checkNoLateCommands(): void {
+    if (this.#isSplit && this.#file.hasCommands) throw new LateCommandsError();
+  }
+
+  async #usedMemory(): Promise<number> {
+    return Number((await infoOf(this, "memory")).get("used_memory"));
+  }
+}
+
+async function* blocksOf(source: Source): AsyncGenerator<Uint8Array> {
+  for await (const chunk of isBytes(source) ? [source] : source) {
+    checkChunk(chunk);
+    for (let at = 0; at < chunk.length; at += BLOCK_BYTES) yield chunk.subarray(at, at + BLOCK_BYTES);
+  }
+}
