@@ -8,7 +8,9 @@ const HELP = `Cachelet: a Redis-compatible cache.
   cachelet serve [redis.conf] [--name value]...   Start a server (RESP, REST, WebSocket and web console)
   cachelet cli [options] [command]...             Send commands to a server
   cachelet import FILE [options]                  Import an RDB or append-only file (AOF)
+  cachelet import SOURCE_URL [options]            Copy a live Redis or Upstash database
   cachelet export FILE [options]                  Export a server's data to an RDB or append-only file
+  cachelet export SOURCE_URL FILE                 Export a live Redis or Upstash database
   cachelet feed redis://... wss://...             Replicate a Redis server to a Durable Object
   cachelet healthcheck [options]                  Exit with status 0 if a server is healthy
   cachelet --version                              Print the version

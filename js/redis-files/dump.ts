@@ -1,7 +1,7 @@
 // Lists the keys and function libraries of any server or client, with SCAN and FUNCTION LIST.
 import type { Reply } from "../resp/codec.js";
 import { ask, BATCH_KEYS, type Item, type Libraries, type Runner, textOf, TransferError } from "./items.js";
-import { PartReader, type ReadOptions, WholeReader } from "./values.js";
+import { PartReader, type ReadOptions, type ValueReader, WholeReader } from "./values.js";
 
 /** The number of keys in each database that an INFO reply lists. */
 export function keyspaceOf(info: Reply): Map<number, number> {
@@ -35,14 +35,20 @@ const MAX_SET_SIZE = 2 ** 23;
 const MAX_CALL_ARGUMENTS = 4096;
 
 /** The keys that have been exported. SCAN may repeat a key, and Redis refuses a file that does. */
-export class SeenKeys {
+export interface KeySet {
+  has(db: number, key: Uint8Array): boolean;
+  /** Returns false if the key was added before. */
+  add(db: number, key: Uint8Array): boolean;
+}
+
+/** Holds the names in memory. */
+export class SeenKeys implements KeySet {
   readonly #sets = [new Set<string>()];
 
   has(db: number, key: Uint8Array): boolean {
     return this.#has(nameOf(db, key));
   }
 
-  /** Returns false if the key was added before. */
   add(db: number, key: Uint8Array): boolean {
     const name = nameOf(db, key);
     if (this.#has(name)) return false;
@@ -64,14 +70,18 @@ function nameOf(db: number, key: Uint8Array): string {
 }
 
 export interface ScanOptions extends ReadOptions {
-  seen?: SeenKeys;
+  seen?: KeySet;
+  /** Default: those that INFO lists. */
+  databases?: readonly number[];
+  /** Default: the reader that suits the server. */
+  reader?: ValueReader;
   /** Selects the keys to read. */
   accepts?(key: Uint8Array): boolean;
   /** Lists the keys of a database. Default: {@link scanPages}. */
   pages?(db: number): AsyncIterable<Uint8Array[]>;
 }
 
-async function* scanPages(runner: Runner, db: number): AsyncGenerator<Uint8Array[]> {
+export async function* scanPages(runner: Runner, db: number): AsyncGenerator<Uint8Array[]> {
   let cursor = "0";
   do {
     const [next, keys] = (await ask(runner, db, "SCAN", cursor, "COUNT", BATCH_KEYS)) as [Reply, Uint8Array[]];
@@ -97,8 +107,8 @@ export async function* readKeys(
 /** Yields every key that exists throughout the scan exactly once. Keys written meanwhile may or may not be included. */
 export async function* scanKeys(runner: Runner, options: ScanOptions = {}): AsyncGenerator<Item[]> {
   const { seen = new SeenKeys(), accepts = () => true, pages = (db) => scanPages(runner, db) } = options;
-  const reader = new ((await isCachelet(runner)) ? PartReader : WholeReader)(runner, options);
-  for (const db of (await countKeys(runner)).keys()) {
+  const reader = options.reader ?? new ((await isCachelet(runner)) ? PartReader : WholeReader)(runner, options);
+  for (const db of options.databases ?? (await countKeys(runner)).keys()) {
     for await (const keys of pages(db)) {
       const wanted = keys.filter((key) => accepts(key) && !seen.has(db, key));
       for await (const items of reader.read(db, wanted)) yield items.filter(({ key }) => seen.add(db, key));

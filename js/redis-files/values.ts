@@ -30,7 +30,12 @@ const LARGE_BYTES = 512 << 10;
 const ATTEMPTS = 5;
 
 const isError = (reply: Reply | undefined): reply is ReplyError => reply instanceof ReplyError;
-const isUnavailable = (reply: Reply | undefined) => isError(reply) && /^(?:ERR unknown|NOPERM)/.test(reply.message);
+
+/** How Redis, Upstash and proxies refuse a command that they lack or forbid. */
+const UNAVAILABLE = /^(?:ERR )?(?:unknown|unsupported|command\b.*\bnot (?:available|allowed|supported))|^NOPERM/i;
+
+export const isUnavailable = (reply: Reply | undefined): boolean => isError(reply) && UNAVAILABLE.test(reply.message);
+
 const failure = (db: number, key: Uint8Array, { message }: ReplyError) =>
   new TransferError(`${describeKey({ db, key })}: ${message}`);
 

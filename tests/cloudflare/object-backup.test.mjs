@@ -34,6 +34,7 @@ export default {
     const { pathname, searchParams } = new URL(request.url);
     const cache = cluster(env.CACHE, { shards: 3, token: "secret" });
     if (pathname === "/single") return env.CACHE.getByName("single").fetch(request);
+    if (pathname === "/copy") return env.CACHE.getByName("copy").fetch(request);
     if (pathname === "/lru") return env.LRU.getByName("lru").fetch(request);
     if (pathname === "/lru-info") return new Response(await cacheletClient(env.LRU.getByName("lru")).info());
     if (pathname === "/status") return Response.json(await cache.status());
@@ -102,6 +103,17 @@ test("a single object with several databases", async () => {
   const single = `ws://${url.host}/single`;
   await transfer("import", sample, "-u", single);
   await transfer("export", backup, "-u", single);
+  assert.deepEqual(summaryOf(backup), summaryOf(sample));
+});
+
+test("a live import from the REST API of a cluster into a single object", async () => {
+  const [sample, backup] = ["sample.rdb", "backup.rdb"].map((name) => join(folder(), name));
+  writeFileSync(sample, sampleFile(1_000));
+  await transfer("import", sample, "-u", url, "--replace");
+  await transfer("export", sample, "-u", url);
+  const target = `ws://${url.host}/copy`;
+  await transfer("import", `http://:secret@${url.host}`, "-u", target);
+  await transfer("export", backup, "-u", target);
   assert.deepEqual(summaryOf(backup), summaryOf(sample));
 });
 

@@ -156,7 +156,10 @@ export async function open(options: ClientOptions): Promise<Wire> {
   if (options.db) login.push(["SELECT", String(options.db)]);
   for (const command of login) {
     const [reply] = await wire.request([command]);
-    if (reply instanceof ReplyError) process.stderr.write(`${command[0]} failed: (error) ${reply.message}\n`);
+    if (!(reply instanceof ReplyError)) continue;
+    // A server without AUTH quotes the password.
+    const message = reply.message.replace(/, with args beginning with:.*/s, "");
+    process.stderr.write(`${command[0]} failed: (error) ${message}\n`);
   }
   return wire;
 }

@@ -19,6 +19,8 @@ export interface Place {
   /** Takes the place of the host and port. */
   webSocket?: URL | undefined;
   tls?: ConnectionOptions;
+  /** Destroys the socket when it aborts, also during the handshake. */
+  signal?: AbortSignal;
 }
 
 /** Names a place in a message. */
@@ -51,11 +53,12 @@ const drained = (socket: Socket): Promise<void> =>
 export const overSocket =
   (place: Place): Transport =>
   async (onData, onEnd) => {
-    const { host, port, socket: path, tls } = place;
+    const { host, port, socket: path, tls, signal } = place;
     const to = { host, port, ...(path === undefined ? {} : { path }), noDelay: true };
     const socket: Socket = tls
       ? (await import("node:tls")).connect({ ...to, ...(isIP(host) ? {} : { servername: host }), ...tls })
       : connect(to);
+    signal?.addEventListener("abort", () => socket.destroy(signal.reason as Error));
     await once(socket, tls ? "secureConnect" : "connect").catch((error) => Promise.reject(unreachable(place, error)));
     socket.on("data", onData).on("error", onEnd);
     socket.on("close", () => onEnd(new Error("the server closed the connection")));

@@ -2,9 +2,12 @@
 import { connecting, isWebUrl, numeric, standard, usage, useWebSocket } from "../client/connection.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { LayoutChoice } from "./directory.js";
+import { isUrl, parseSource, type SourceAddress } from "./source/address.js";
 
-export const HELP = `cachelet import FILE [options]    Import a Redis data file into an empty server or cluster
-cachelet export FILE [options]    Export all data of a server or cluster, overwriting FILE
+export const HELP = `cachelet import FILE [options]          Import a Redis data file into an empty server or cluster
+cachelet import SOURCE_URL [options]    Copy a live database into an empty server or cluster
+cachelet export FILE [options]          Export all data of a server or cluster, overwriting FILE
+cachelet export SOURCE_URL FILE         Export a live database, such as a hosted one, overwriting FILE
 
   -h, --host host       Host of the Cachelet or Redis server, or of any cluster node (default: 127.0.0.1)
   -p, --port port       Server port (default: 6380)
@@ -14,7 +17,7 @@ cachelet export FILE [options]    Export all data of a server or cluster, overwr
   --user name           ACL user name, used with -a
   --storage directory   Use a data directory (see cachelet serve --storage) instead of a server. It must not be in use
   --layout kind         single or workers: which data to use, if the directory holds both
-  --wait seconds        How long to wait for a cluster's slot migrations to end (default: 60)
+  --wait seconds        How long to wait for a slot migration, or for a throttled or silent source (default: 60)
   --progress            Report progress even if standard error is not a terminal
 
 Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis data directory, or - for standard input.
@@ -23,13 +26,19 @@ Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis
 
 Export: FILE can be - for standard output.
   --aof                 Write an AOF with one RESTORE command per key, instead of an RDB file
+
+SOURCE_URL is redis://[user:password@]host[:port][/database], the same with rediss://, or the https:// URL of an
+Upstash REST API. Set CACHELET_SOURCE_TOKEN to its password or token. The connection options above never apply to it.
+The source is only read, and the copy is not a snapshot. Anything that was not copied is named, and the exit status is 1.
 `;
 
 const DEFAULT_WAIT_MS = 60_000;
 const MAX_WAIT_SECONDS = 86_400;
 
 export interface Options extends ConnectionOptions {
+  /** Empty for an import from `source`. */
   path: string;
+  source?: SourceAddress;
   storage: string;
   layout?: LayoutChoice;
   waitMs: number;
@@ -42,9 +51,12 @@ export interface Options extends ConnectionOptions {
 export function parseArguments(command: "import" | "export", args: readonly string[]): Options | "help" {
   const flags = { progress: false, replace: false, skipUnsupported: false, aof: false };
   const options: Options = { ...standard(), ...flags, path: "", storage: "", waitMs: DEFAULT_WAIT_MS };
+  let locator: string | undefined;
   for (let at = 0; at < args.length; at++) {
     const option = args[at]!;
     const value = () => args[++at] ?? usage(`${option} requires a value`);
+    if (/^(?:-[hpaus]|--(?:host|port|pass|user|tls|cacert|cert|key|sni|insecure|storage))$/.test(option))
+      locator = option;
     if (option === "--help") return "help";
     else if (option === "--replace" && command === "import") options.replace = true;
     else if (option === "--skip-unsupported" && command === "import") options.skipUnsupported = true;
@@ -55,11 +67,18 @@ export function parseArguments(command: "import" | "export", args: readonly stri
     else if (option === "--wait") options.waitMs = 1000 * numeric(option, value(), MAX_WAIT_SECONDS);
     else if (option === "-u" && isWebUrl(args[at + 1])) useWebSocket(value(), options);
     else if (option.startsWith("-") && option.length > 1) {
-      if (!connecting(option, value, options)) usage(`unknown option ${option}. See --help`);
+      if (!connecting(option, value, options)) usage(`unknown option ${option.split("=", 1)[0]}. See --help`);
+    } else if (isUrl(option)) {
+      if (options.source) usage("expected one source URL, got two. Name the target of an import with -u");
+      options.source = parseSource(option);
     } else if (options.path === "") options.path = option;
     else usage(`expected one file, got ${options.path} and ${option}`);
   }
-  if (options.path === "") usage("missing FILE argument. See --help");
+  const importsLive = command === "import" && options.source !== undefined;
+  if (importsLive && options.path) usage("expected a file or a source URL, got both. Name the target with -u");
+  if (!importsLive && options.path === "") usage("missing FILE argument. See --help");
+  if (command === "export" && options.source && locator)
+    usage(`${locator} does not apply to a source URL. To use it, name the server with -u instead`);
   if (options.layout && !options.storage) usage("--layout requires --storage");
   return options;
 }

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot, keysOf, Scatter } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
-import { scanKeys, SeenKeys } from "../../redis-files/dump.js";
+import { type KeySet, scanKeys, type ScanOptions, SeenKeys } from "../../redis-files/dump.js";
 import { ask, type Item, textOf, TransferError } from "../../redis-files/items.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { Connection, type ConnectionOptions } from "./connection.js";
@@ -15,6 +15,9 @@ const POLL_INTERVAL_MS = 250;
 const IMMEDIATE_RETRIES = 2;
 
 const REDIRECTS = ["MOVED", "ASK", "TRYAGAIN"];
+
+/** Reads the keys of one master. */
+type Scan = (master: Connection, options: ScanOptions) => AsyncGenerator<Item[]>;
 
 interface Master {
   node: NodeInfo;
@@ -69,12 +72,11 @@ export class Cluster {
    * Yields every key once. A key that moves to a master that has already been scanned would be missed, so passes are
    * repeated until no slot moves during one. Later passes only fetch the keys that are still missing.
    */
-  async *keys(): AsyncGenerator<Item[]> {
-    const seen = new SeenKeys();
+  async *keys(seen: KeySet = new SeenKeys(), scan: Scan = scanKeys): AsyncGenerator<Item[]> {
     let deadline: number | undefined;
     for (let before = await this.#observe(); ;) {
       let { problem } = before;
-      if (problem === undefined) problem = yield* this.#pass(before, seen);
+      if (problem === undefined) problem = yield* this.#pass(before, seen, scan);
       else await sleep(POLL_INTERVAL_MS);
       const after = await this.#observe();
       problem ??= after.problem ?? (after.version === before.version ? undefined : "slots have moved");
@@ -90,7 +92,7 @@ export class Cluster {
   }
 
   /** Returns the problem if a key had to be skipped. */
-  async *#pass({ masters }: Topology, seen: SeenKeys): AsyncGenerator<Item[], string | undefined> {
+  async *#pass({ masters }: Topology, seen: KeySet, scan: Scan): AsyncGenerator<Item[], string | undefined> {
     const owners = slotOwners(masters);
     let problem: string | undefined;
     const skips = ({ code }: ReplyError) => {
@@ -99,7 +101,7 @@ export class Cluster {
     };
     // A master may hold incomplete copies of keys in slots that it does not own.
     for (const master of masters)
-      yield* scanKeys(master.connection, { seen, skips, accepts: (key) => owners[keySlot(key)] === master });
+      yield* scan(master.connection, { seen, skips, accepts: (key) => owners[keySlot(key)] === master });
     return problem;
   }
 

@@ -6,7 +6,28 @@ import { type ClientOptions, open } from "../client/connection.js";
 import { placeText, type Transport, Wire } from "../client/wire.js";
 import { MAX_MESSAGE_BYTES, overWebSocket } from "../client/websocket.js";
 
-export type ConnectionOptions = ClientOptions;
+export interface ConnectionOptions extends ClientOptions {
+  /** The longest wait for a TCP connection or a reply. Default: no limit. */
+  timeoutMs?: number;
+  /** Omits the PING after connecting, which a hosted source may forbid or throttle. */
+  skipsPing?: boolean;
+}
+
+/** Ends a connection whose server takes too long. */
+class Watchdog {
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
+
+  constructor(readonly timeoutMs: number | undefined) {}
+
+  async watch<T>(work: Promise<T>): Promise<T> {
+    const { timeoutMs } = this;
+    if (timeoutMs === undefined) return work;
+    const abort = () => this.#controller.abort(new TransferError(`no reply within ${timeoutMs / 1000} seconds`));
+    const timer = setTimeout(abort, timeoutMs);
+    return work.finally(() => clearTimeout(timer));
+  }
+}
 
 /** A WebSocket is one Worker invocation, which may make 1,000 subrequests. A message costs up to one for each shard. */
 const MESSAGES_PER_SOCKET = 8;
@@ -21,22 +42,27 @@ export class Connection implements Runner {
   readonly name: string;
   readonly #wire: Wire;
   readonly #usage: Usage;
+  readonly #watchdog: Watchdog;
 
-  private constructor(name: string, wire: Wire, usage: Usage) {
+  private constructor(name: string, wire: Wire, usage: Usage, watchdog: Watchdog) {
     this.name = name;
     this.#wire = wire;
     this.#usage = usage;
+    this.#watchdog = watchdog;
   }
 
   /** Connects, and checks that the server accepts commands. */
   static async open(options: ConnectionOptions): Promise<Connection> {
     const { webSocket, user, password } = options;
     const usage = { messages: 0 };
-    const wire = await (webSocket ? Wire.connect(countingWebSocket(webSocket, usage)) : open({ ...options, db: 0 }));
-    const connection = new Connection(placeText(options), wire, usage);
+    const watchdog = new Watchdog(options.timeoutMs);
+    const wire = await (webSocket
+      ? Wire.connect(countingWebSocket(webSocket, usage))
+      : watchdog.watch(open({ ...options, db: 0, signal: watchdog.signal })));
+    const connection = new Connection(placeText(options), wire, usage, watchdog);
     try {
       if (webSocket && password) await ask(connection, 0, "AUTH", user || "default", password);
-      await ask(connection, 0, "PING");
+      if (!options.skipsPing) await ask(connection, 0, "PING");
       return connection;
     } catch (error) {
       connection.close();
@@ -48,14 +74,15 @@ export class Connection implements Runner {
     if (this.#usage.messages >= MESSAGES_PER_SOCKET) this.#wire.renew();
     if (db !== this.#wire.session.state.database) {
       const [reply] = await this.#send([["SELECT", db]]);
-      if (reply instanceof ReplyError) throw new TransferError(`SELECT: ${reply.message} (database ${db})`);
+      if (reply instanceof ReplyError)
+        throw new TransferError(`SELECT: ${reply.message} (database ${db})`, { cause: reply });
     }
     return this.#send(commands);
   }
 
   async #send(commands: readonly Arg[][]): Promise<Reply[]> {
     try {
-      return await this.#wire.request(commands);
+      return await this.#watchdog.watch(this.#wire.request(commands));
     } catch (error) {
       const { lastError } = this.#wire;
       const reason = lastError && lastError !== error ? `, after ${lastError.message}` : "";

@@ -1,5 +1,5 @@
 // Opens the stores in a data directory for an offline import or export.
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
 import type { OpenOptions } from "../../client/open.js";
@@ -14,6 +14,7 @@ import { PackedValues } from "../../storage/internal/packed-values.js";
 import { usage } from "../client/connection.js";
 import { hasStoredValues, layoutOf, type WorkerDirectory } from "./layout.js";
 import { isMyself, type NodeInfo, parseNodes, slotOwners } from "./nodes.js";
+import { readAll } from "./spool.js";
 
 /** A store does not record its number of databases, so these are tried in turn. Each database costs memory. */
 const DATABASE_COUNTS = [16, FILE_DATABASES, 8192, 65536];
@@ -23,8 +24,9 @@ async function open(options: OpenOptions): Promise<Cachelet> {
   return platform.open(options);
 }
 
-/** An in-memory database for the contents of a file. */
-export const openStaging = (databases = FILE_DATABASES): Promise<Cachelet> => open({ databases });
+/** An in-memory database for the contents of a file. `now` replaces its clock. */
+export const openStaging = (databases = FILE_DATABASES, now?: () => number): Promise<Cachelet> =>
+  open({ databases, ...(now && { now }) });
 
 async function openStore(storage: Storage, minDatabases: number, maxstorage = 0): Promise<Cachelet> {
   const counts = DATABASE_COUNTS.filter((count) => count >= minDatabases);
@@ -105,10 +107,7 @@ const readOnly = (values: ValueStore): ValueStore => ({
 function readAt(path: string, offset: number, target: Uint8Array): number {
   const file = openSync(path, "r");
   try {
-    let done = 0;
-    for (let read = -1; read !== 0 && done < target.length; done += read)
-      read = readSync(file, target, done, target.length - done, offset + done);
-    return done;
+    return readAll(file, target, offset);
   } finally {
     closeSync(file);
   }

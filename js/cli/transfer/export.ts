@@ -1,5 +1,5 @@
 // `cachelet export`: writes the data of a server, a cluster or a data directory as an RDB or append-only file.
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import type { Cachelet } from "../../client/client.js";
 import { keySlot } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
@@ -9,30 +9,48 @@ import { exportRdb } from "../../redis-files/index.js";
 import { toRdb } from "../../redis-files/writer.js";
 import { usage } from "../client/connection.js";
 import type { Options } from "./arguments.js";
-import type { Connection } from "./connection.js";
+import { Connection } from "./connection.js";
 import { BUFFERED, fromDatabase, listLibraries, toLog } from "./copy.js";
 import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./directory.js";
 import { layoutOf } from "./layout.js";
 import { checkDestination, writeOutput } from "./output.js";
-import { warn, watchBytes, watchKeys } from "./report.js";
-import { connectServer } from "./server.js";
+import { checkReplication, warn, watchBytes, watchKeys } from "./report.js";
+import { serverAt } from "./server.js";
+import type { SourceAddress } from "./source/address.js";
+import { isRestricted } from "./source/survey.js";
+import { LiveSource } from "./source/source.js";
 
 interface Written {
   keys: number;
   bytes: number;
+  isIncomplete?: boolean;
 }
+
+/** An export that lacks something must not replace a complete backup. */
+const INCOMPLETE_SUFFIX = ".incomplete";
 
 /** Returns the exit code. */
 export async function runExport(options: Options): Promise<number> {
   const { path } = options;
   checkDestination(path);
-  const { keys, bytes } = await (options.storage ? exportDirectory(options) : exportServer(options));
-  const [out, name] = path === "-" ? [process.stderr, "standard output"] : [process.stdout, path];
+  const { keys, bytes, isIncomplete } = await exportAny(options);
+  const file = isIncomplete ? (existsSync(path) ? realpathSync(path) : path) + INCOMPLETE_SUFFIX : path;
+  const [out, name] = path === "-" ? [process.stderr, "standard output"] : [process.stdout, file];
   out.write(`${name}: ${keys} keys, ${bytes} bytes\n`);
-  return 0;
+  return isIncomplete ? 1 : 0;
 }
 
-async function writeKeys(batches: Batches, libraries: Libraries, { path, aof }: Options): Promise<Written> {
+function exportAny(options: Options): Promise<Written> {
+  if (options.source) return exportSource(options.source, options);
+  return options.storage ? exportDirectory(options) : exportServer(options);
+}
+
+async function writeKeys(
+  batches: Batches,
+  libraries: Libraries,
+  { path, aof }: Options,
+  divert?: () => string,
+): Promise<Written> {
   let keys = 0;
   async function* counted() {
     for await (const items of batches) {
@@ -40,29 +58,39 @@ async function writeKeys(batches: Batches, libraries: Libraries, { path, aof }: 
       yield items;
     }
   }
-  const bytes = await writeOutput(path, (aof ? toLog : toRdb)(counted(), libraries));
+  const bytes = await writeOutput(path, (aof ? toLog : toRdb)(counted(), libraries), divert);
   return { keys, bytes };
 }
 
+async function exportSource(address: SourceAddress, options: Options): Promise<Written> {
+  const source = new LiveSource(address, options);
+  const divert = () => (source.isIncomplete ? INCOMPLETE_SUFFIX : "");
+  const written = await writeKeys(source.keys(), source.libraries, options, divert);
+  source.summarize();
+  return { ...written, isIncomplete: source.isIncomplete };
+}
+
 async function exportServer(options: Options): Promise<Written> {
-  const server = await connectServer(options, options.waitMs);
+  const connection = await Connection.open(options).catch((error: Error) => {
+    const { webSocket } = options;
+    if (webSocket && (webSocket.hostname.endsWith(".upstash.io") || /HTTP (?:200|400)\b/.test(error.message)))
+      error.message += ". To export from a REST API, run cachelet export SOURCE_URL FILE";
+    throw error;
+  });
+  if (!options.webSocket && (await isRestricted(connection))) {
+    connection.close();
+    return exportSource({ kind: "resp", connection: options, database: undefined }, options);
+  }
+  const server = await serverAt(connection, options, options.waitMs);
   try {
     const masters = await server.masters();
     const total = await totalKeys(masters);
-    for (const master of masters) await checkReplication(master, total);
+    for (const master of masters) checkReplication(master.name, await infoOf(master, "replication"), total);
     const libraries = await librariesOf(masters);
     return await writeKeys(watchKeys(server.keys(), `writing ${options.path}`, total, options), libraries, options);
   } finally {
     server.close();
   }
-}
-
-/** A replica that has never synchronized answers as if the data set were empty. */
-async function checkReplication(connection: Connection, keys: number): Promise<void> {
-  if ((await infoOf(connection, "replication")).get("master_link_status") !== "down") return;
-  const problem = `${connection.name} is a replica that is not connected to its master`;
-  if (keys === 0) throw new TransferError(`${problem}, and has no data. Export from the master`);
-  warn(`${problem}, so its data may be out of date`);
 }
 
 async function librariesOf(masters: readonly Connection[]): Promise<Libraries> {

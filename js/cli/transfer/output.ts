@@ -17,9 +17,12 @@ export function checkDestination(path: string): void {
   if (stats && !stats.isFile()) usage(`${path} is not a regular file. Use - to write to standard output`);
 }
 
-/** Returns the number of bytes written. `-` is standard output. */
-export const writeOutput = (path: string, chunks: Chunks): Promise<number> =>
-  path === "-" ? writeStandardOutput(chunks) : replaceFile(path, chunks);
+/**
+ * Returns the number of bytes written. `-` is standard output. `divert` is called after the last chunk, and may return
+ * a suffix for the file's name, so that the previous file stays.
+ */
+export const writeOutput = (path: string, chunks: Chunks, divert: () => string = () => ""): Promise<number> =>
+  path === "-" ? writeStandardOutput(chunks) : replaceFile(path, chunks, divert);
 
 async function writeStandardOutput(chunks: Chunks): Promise<number> {
   let bytes = 0;
@@ -33,7 +36,7 @@ async function writeStandardOutput(chunks: Chunks): Promise<number> {
 }
 
 /** Writes a temporary file, syncs it and renames it. A symbolic link stays one, and the permissions are preserved. */
-async function replaceFile(link: string, chunks: Chunks): Promise<number> {
+async function replaceFile(link: string, chunks: Chunks, divert: () => string): Promise<number> {
   const previous = statSync(link, { throwIfNoEntry: false });
   const path = previous ? realpathSync(link) : link;
   // In a container, a killed export leaves its file behind and the next one has the same process ID.
@@ -56,7 +59,7 @@ async function replaceFile(link: string, chunks: Chunks): Promise<number> {
     } finally {
       await file.close();
     }
-    renameSync(temporary, path);
+    renameSync(temporary, path + divert());
   } catch (error) {
     rmSync(temporary, { force: true });
     throw error;

@@ -12,9 +12,11 @@ export interface Server extends Target {
   close(): void;
 }
 
-/** A Durable Object cluster counts as a single server, because its Worker routes the commands. */
-export async function connectServer(options: ConnectionOptions, waitMs: number): Promise<Server> {
-  const connection = await Connection.open(options);
+export const connectServer = async (options: ConnectionOptions, waitMs: number): Promise<Server> =>
+  serverAt(await Connection.open(options), options, waitMs);
+
+/** Takes over a connection. A Durable Object cluster counts as a single server, because its Worker routes the commands. */
+export async function serverAt(connection: Connection, options: ConnectionOptions, waitMs: number): Promise<Server> {
   try {
     if ((await infoOf(connection, "cluster")).get("cluster_enabled") === "1") {
       if (!options.webSocket) return new Cluster(connection, options, waitMs);
