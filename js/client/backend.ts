@@ -74,7 +74,7 @@ export interface CommandRunner {
    * RESP3 replies, in which a double looks like an integer, and only the command tells whether pairs are nested.
    */
   resp2?(): CommandRunner;
-  /** @internal Whether the sessions of {@link resp2} accept Upstash's options in a script's shebang. */
+  /** @internal Whether remote sessions of {@link resp2} accept Upstash's options in a script's shebang, as local ones do. */
   readonly acceptsUpstashScripts?: boolean;
   /** Ends the session. */
   close(): Promise<void>;

@@ -145,19 +145,8 @@ export class LocalExecutor implements Executor {
     return new LocalExecutor(this.#instance);
   }
 
-  /** @internal */
-  get acceptsUpstashScripts(): boolean {
-    // A replica's scripts may run on its master.
-    return !this.traits.isServer;
-  }
-
-  /** @internal */
-  resp2(): LocalExecutor {
-    return this.switchToResp2(new LocalExecutor(this.#instance));
-  }
-
-  /** @internal Prepares a new executor as the result of `resp2()`. */
-  protected switchToResp2(other: LocalExecutor): LocalExecutor {
+  /** @internal A subclass passes a new executor of its own kind. */
+  resp2(other = new LocalExecutor(this.#instance)): LocalExecutor {
     this.#instance.door.rarely((engine) => engine.allow_key_locking(other.#session));
     other.#call(["HELLO", 2], false);
     if (this.database !== 0) other.#call(["SELECT", this.database], false);

@@ -305,7 +305,7 @@ export class ReplicaExecutor extends LocalExecutor {
 
   /** @internal */
   override resp2(): LocalExecutor {
-    return this.switchToResp2(new ReplicaExecutor(this.#instance, this.#master.resp2(), this.#arrivals));
+    return super.resp2(new ReplicaExecutor(this.#instance, this.#master.resp2(), this.#arrivals));
   }
 
   async borrow(): Promise<Executor> {

@@ -171,9 +171,10 @@ function refuseEventStream(): never {
 /** Runs one request, which leaves no state behind and does not see the client's own transactions. */
 async function runInResp2(owner: Source, given: Commands, atomic: boolean, binary: boolean): Promise<Reply[]> {
   const { source } = owner;
-  const commands = source.acceptsUpstashScripts ? given : given.map(withoutUpstashOptions);
-  // An engine in this thread opens a session cheaply, and has no round trips to save.
+  // A replica is in this thread too, but its writes run on its master.
   const isInThread = !("listen" in source) && !source.traits?.isServer;
+  const commands = isInThread || source.acceptsUpstashScripts ? given : given.map(withoutUpstashOptions);
+  // An engine in this thread opens a session cheaply, and has no round trips to save.
   const needsOwnSession = isInThread || commands.some(isStateful);
   const session = needsOwnSession ? source.resp2!() : sharedSession(owner);
   try {
