@@ -18,6 +18,7 @@ import { startDecoy } from "../support/decoy.mjs";
 import { until } from "../support/wait.mjs";
 import { listen, notAvailable, startProxy, startUpstash, textOf } from "./hosted.mjs";
 import { addLargeKey, addSmallKeys, FAR_FUTURE, fileOf, MB, stateOfFile, TYPES } from "./large-keys.mjs";
+import { relabelled } from "./relabelled.mjs";
 import { BINARY_KEY, library } from "./sample-data.mjs";
 import { fails, run, succeeds } from "./transfer.mjs";
 
@@ -360,6 +361,21 @@ test("--skip-unsupported makes an unsupported type a warning", async () => {
   });
   const output = await succeeds("import", proxy.url, "--storage", join(folder(), "data"), "--skip-unsupported");
   assert.match(output, /holds 1 keys[^]*skipped key "bloom" of database 0 of unsupported type MBbloom--/);
+});
+
+test("the newer encodings of hashes and sets are read by type, and lost member TTLs are named", async () => {
+  const source = await redis();
+  await source.link.call("HSET", "hash", "field", "value");
+  await source.link.call("SADD", "set", "member");
+  const types = { hash: 29, set: 34 };
+  const proxy = await startProxy(source.port, ([name, key], forward) =>
+    name === "DUMP" ? relabelled([types[key], ...Buffer.alloc(10)], 17) : forward(),
+  );
+  const file = newFile();
+  await fails(/incomplete: key "set" of database 0: its members lose their TTLs/, "export", proxy.url, file);
+  const db = openFile(`${file}.incomplete`);
+  assert.deepEqual([db.hget("hash", "field"), db.sismember("set", "member")], ["value", 1]);
+  await db.close();
 });
 
 /** Only the long form needs other versions. */

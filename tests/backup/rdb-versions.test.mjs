@@ -13,6 +13,7 @@ import { exportRdb, importParts } from "../../dist/rdb.js";
 import { Decoder } from "../../dist/resp/codec.js";
 import { referenceServer } from "../../scripts/servers.mjs";
 import { until } from "../support/wait.mjs";
+import { relabelled } from "./relabelled.mjs";
 import { follow, served, settled } from "../replication/servers.mjs";
 
 const { redis, cachelet } = served(await referenceServer("redis8"));
@@ -194,19 +195,6 @@ test("a Valkey replica gets hashes with field TTLs in its own format", async () 
     assert.deepEqual(await link.call("HPEXPIRETIME", "persisted", "FIELDS", 1, "a"), [-1]);
   }
 });
-
-/** A DUMP payload with another version. */
-function relabelled(payload, version) {
-  const copy = Buffer.from(payload);
-  copy.writeUInt16LE(version, copy.length - 10);
-  let sum = 0n;
-  for (const byte of copy.subarray(0, -8)) {
-    sum ^= BigInt(byte);
-    for (let bit = 0; bit < 8; bit++) sum = (sum >> 1n) ^ (sum & 1n ? 0x95ac9329ac4bc9b5n : 0n);
-  }
-  copy.writeBigUInt64LE(sum, copy.length - 8);
-  return copy;
-}
 
 /** Starts a master that answers every PSYNC with `file`. Returns its port. */
 async function serveFile(t, file) {

@@ -47,7 +47,7 @@ export class SourceReader implements ValueReader {
     for (const group of await this.#groups(db, keys)) {
       if (!this.#hasDump) break;
       for await (const items of this.#whole.read(db, group)) {
-        const restored = items.filter((item) => this.#restore(item));
+        const restored = items.filter((item) => this.#restore(db, item));
         for (const { key } of restored) missing.delete(key);
         yield* this.#context.scratch.take(db, restored);
         if (!this.#hasDump) break;
@@ -78,10 +78,16 @@ export class SourceReader implements ValueReader {
   }
 
   /** Returns whether the engine could decode the payload. */
-  #restore({ key, payload }: Item): boolean {
-    const reply = this.#context.scratch.attempt("RESTORE", key, 0, payload as Uint8Array);
-    if (!(reply instanceof ReplyError)) this.#readable++;
+  #restore(db: number, { key, payload }: Item): boolean {
+    const { scratch, omissions } = this.#context;
+    const reply = scratch.attempt("RESTORE", key, 0, payload as Uint8Array);
+    if (!(reply instanceof ReplyError)) {
+      this.#readable++;
+      return true;
+    }
+    // TYPE calls it a set, so only the payload shows what a read by type loses.
+    if (reply.message.includes("set with member TTLs")) omissions.addFlaw(db, key, "its members lose their TTLs");
     else if (++this.#unreadable >= MAX_UNREADABLE && this.#readable === 0) this.#hasDump = false;
-    return !(reply instanceof ReplyError);
+    return false;
   }
 }
