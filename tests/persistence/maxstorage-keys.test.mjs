@@ -152,7 +152,7 @@ for (const policy of ["allkeys-lru", "allkeys-lfu", "volatile-auto"]) {
 }
 
 test("without a policy, a full database refuses writes until keys are deleted", () => {
-  const { db } = sessions({ config: { maxstorage: 4 * MB } });
+  const { db } = sessions({ config: { maxstorage: 3 * MB } });
   assert.throws(() => db.set("more", "1"), /OOM.*maxstorage/);
   assertSessions(db);
   for (const at of range(KEYS / 3)) db.del(name(at));

@@ -315,7 +315,10 @@ impl Engine {
     }
 
     fn shed_excess_keys(&mut self) -> bool {
-        self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge())
+        // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
+        let is_held_back = self.persist.snapshots.is_running()
+            && is_within(self.memory.merge_failed_at, SEARCH_PAUSE_MS, self.keyspace.now());
+        self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge() && !is_held_back)
     }
 
     /// A recovery cannot stage pages, because the rest of the log may replace their tables.
@@ -368,8 +371,7 @@ impl Engine {
 
     /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
     pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
-        // A checkpoint's buffers belong to the other half of memory. Making room for them would store many pages at once.
-        let budget = self.memory.budget().saturating_add(self.persist.snapshots.heap_bytes());
+        let budget = self.memory.budget();
         // Timers may not run while requests keep arriving.
         if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
             self.tidy_pages(position);

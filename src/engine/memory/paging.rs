@@ -91,7 +91,9 @@ impl Engine {
             (may_load && self.persist.load_dense_chunk(&mut self.keyspace, &mut self.memory, &self.table))
                 .then_some(true)
         });
-        merged.or_else(|| self.merge_next(1)).unwrap_or(false)
+        let merged = merged.or_else(|| self.merge_next(1));
+        self.memory.merge_failed_at = merged.is_none().then(|| self.keyspace.now());
+        merged.unwrap_or(false)
     }
 
     /// Returns whether a merge has worked, or `None` if no segment has enough keys.

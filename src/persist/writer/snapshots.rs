@@ -144,7 +144,7 @@ impl Persistence {
         let part = usage.map_or(part, |usage| part.min(usage().limit / PART_SHARE)).min(store.object);
         let urgent = &snapshots.pace.urgent;
         let mut plan = Plan::new(space, last, next, Layout { target, part, first, urgent, fates: fates.as_deref() });
-        plan.patches = self.on_demand.as_ref().map(|state| state.carry(&mut plan.manifest, store.object));
+        plan.patches = self.on_demand.as_ref().map(|state| state.carry(&mut plan.manifest, part));
         (plan.changes, plan.log_bytes) = (self.changes, self.log.stored_bytes());
         if store.synchronous {
             space.tracker.limit_copies(Cut::SNAPSHOT, snapshots.pace.copy_limit());

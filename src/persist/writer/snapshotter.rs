@@ -148,7 +148,7 @@ impl Snapshotter {
     }
 
     /// The memory of the objects that are being encoded or are waiting for the store.
-    pub(crate) fn heap_bytes(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         let objects: usize = self.objects.iter().map(|(_, bytes)| bytes.capacity()).sum();
         objects + self.plan().map_or(0, Plan::buffer_bytes)
     }
