@@ -75,8 +75,8 @@ function toBase64(reply) {
 const tooLarge = (limit, actual) => `ERR max request size exceeded. Limit: ${limit} bytes, Actual: ${actual} bytes`;
 
 /**
- * The pipeline route, with Base64 replies. `maxBytes` limits a request and each reply. `refuse(number)` may return the
- * status and error for a whole request, and `intercept` is that of {@link startProxy}.
+ * The pipeline route, with Base64 replies. `maxBytes` limits a request and each reply. `refuse(number, commands)` may
+ * return the status and error for a whole request, and `intercept` is that of {@link startProxy}.
  */
 export async function startUpstash(port, { token, maxBytes = Infinity, refuse, intercept, tls } = {}) {
   const link = await openLink(port);
@@ -98,9 +98,10 @@ export async function startUpstash(port, { token, maxBytes = Infinity, refuse, i
     if (headers.authorization !== `Bearer ${token}`) return [401, { error: `WRONGPASS ${headers.authorization}` }];
     if (url !== "/pipeline" || headers["upstash-encoding"] !== "base64") return [400, { error: "ERR bad request" }];
     if (body.length > maxBytes) return [400, { error: tooLarge(maxBytes, body.length) }];
-    const refusal = refuse?.(requests.length);
+    const pipeline = JSON.parse(body.toString());
+    const refusal = refuse?.(requests.length, pipeline.length);
     if (refusal) return [refusal[0], { error: refusal[1] }];
-    return [200, await Promise.all(JSON.parse(body.toString()).map(run))];
+    return [200, await Promise.all(pipeline.map(run))];
   }
   const handle = async (request, response) => {
     const [status, body] = await answer(request);

@@ -445,3 +445,39 @@ test("a source URL cannot be combined with another source", async () => {
   await fails(/expected one source URL/, "import", url, url);
   await fails(/must start with redis:/, "import", url.replace("redis", "ftp"));
 });
+
+test("a rate limit on requests or on commands costs few additional requests", async () => {
+  const source = await redis();
+  await source.link.call("DEBUG", "POPULATE", 1_000);
+  /** Admits `limit` units in each window. A refused request costs nothing. */
+  async function copy(limit, windowMs, costOf) {
+    let windowEnd = 0;
+    let used = 0;
+    let accepted = 0;
+    function refuse(_, commands) {
+      if (Date.now() >= windowEnd) {
+        windowEnd = Date.now() + windowMs;
+        used = 0;
+      }
+      if (used + costOf(commands) > limit) return [429, "slow down"];
+      used += costOf(commands);
+      accepted++;
+    }
+    const upstash = await startUpstash(source.port, { token: TOKEN, refuse });
+    assert.match(await succeeds("export", `${upstash.url}?_token=${TOKEN}`, newFile()), /: 1000 keys/);
+    return { accepted, sent: upstash.requests.length };
+  }
+  const [free, byRequest, byLongWindow, byCommand] = await Promise.all([
+    copy(Infinity, 1_000, () => 1),
+    copy(2, 1_000, () => 1),
+    copy(5, 5_000, () => 1),
+    copy(200, 1_000, (commands) => commands),
+  ]);
+  const counts = JSON.stringify({ free, byRequest, byLongWindow, byCommand });
+  assert.equal(byRequest.accepted, free.sent, counts);
+  assert.ok(byRequest.sent <= 2 * free.sent, counts);
+  assert.ok(byLongWindow.accepted <= 2 * free.sent, counts);
+  // Each key takes three commands, and halving may settle on half of the limit.
+  const minimum = free.sent + 3_000 / 200;
+  assert.ok(byCommand.accepted <= 2 * minimum && byCommand.sent <= 3 * minimum, counts);
+});
