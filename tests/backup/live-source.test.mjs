@@ -481,3 +481,27 @@ test("a rate limit on requests or on commands costs few additional requests", as
   const minimum = free.sent + 3_000 / 200;
   assert.ok(byCommand.accepted <= 2 * minimum && byCommand.sent <= 3 * minimum, counts);
 });
+
+test("a malformed or misplaced URL is not quoted with its password", async () => {
+  const host = `127.0.0.1:${await freePort()}`;
+  const url = `redis://user:${TOKEN}@${host}`;
+  async function check(message, ...args) {
+    const { status, output } = await run(args);
+    assert.match(output, message);
+    assert.ok(status === 1 && !output.includes(TOKEN), output);
+  }
+  for (const text of [` ${url}`, `"${url}"`, url.replace("//", "/"), `'http://${host}/?_token=${TOKEN}'`]) {
+    await check(/neither a valid source URL/, "import", text);
+    await check(/neither a valid source URL/, "export", text, newFile());
+  }
+  await check(/neither a valid source URL/, "import", `user:${TOKEN}@${host}`);
+  await check(/expected one file/, "export", `user:${TOKEN}@${host}`, newFile());
+  await check(/-u: invalid URL/, "export", newFile(), "-u", url.replace("//", "/"));
+  await check(/unknown option/, "export", newFile(), `-uredis://:${TOKEN}=@${host}`);
+  await check(/does not exist/, "export", newFile(), "--storage", url);
+  await check(/ENOENT/, "export", newFile(), "--cacert", url);
+
+  const oddFile = join(folder(), "redis:1@noon.rdb");
+  await succeeds("export", urlOf(await redis()), oddFile);
+  await succeeds("import", oddFile, "--storage", join(folder(), "data"));
+});

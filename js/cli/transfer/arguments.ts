@@ -1,7 +1,11 @@
 // The command line of `cachelet import` and `cachelet export`.
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { parseRedisUrl } from "../../resp/url.js";
 import { connecting, isWebUrl, numeric, standard, usage, useWebSocket } from "../client/connection.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { LayoutChoice } from "./directory.js";
+import { looksLikeUrl, redact } from "./secrets.js";
 import { isUrl, parseSource, type SourceAddress } from "./source/address.js";
 
 export const HELP = `cachelet import FILE [options]          Import a Redis data file into an empty server or cluster
@@ -35,6 +39,9 @@ The source is only read, and the copy is not a snapshot. Anything that was not c
 const DEFAULT_WAIT_MS = 60_000;
 const MAX_WAIT_SECONDS = 86_400;
 
+/** It stands in for the URL, because a password can be anywhere in one that is malformed. */
+const URL_ADVICE = "Expected a URL such as redis://user:password@host:port/database, without quotes or spaces";
+
 export interface Options extends ConnectionOptions {
   /** Empty for an import from `source`. */
   path: string;
@@ -66,12 +73,15 @@ export function parseArguments(command: "import" | "export", args: readonly stri
     else if (option === "--layout") options.layout = layoutNamed(value());
     else if (option === "--wait") options.waitMs = 1000 * numeric(option, value(), MAX_WAIT_SECONDS);
     else if (option === "-u" && isWebUrl(args[at + 1])) useWebSocket(value(), options);
+    else if (option === "-u" && isMalformedUrl(args[at + 1])) usage(`-u: invalid URL. ${URL_ADVICE}`);
     else if (option.startsWith("-") && option.length > 1) {
-      if (!connecting(option, value, options)) usage(`unknown option ${option.split("=", 1)[0]}. See --help`);
+      if (!connecting(option, value, options)) usage(`unknown option ${redact(option).split("=", 1)[0]}. See --help`);
     } else if (isUrl(option)) {
       if (options.source) usage("expected one source URL, got two. Name the target of an import with -u");
       options.source = parseSource(option);
-    } else if (options.path === "") options.path = option;
+    } else if (looksLikeUrl(option) && !existsSync(command === "import" ? option : dirname(option)))
+      usage(`an argument is neither a valid source URL nor an existing path. ${URL_ADVICE}`);
+    else if (options.path === "") options.path = option;
     else usage(`expected one file, got ${options.path} and ${option}`);
   }
   const importsLive = command === "import" && options.source !== undefined;
@@ -82,6 +92,10 @@ export function parseArguments(command: "import" | "export", args: readonly stri
   if (options.layout && !options.storage) usage("--layout requires --storage");
   return options;
 }
+
+/** A well-formed URL with another scheme gets its own message. */
+const isMalformedUrl = (text = ""): boolean =>
+  looksLikeUrl(text) && !parseRedisUrl(text) && !/^(?!rediss?:)\w+:\/\//i.test(text);
 
 const layoutNamed = (name: string): LayoutChoice =>
   name === "single" || name === "workers" ? name : usage("--layout must be single or workers");

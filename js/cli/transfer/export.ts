@@ -15,6 +15,7 @@ import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./di
 import { layoutOf } from "./layout.js";
 import { checkDestination, writeOutput } from "./output.js";
 import { checkReplication, warn, watchBytes, watchKeys } from "./report.js";
+import { redact } from "./secrets.js";
 import { serverAt } from "./server.js";
 import type { SourceAddress } from "./source/address.js";
 import { isRestricted } from "./source/survey.js";
@@ -36,7 +37,7 @@ export async function runExport(options: Options): Promise<number> {
   const { keys, bytes, isIncomplete } = await exportAny(options);
   const file = isIncomplete ? (existsSync(path) ? realpathSync(path) : path) + INCOMPLETE_SUFFIX : path;
   const [out, name] = path === "-" ? [process.stderr, "standard output"] : [process.stdout, file];
-  out.write(`${name}: ${keys} keys, ${bytes} bytes\n`);
+  out.write(`${redact(name)}: ${keys} keys, ${bytes} bytes\n`);
   return isIncomplete ? 1 : 0;
 }
 

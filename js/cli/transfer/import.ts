@@ -16,6 +16,7 @@ import { BUFFERED, databasesIn, restoreLibraries, save, toDatabase } from "./cop
 import { clusterIn, openForImport, openStaging, type StoppedCluster } from "./directory.js";
 import { Input } from "./input.js";
 import { warn, watchKeys } from "./report.js";
+import { redact } from "./secrets.js";
 import { connectServer, type Server } from "./server.js";
 
 const DEFAULT_DATABASES = 16;
@@ -35,7 +36,7 @@ export async function runImport(options: Options): Promise<number> {
     if (!storage) return (await importIntoServer(job)) && !input.isIncomplete ? 0 : 1;
     const cluster = clusterIn(storage, options.layout);
     const keys = await (cluster ? importIntoWorkers(cluster, job) : importIntoStore(job));
-    process.stdout.write(`${storage} holds ${keys} keys\n`);
+    process.stdout.write(`${redact(storage)} holds ${keys} keys\n`);
     return input.isIncomplete ? 1 : 0;
   } finally {
     input.close();

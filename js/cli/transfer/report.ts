@@ -1,6 +1,7 @@
 // Messages and progress lines of import and export.
 import { type Batches, type Item, TransferError } from "../../redis-files/items.js";
 import { watched } from "./progress.js";
+import { redact } from "./secrets.js";
 
 const MB = 1 << 20;
 
@@ -9,7 +10,7 @@ interface Options {
   progress: boolean;
 }
 
-export const warn = (text: string): void => void process.stderr.write(`cachelet: ${text}\n`);
+export const warn = (text: string): void => void process.stderr.write(`cachelet: ${redact(text)}\n`);
 
 /** A replica that has never synchronized answers as if the data set were empty. `info` is its reply to INFO. */
 export function checkReplication(name: string, info: Map<string, string>, keys: number): void {
@@ -20,7 +21,7 @@ export function checkReplication(name: string, info: Map<string, string>, keys: 
 }
 
 export const watchKeys = (batches: Batches, label: string, total: number, options: Options): AsyncGenerator<Item[]> =>
-  watched(batches, { label, total, unit: "keys", of: ({ length }) => length, logs: options.progress });
+  watched(batches, { label: redact(label), total, unit: "keys", of: ({ length }) => length, logs: options.progress });
 
 /** `total` is in bytes, or 0 if it is unknown. */
 export function watchBytes(
@@ -30,5 +31,5 @@ export function watchBytes(
   options: Options,
 ): AsyncGenerator<Uint8Array> {
   const of = ({ length }: Uint8Array) => length / MB;
-  return watched(chunks, { label, total: total / MB, unit: "MB", of, logs: options.progress });
+  return watched(chunks, { label: redact(label), total: total / MB, unit: "MB", of, logs: options.progress });
 }

@@ -7,12 +7,14 @@ import { HELP, parseArguments } from "./arguments.js";
 import { runExport } from "./export.js";
 import { runImport } from "./import.js";
 import { warn } from "./report.js";
+import { registerSecrets } from "./secrets.js";
 
 /** Errors whose message is enough. Others are bugs, unless they have a system or reply code. */
 const EXPECTED = [UsageError, ImportError, TransferError, StorageError];
 
 /** Resolves with the exit code. */
 async function run(command: "import" | "export", args: readonly string[]): Promise<number> {
+  registerSecrets(args);
   try {
     const options = parseArguments(command, args);
     if (options !== "help") return await (command === "import" ? runImport : runExport)(options);
