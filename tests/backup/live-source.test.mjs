@@ -287,7 +287,8 @@ test("neither a redirect nor an error message leaks a credential", async () => {
   for (const [url, message] of [
     [`http://:${TOKEN}@127.0.0.1:${redirecting}`, /Redirects are not followed/],
     [`${upstash.url}/?_token=${TOKEN}`, /refused the login \(NOAUTH WRONGPASS Bearer …\)/],
-    [urlOf(source, `:${TOKEN}@`), /AUTH failed[^]*cannot list the keys/],
+    [urlOf(source, `:${TOKEN}@`), /cannot connect to the source .*AUTH failed/],
+    [urlOf(source), /cannot list the keys/],
     [`redis://user:${TOKEN}/x@127.0.0.1`, /invalid source URL/],
   ]) {
     const { status, output } = await run(["export", url, newFile()]);
@@ -504,4 +505,14 @@ test("a malformed or misplaced URL is not quoted with its password", async () =>
   const oddFile = join(folder(), "redis:1@noon.rdb");
   await succeeds("export", urlOf(await redis()), oddFile);
   await succeeds("import", oddFile, "--storage", join(folder(), "data"));
+});
+
+test("a refused login fails the copy, although the default user is open", async () => {
+  const [source, target] = await Promise.all([redis(), redis()]);
+  await source.link.call("SET", "key", "value");
+  await source.link.call("ACL", "SETUSER", "reader", "on", `>${TOKEN}`, "~*", "+@all");
+  for (const login of ["reader:wrong@", "reader@", ":wrong@"])
+    await fails(/AUTH failed.*Nothing was imported/, "import", urlOf(source, login), "-p", target.port);
+  assert.equal(await target.link.call("DBSIZE"), 0);
+  await succeeds("import", urlOf(source, `reader:${TOKEN}@`), "-p", target.port);
 });

@@ -14,6 +14,8 @@ import { overSocket, type Place, Wire } from "./wire.js";
 export interface ClientOptions extends Place {
   user: string;
   password: string;
+  /** Makes a refused login an error. By default it is only reported, as in redis-cli. */
+  requiresLogin?: boolean;
   db: number;
   protocol: 0 | 2 | 3;
   raw: boolean;
@@ -150,7 +152,9 @@ async function connect(place: Place): Promise<Wire> {
 export async function open(options: ClientOptions): Promise<Wire> {
   const wire = await connect(options);
   const login: string[][] = [];
-  if (options.password)
+  // Without AUTH, a user that has no password would silently be replaced by the default user.
+  const needsUser = options.requiresLogin && options.user !== "" && options.user !== "default";
+  if (options.password || needsUser)
     login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);
   if (options.protocol) login.push(["HELLO", String(options.protocol)]);
   if (options.db) login.push(["SELECT", String(options.db)]);
@@ -159,6 +163,10 @@ export async function open(options: ClientOptions): Promise<Wire> {
     if (!(reply instanceof ReplyError)) continue;
     // A server without AUTH quotes the password.
     const message = reply.message.replace(/, with args beginning with:.*/s, "");
+    if (options.requiresLogin) {
+      wire.close();
+      throw new Error(`${command[0]} failed: ${message}`);
+    }
     process.stderr.write(`${command[0]} failed: (error) ${message}\n`);
   }
   return wire;

@@ -30,7 +30,7 @@ export function parseSource(text: string): SourceAddress {
     usage("invalid source URL. Expected redis://user:password@host:port/database, with a percent-encoded password");
   const { host, port = DEFAULT_PORT, user, database } = url;
   const connection = { ...standard(), host, port, user, password: url.password || secret, ...(url.tls && { tls: {} }) };
-  return { kind: "resp", connection, database };
+  return { kind: "resp", connection: { ...connection, requiresLogin: true }, database };
 }
 
 function parseRest(text: string, secret: string): SourceAddress {
