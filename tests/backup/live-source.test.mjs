@@ -516,3 +516,13 @@ test("a refused login fails the copy, although the default user is open", async 
   assert.equal(await target.link.call("DBSIZE"), 0);
   await succeeds("import", urlOf(source, `reader:${TOKEN}@`), "-p", target.port);
 });
+
+test("a database number in -u is ignored with a warning", async () => {
+  const [source, target] = await Promise.all([redis(), redis()]);
+  await source.link.call("SET", "key", "value");
+  const url = `${urlOf(target)}/3`;
+  assert.match(await succeeds("import", urlOf(source), "-u", url), /database 3 in the -u URL is ignored: each key/);
+  assert.equal(await target.link.call("DBSIZE"), 1);
+  assert.match(await succeeds("export", newFile(), "-u", url), /: 1 keys[^]*database 3 .* ignored: all databases/);
+  assert.doesNotMatch(await succeeds("export", newFile(), "-u", `${urlOf(target)}/0`), /ignored/);
+});

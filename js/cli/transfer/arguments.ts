@@ -15,7 +15,7 @@ cachelet export SOURCE_URL FILE         Export a live database, such as a hosted
 
   -h, --host host       Host of the Cachelet or Redis server, or of any cluster node (default: 127.0.0.1)
   -p, --port port       Server port (default: 6380)
-  -u redis://...        Server URL, with optional user and password
+  -u redis://...        Server URL, with optional user and password. A database number in it is ignored
   -u wss://...          URL of a Durable Object or a cluster of them. Set CACHELET_TOKEN to its token
   -a, --pass password   Password. The REDISCLI_AUTH environment variable is safer
   --user name           ACL user name, used with -a

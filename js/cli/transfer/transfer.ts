@@ -12,14 +12,23 @@ import { registerSecrets } from "./secrets.js";
 /** Errors whose message is enough. Others are bugs, unless they have a system or reply code. */
 const EXPECTED = [UsageError, ImportError, TransferError, StorageError];
 
+const DATABASE_RULES = {
+  import: "each key keeps the database number that it has in the file or source",
+  export: "all databases are exported. To export only one, run cachelet export SOURCE_URL FILE",
+};
+
 /** Resolves with the exit code. */
 async function run(command: "import" | "export", args: readonly string[]): Promise<number> {
   registerSecrets(args);
   try {
     const options = parseArguments(command, args);
-    if (options !== "help") return await (command === "import" ? runImport : runExport)(options);
-    process.stdout.write(HELP);
-    return 0;
+    if (options === "help") {
+      process.stdout.write(HELP);
+      return 0;
+    }
+    // This is not an error, because scripts pass the URL that their application uses.
+    if (options.db !== 0) warn(`database ${options.db} in the -u URL is ignored: ${DATABASE_RULES[command]}`);
+    return await (command === "import" ? runImport : runExport)(options);
   } catch (error) {
     const { code, message, stack } = error as Error & { code?: string };
     warn(code !== undefined || EXPECTED.some((kind) => error instanceof kind) ? message : stack!);
