@@ -526,3 +526,11 @@ test("a database number in -u is ignored with a warning", async () => {
   assert.match(await succeeds("export", newFile(), "-u", url), /: 1 keys[^]*database 3 .* ignored: all databases/);
   assert.doesNotMatch(await succeeds("export", newFile(), "-u", `${urlOf(target)}/0`), /ignored/);
 });
+
+test("a source without INFO and SELECT is copied as one database, with a warning", async () => {
+  const source = await redis();
+  await source.link.call("SET", "key", "value");
+  await source.link.call("COPY", "key", "key", "DB", 2);
+  await source.link.call("ACL", "SETUSER", "default", "-info", "-select");
+  assert.match(await succeeds("export", urlOf(source), newFile()), /: 1 keys[^]*only database 0 is copied/);
+});
