@@ -534,3 +534,16 @@ test("a source without INFO and SELECT is copied as one database, with a warning
   await source.link.call("ACL", "SETUSER", "default", "-info", "-select");
   assert.match(await succeeds("export", urlOf(source), newFile()), /: 1 keys[^]*only database 0 is copied/);
 });
+
+test("only a full TCP target gets the advice to use --storage", async () => {
+  const [source, target] = await Promise.all([redis(), startServer()]);
+  servers.push(target);
+  await source.link.call("SET", "key", "value");
+  const link = await Link.open(target.port);
+  await link.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+  link.close();
+  await fails(/OOM[^]*--storage/, "import", urlOf(source), "-p", target.port);
+  const { output } = await run(["import", urlOf(source), "-u", target.url.replace("http", "ws")]);
+  assert.match(output, /OOM/);
+  assert.doesNotMatch(output, /--storage/);
+});

@@ -158,7 +158,8 @@ async function importIntoServer({ options, input, read }: Job): Promise<boolean>
     const { keys: imported, rejected, rejections } = sender;
     for (const { subject, error } of rejections) warn(`${subject}: ${error.message}`);
     if (rejected > rejections.length) warn(`and ${rejected - rejections.length} more`);
-    if (rejections.some(({ error }) => error.code === "OOM"))
+    // A WebSocket target is usually a Durable Object, which has no data directory.
+    if (!options.webSocket && rejections.some(({ error }) => error.code === "OOM"))
       warn("an import into the directory of a stopped server, with --storage, needs less of its memory");
     if (rejected === 0) await checkNotEvicted(server, masters, file);
     process.stdout.write(
