@@ -547,3 +547,30 @@ test("only a full TCP target gets the advice to use --storage", async () => {
   assert.match(output, /OOM/);
   assert.doesNotMatch(output, /--storage/);
 });
+
+test("entries released by XNACK stay released without DUMP", async () => {
+  const { link, port } = await newest[0](folder(), "--rename-command", "DUMP", "");
+  for (const id of [1, 2, 3]) await link.call("XADD", "stream", id, "field", "value");
+  await link.call("XGROUP", "CREATE", "stream", "group", 0);
+  await link.call("XREADGROUP", "GROUP", "group", "reader", "STREAMS", "stream", ">");
+  for (const [at, mode] of ["FAIL", "FATAL", "SILENT"].entries())
+    await link.call("XNACK", "stream", "group", mode, "IDS", 1, at + 1);
+  await link.call("XDEL", "stream", 3);
+  const pending = ["XPENDING", "stream", "group", "-", "+", 10];
+  const upstash = await startUpstash(port, {
+    token: TOKEN,
+    // JSON.parse() rounds the largest delivery count in the same way.
+    async intercept([name], forward) {
+      const reply = await forward();
+      return name === "XPENDING" ? reply.map((row) => row.with(3, Number(row[3]))) : reply;
+    },
+  });
+  for (const url of [urlOf({ port }), `${upstash.url}?_token=${TOKEN}`]) {
+    const file = newFile();
+    await succeeds("export", url, file);
+    const db = openFile(file);
+    assert.equal(String(db.call(...pending)), String(await link.call(...pending)));
+    assert.equal(db.call("XINFO", "CONSUMERS", "stream", "group").length, 1);
+    await db.close();
+  }
+});

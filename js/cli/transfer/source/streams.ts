@@ -24,9 +24,18 @@ type Fields = Map<string, Reply>;
 interface Delivery {
   id: Id;
   consumer: Uint8Array;
-  time: number;
-  count: number;
+  /** Undefined if XNACK has released the entry, which then has no consumer. */
+  time: number | undefined;
+  count: string;
 }
+
+/** The idle time that XPENDING reports for a released entry. */
+const RELEASED_IDLE = -1;
+
+/** XNACK FATAL sets this delivery count, which the JSON of a REST API rounds up. */
+const MAX_DELIVERIES = (1n << 63n) - 1n;
+
+const formatCount = (count: bigint): string => String(count < MAX_DELIVERIES ? count : MAX_DELIVERIES);
 
 interface Group {
   fields: Fields;
@@ -103,8 +112,8 @@ function* readGroups(copy: Copy): Steps<Group[]> {
           deliveries.push({
             id,
             consumer: consumer as Uint8Array,
-            time: Date.now() - Number(idle),
-            count: Number(count),
+            time: idle === RELEASED_IDLE ? undefined : Date.now() - Number(idle),
+            count: formatCount(BigInt(count as number | bigint)),
           }),
       );
     groups.push({ fields, consumers, deliveries });
@@ -149,6 +158,9 @@ function writeGroup(copy: Copy, { fields, consumers, deliveries }: Group): void 
   const counter = typeof read === "number" ? ["ENTRIESREAD", read] : [];
   copy.write(["XGROUP", "CREATE", key, name, textOf(fields.get("last-delivered-id")), ...counter]);
   for (const consumer of consumers) copy.write(["XGROUP", "CREATECONSUMER", key, name, consumer]);
-  for (const { id, consumer, time, count } of deliveries)
-    copy.write(["XCLAIM", key, name, consumer, 0, formatId(id), "TIME", time, "RETRYCOUNT", count, "FORCE", "JUSTID"]);
+  for (const { id, consumer, time, count } of deliveries) {
+    const options = ["RETRYCOUNT", count, "FORCE"];
+    if (time === undefined) copy.write(["XNACK", key, name, "FAIL", "IDS", 1, formatId(id), ...options]);
+    else copy.write(["XCLAIM", key, name, consumer, 0, formatId(id), "TIME", time, ...options, "JUSTID"]);
+  }
 }
