@@ -574,3 +574,17 @@ test("entries released by XNACK stay released without DUMP", async () => {
     await db.close();
   }
 });
+
+test("a large sorted set keeps scores of -0 without DUMP", async () => {
+  const { link, port } = await redis6(folder(), "--rename-command", "DUMP", "");
+  const members = Array.from({ length: 300 }, (_, at) => `member:${at}`);
+  await link.call("ZADD", "large", ...members.flatMap((member) => ["-0", member]));
+  await link.call("ZADD", "small", "-0", "member");
+  const file = newFile();
+  await succeeds("export", urlOf({ port }), file);
+  const db = openFile(file);
+  const scoresOf = (key) => db.call("ZSCAN", key, 0, "COUNT", 10_000)[1].filter((_, at) => at % 2 === 1);
+  assert.deepEqual(scoresOf("large"), Array(members.length).fill("-0"));
+  assert.deepEqual(scoresOf("small"), ["0"]);
+  await db.close();
+});

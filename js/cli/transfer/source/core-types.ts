@@ -86,9 +86,23 @@ const MAX_ARGUMENTS = 8192;
 export const readSet = (copy: Copy): Steps =>
   scan("SSCAN", copy.key, (members) => void copy.write(["SADD", copy.key, ...members]));
 
-/** Reversing the reply puts each score before its member. */
-export const readSortedSet = (copy: Copy): Steps =>
-  scan("ZSCAN", copy.key, (pairs) => void copy.write(["ZADD", copy.key, ...pairs.reverse()]));
+const NEGATIVE_ZERO = Buffer.from("-0");
+
+export function* readSortedSet(copy: Copy): Steps {
+  const { key } = copy;
+  const negativeZeros: Uint8Array[] = [];
+  yield* scan("ZSCAN", key, (pairs) => {
+    for (let at = 0; at < pairs.length; at += 2)
+      if (isSame(pairs[at + 1], NEGATIVE_ZERO)) negativeZeros.push(pairs[at]!);
+    // Reversing the reply puts each score before its member.
+    copy.write(["ZADD", key, ...pairs.reverse()]);
+  });
+  // A listpack stores -0 as 0, and a large set is one during its first pieces. ZADD alone ignores an equal score.
+  for (const member of negativeZeros) {
+    copy.write(["ZREM", key, member]);
+    copy.write(["ZADD", key, NEGATIVE_ZERO, member]);
+  }
+}
 
 export const readHash = (copy: Copy): Steps =>
   scan("HSCAN", copy.key, (pairs) => {
