@@ -81,6 +81,17 @@ impl Plan {
         self.chunk.buffer_bytes() + self.root.capacity()
     }
 
+    /// The segment that is being written.
+    pub(super) fn position(&self) -> usize {
+        self.at
+    }
+
+    /// Frees the encoded data of a snapshot that will not continue.
+    pub(super) fn discard_buffers(&mut self) {
+        self.patches = None;
+        self.chunk.discard_buffers();
+    }
+
     /// Chooses the segments to write, and starts copy-on-write for them.
     pub(super) fn new(space: &mut Keyspace, last: &Manifest, next: Manifest, layout: Layout) -> Self {
         let target = layout.target;

@@ -1,8 +1,10 @@
 // Durable Objects that share an isolate share its memory, in workerd. All have the default `memoryLimit`.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { sampledTest } from "../memory/support/selection.mjs";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
+
+const test = sampledTest(/eight objects fit/, /no weak references/);
 
 const bundle = await bundleWorker(`
 import { CacheletObject } from "cachelet/durable-object";

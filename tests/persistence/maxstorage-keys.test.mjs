@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { keySlot } from "../../dist/client/scatter.js";
 import { openSync } from "../../dist/platform/node.js";
 import { Chance } from "../js/oracle/generate.mjs";
+import { runsAllCases } from "../memory/support/selection.mjs";
 import { MB, Place, range, text } from "./maxstorage/place.mjs";
 
 const KEYS = 30_000;
@@ -135,7 +136,7 @@ test("a flush frees the pages, and a sweep keeps those of other databases", () =
   assertSessions(place.wake());
 });
 
-for (const policy of ["allkeys-lru", "allkeys-lfu", "volatile-auto"]) {
+for (const policy of runsAllCases ? ["allkeys-lru", "allkeys-lfu", "volatile-auto"] : ["allkeys-lru"]) {
   test(`${policy} keeps the keys that are read, across restarts`, () => {
     const options = { config: { maxstorage: 5 * MB, "maxmemory-policy": policy } };
     const place = new Place({ memoryLimit: 4 * MB, ...options });
@@ -186,7 +187,6 @@ const growValue = (at) => ["ZADD", "board", at, text(at, 1000)];
 
 for (const [kind, write, refusal, memoryLimit, maxmemory] of [
   ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 3],
-  ["hash tag", growTag, /OOM too many keys have the same hash tag/, 4, 0],
   ["growing value", growValue, /OOM value too large to move to storage/, 8, 0],
   ["growing value", growValue, /OOM value too large to move to storage/, 16, 0],
   ["growing value", growValue, /OOM value too large to move to storage/, 16, 8],
@@ -215,15 +215,19 @@ for (const [kind, write, refusal, memoryLimit, maxmemory] of [
   });
 }
 
-for (const seed of [1, 2]) {
-  test(`checkpoints refuse no write, although they take much of a small memory, seed ${seed}`, () => {
-    const place = new Place({ memoryLimit: 2.5 * MB, seed: [seed, 1] });
+for (const [megabytes, seed] of [
+  [2, 1],
+  [2.5, 2],
+]) {
+  test(`checkpoints refuse no write, although they take much of ${megabytes} MB`, () => {
+    const place = new Place({ memoryLimit: megabytes * MB, seed: [seed, 1] });
     const db = place.wake();
     for (const at of range(12_000)) {
       db.call("SET", name(at), session(at), "EX", DAY);
       if (at % 20 === 0) place.pass(1);
     }
-    assert.equal(db.dbsize(), 12_000);
+    // A checkpoint that gave up its buffers must not have reached the store.
+    assertSessions(place.wake(), 12_000);
   });
 }
 

@@ -316,8 +316,8 @@ impl Engine {
 
     fn shed_excess_keys(&mut self) -> bool {
         // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
-        let is_held_back = self.persist.snapshots.is_running()
-            && is_within(self.memory.merge_failed_at, SEARCH_PAUSE_MS, self.keyspace.now());
+        let position = self.persist.snapshots.position();
+        let is_held_back = position.is_some() && position == self.memory.merge_failed_at;
         self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge() && !is_held_back)
     }
 

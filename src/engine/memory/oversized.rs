@@ -14,7 +14,7 @@ use crate::memory::is_margin_waived;
 use crate::resp::{Args, Fault};
 
 /// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
-/// Half is for the journal, a quarter for a checkpoint's parts, and a quarter for the margin of other writes.
+/// Half is for the journal, and the rest for a checkpoint and the margin of other writes.
 const FREE_SHARE: usize = 8;
 
 /// It also leaves this much for the buffers that do not depend on the limit: the compressor's, the log's and a merge's.

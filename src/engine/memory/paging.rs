@@ -92,7 +92,7 @@ impl Engine {
                 .then_some(true)
         });
         let merged = merged.or_else(|| self.merge_next(1));
-        self.memory.merge_failed_at = merged.is_none().then(|| self.keyspace.now());
+        self.memory.merge_failed_at = self.persist.snapshots.position().filter(|_| merged.is_none());
         merged.unwrap_or(false)
     }
 

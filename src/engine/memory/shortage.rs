@@ -9,7 +9,7 @@ use super::rule::Cause;
 use super::state::{GARBAGE_BATCH, MAX_SPILL};
 use crate::engine::table::Command;
 use crate::engine::Engine;
-use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::keyspace::{Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::memory::{push_sparing, Mover, Need, RESERVE, UNCHECKED};
 use crate::resp::Args;
 use std::ops::Range;
@@ -108,7 +108,8 @@ impl Engine {
         let fits = self.make_fit(need, cause, eviction.replaced)
             || self.keyspace.trim_strings() && self.make_fit(need, None, None)
             || self.loading.is_recovering() && self.keyspace.pack_sorted_sets() && self.make_fit(need, None, None)
-            || self.restart_snapshots_for(&all, eviction) && self.make_fit(need, None, None);
+            || self.restart_snapshots_for(&all, eviction) && self.make_fit(need, None, None)
+            || self.discard_snapshot_for(&all) && self.make_fit(need, None, None);
         self.keyspace.spare(Vec::new());
         fits
     }
@@ -144,6 +145,17 @@ impl Engine {
             self.remove_loaded_expired(&|_| true);
         }
         has_restarted
+    }
+
+    /// With `maxstorage`, full memory is no reason to refuse a write, so the buffers of a checkpoint give way to it. After two
+    /// such attempts, the checkpoint is written in one step. Returns whether any memory was freed.
+    fn discard_snapshot_for(&mut self, need: &Need) -> bool {
+        let is_write = STORES_VALUES && self.memory.storage_limit > 0 && need.stored > 0;
+        if !is_write || self.memory.lacking(&self.keyspace, need, 0) > self.persist.snapshots.heap_bytes() {
+            return false;
+        }
+        let has_restarted = self.persist.snapshots.position().is_some() && self.restart_snapshots();
+        self.persist.snapshots.discard_if_lost(&self.keyspace) || has_restarted
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.

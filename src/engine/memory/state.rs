@@ -83,8 +83,8 @@ pub struct Memory {
     pub(super) search_failed_at: Option<i64>,
     /// The lowest size of the data since then.
     pub(super) bytes_at_search: usize,
-    /// When the last search for keys to merge into pages found none.
-    pub(super) merge_failed_at: Option<i64>,
+    /// The position of the running snapshot, if the last search for keys to merge into pages found none.
+    pub(super) merge_failed_at: Option<(u64, usize)>,
     /// The size of the last need that the engine tried to provide, for error messages.
     pub(in crate::engine) last_missed: usize,
     /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed

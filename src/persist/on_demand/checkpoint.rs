@@ -274,7 +274,7 @@ impl OnDemand {
     }
 
     /// Gives the chunks that the next manifest keeps their current summaries and their next patches.
-    pub(in crate::persist) fn carry(&self, next: &mut Manifest, max_part: usize) -> PatchWriter {
+    pub(in crate::persist) fn carry(&self, next: &mut Manifest, max_object: usize) -> PatchWriter {
         let (journal, mut carried) = (self.journal_sizes(), Vec::new());
         for chunk in &mut next.chunks {
             let Some(index) = self.chunk_at(chunk.from as usize) else { continue };
@@ -283,7 +283,7 @@ impl OnDemand {
             chunk.is_extended |= new > 0 && self.journal.is_extended;
             carried.push(Carried { positions: chunk.from..chunk.to, old: self.patch_range(index), new });
         }
-        next.patch_part = PATCH_PART.min(max_part) as u32;
+        next.patch_part = PATCH_PART.min(max_object) as u32;
         PatchWriter::new(Patches::of(next), carried, self.journal.len())
     }
 

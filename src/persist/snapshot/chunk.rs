@@ -156,6 +156,12 @@ impl ChunkWriter {
     pub(super) fn free_buffers(&mut self) {
         self.writer = Writer::new();
     }
+
+    /// The same for an unfinished chunk, which cannot be continued afterwards.
+    pub(super) fn discard_buffers(&mut self) {
+        self.free_buffers();
+        self.part = Vec::new();
+    }
 }
 
 impl crate::memory::Relocate for ChunkWriter {

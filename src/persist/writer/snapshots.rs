@@ -21,10 +21,6 @@ const LARGE_CHUNK: usize = 2 << 20;
 const PART: usize = 1 << 20;
 const LARGE_PART: usize = LARGE_CHUNK + LARGE_CHUNK / 4;
 
-/// With `maxstorage`, a part takes at most this fraction of `memoryLimit`, or it would keep other writes out of a small memory.
-/// One part is encoded while another waits for the store.
-const PART_SHARE: usize = 64;
-
 /// The pause after a failed save before a save point applies again.
 const SAVE_RETRY_MS: i64 = 5000;
 
@@ -140,11 +136,9 @@ impl Persistence {
         let is_checkpoint = is_checkpoint && log && self.log.is_established;
         let fates = self.on_demand.as_mut().map(|state| state.begin_snapshot(is_checkpoint, space));
         let target = self.on_demand.as_ref().map_or(target, |state| state.chunk_size);
-        let usage = self.usage.filter(|_| space.stored.limit() > 0);
-        let part = usage.map_or(part, |usage| part.min(usage().limit / PART_SHARE)).min(store.object);
-        let urgent = &snapshots.pace.urgent;
+        let (part, urgent) = (part.min(store.object), &snapshots.pace.urgent);
         let mut plan = Plan::new(space, last, next, Layout { target, part, first, urgent, fates: fates.as_deref() });
-        plan.patches = self.on_demand.as_ref().map(|state| state.carry(&mut plan.manifest, part));
+        plan.patches = self.on_demand.as_ref().map(|state| state.carry(&mut plan.manifest, store.object));
         (plan.changes, plan.log_bytes) = (self.changes, self.log.stored_bytes());
         if store.synchronous {
             space.tracker.limit_copies(Cut::SNAPSHOT, snapshots.pace.copy_limit());

@@ -100,6 +100,11 @@ impl Snapshotter {
         self.running.is_some()
     }
 
+    /// The number of the snapshot that is being encoded, and the segment that it has reached.
+    pub(crate) fn position(&self) -> Option<(u64, usize)> {
+        self.plan().filter(|_| self.is_encoding()).map(|plan| (self.number, plan.position()))
+    }
+
     /// Whether a snapshot is running or queued.
     #[inline(always)]
     pub(super) fn is_pending(&self) -> bool {
@@ -148,9 +153,21 @@ impl Snapshotter {
     }
 
     /// The memory of the objects that are being encoded or are waiting for the store.
-    pub(super) fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let objects: usize = self.objects.iter().map(|(_, bytes)| bytes.capacity()).sum();
         objects + self.plan().map_or(0, Plan::buffer_bytes)
+    }
+
+    /// Frees the buffers of a snapshot that has lost its point in time. It can start over only between commands, but must
+    /// do so before it encodes anything more. Returns whether any memory was freed.
+    pub(crate) fn discard_if_lost(&mut self, space: &Keyspace) -> bool {
+        if !self.is_encoding() || space.tracker.lost(Cut::SNAPSHOT).is_none() {
+            return false;
+        }
+        let held = self.heap_bytes();
+        self.objects.clear();
+        self.running.iter_mut().for_each(|running| running.plan.discard_buffers());
+        self.heap_bytes() < held
     }
 
     /// Records the manifest that is now in the store.
