@@ -62,11 +62,14 @@ impl Client {
     }
 }
 
+/// The RDB version of Valkey 9.
+const VALKEY: u16 = 80;
+
 /// Appends the RDB version and checksum to a body.
 pub fn with_footer(body: &[u8]) -> Vec<u8> {
     let mut payload = body.to_vec();
     // Type 22 differs between Redis and Valkey, and only the later versions of Redis have key metadata.
-    let version = [rdb::WRITTEN, rdb::NEWEST, rdb::VALKEY][body.len() % if body.first() > Some(&22) { 2 } else { 3 }];
+    let version = [rdb::WRITTEN, rdb::NEWEST, VALKEY][body.len() % if body.first() > Some(&22) { 2 } else { 3 }];
     payload.extend_from_slice(&version.to_le_bytes());
     payload.extend_from_slice(&rdb::crc64(0, &payload).to_le_bytes());
     payload
