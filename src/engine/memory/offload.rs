@@ -314,6 +314,12 @@ impl Engine {
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
     }
 
+    /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
+    pub(in crate::engine) fn restart_snapshots(&mut self) -> bool {
+        // Writes wait during an exclusive snapshot, which must finish.
+        !self.pauses.is_active() && self.keyspace.give_up_cuts()
+    }
+
     fn shed_excess_keys(&mut self) -> bool {
         // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
         let position = self.persist.snapshots.position();

@@ -158,12 +158,6 @@ impl Engine {
         self.persist.snapshots.discard_if_lost(&self.keyspace) || has_restarted
     }
 
-    /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
-    pub(in crate::engine) fn restart_snapshots(&mut self) -> bool {
-        // Writes wait during an exclusive snapshot, which must finish.
-        !self.pauses.is_active() && self.keyspace.give_up_cuts()
-    }
-
     /// Frees memory and compacts, in turns. Each turn frees more `extra` memory, because some holes are too small for the
     /// blocks that compaction moves.
     fn make_fit(&mut self, without_buffers: &Need, mut cause: Option<Cause>, replaced: Option<(usize, &[u8])>) -> bool {
