@@ -34,6 +34,8 @@ export class RequestFlow extends HTMLElement {
   #layout = layOut(this.#playback);
   #position = 0;
   #isPlaying = false;
+  /** The value of `isPlaying` at the latest `playbackchange` event. */
+  #wasPlaying = false;
   /** The learner has paused, so new traffic waits for Play or Step. */
   #isHeld = false;
   #isVisible = false;
@@ -44,6 +46,16 @@ export class RequestFlow extends HTMLElement {
     this.#isVisible = entries.at(-1)?.isIntersecting ?? false;
     this.#animate();
   });
+
+  /** Also true while the playback waits to become visible. A bubbling `playbackchange` event follows each change. */
+  get isPlaying() {
+    return this.#isPlaying;
+  }
+
+  /** Jumps to the end of the scene. */
+  skip() {
+    this.#seek(this.#playback.duration);
+  }
 
   connectedCallback() {
     this.#observer.observe(this);
@@ -77,6 +89,8 @@ export class RequestFlow extends HTMLElement {
   #animate() {
     cancelAnimationFrame(this.#frame);
     this.#draw();
+    // A recording is set while the page renders, and a listener may render it again.
+    if (this.#isPlaying !== this.#wasPlaying) queueMicrotask(() => this.#announce());
     if (!this.#isPlaying || !this.#isVisible) return;
     const before = performance.now();
     this.#frame = requestAnimationFrame(() => {
@@ -86,6 +100,12 @@ export class RequestFlow extends HTMLElement {
       this.#isPlaying = this.#position < duration;
       this.#animate();
     });
+  }
+
+  #announce() {
+    if (this.#isPlaying === this.#wasPlaying) return;
+    this.#wasPlaying = this.#isPlaying;
+    this.dispatchEvent(new Event("playbackchange", { bubbles: true }));
   }
 
   /** @param {number} position */
@@ -126,6 +146,7 @@ export class RequestFlow extends HTMLElement {
         <div class="transport" role="group" aria-label="Playback">
           <button ?disabled=${isEmpty} @click=${() => this.#seek(isAtEnd ? 0 : position, !this.#isPlaying)}>${this.#isPlaying ? "Pause" : isAtEnd ? "Replay" : "Resume"}</button>
           <button ?disabled=${isEmpty} @click=${() => this.#seek(stops.find((stop) => stop > position) ?? stops[0])}>Step</button>
+          <button aria-label="Skip animation" ?disabled=${isEmpty} @click=${() => this.skip()}>Skip</button>
           <input type="range" aria-label="Playback position" aria-valuetext=${time} max="200" ?disabled=${isEmpty} .value=${live(String(Math.round((200 * position) / (duration || 1))))} @input=${(/** @type {Event} */ event) => this.#seek((valueOf(event) * duration) / 200)} />
           <select aria-label="Playback speed" @change=${(/** @type {Event} */ event) => (speed = valueOf(event))}>${SPEEDS.map((one) => html`<option value=${one} ?selected=${one === speed}>${one}×</option>`)}</select>
         </div>
