@@ -3,21 +3,26 @@ import { html, render } from "lit-html";
 import { answersText } from "../dist/resp/print.js";
 import { splitLine } from "../dist/resp/split.js";
 import { Console } from "./console/console.js";
+import { History } from "./console/history.js";
 import { textOf } from "./learn/replies.js";
 import { failure, KeyBrowser } from "./server/browser.js";
 import { charts } from "./server/charts.js";
+import { Guard } from "./server/guard.js";
 import { clients, slow } from "./server/inspect.js";
 import { CommandError, Inspector } from "./server/inspector.js";
 import { Metrics } from "./server/metrics.js";
+import { askToRun } from "./server/question.js";
+import { SessionState } from "./server/session.js";
 import { chooseTarget, isRemote, openLink } from "./server/target.js";
 import { listenToTabs } from "./views/tabs.js";
 
 const $ = (id) => document.getElementById(id);
-const decoder = new TextDecoder();
 /** The time between two refreshes of the views. */
 const POLL_INTERVAL_MS = 2000;
 /** A pasted command waits this long for the previous reply, so that the log alternates between commands and replies. */
 const REPLY_WAIT_MS = 250;
+/** A command whose declaration takes longer to arrive needs confirmation. */
+const LOOKUP_TIMEOUT_MS = 3000;
 /** A deployment is billed for requests and subscriptions, so the page disconnects after this long without input. */
 const IDLE_TIMEOUT_MS = 300_000;
 
@@ -28,7 +33,7 @@ const play = {
   shown: [],
   world: {
     consoles: ["A", "B"],
-    states: { A: { db: 0, tx: false }, B: { db: 0, tx: false } },
+    states: { A: new SessionState(target.prompt), B: new SessionState(target.prompt) },
     stateOf: (name) => play.world.states[name],
   },
 };
@@ -39,6 +44,7 @@ const turns = new Map();
 const openLinks = new Set();
 const metrics = new Metrics();
 const keys = new KeyBrowser(refresh);
+const guard = new Guard(lookUpCommand, confirm);
 let credentials;
 /** The answer to the open password dialog, which all connections share. */
 let asking;
@@ -65,7 +71,9 @@ async function connect(onClose) {
 function linkOf(name) {
   const onClose = () => {
     links.delete(name);
-    play.world.states[name] = { db: 0, tx: false };
+    // The next connection starts in database 0 and outside a transaction, which is not what the user was asked about.
+    guard.cancel(name);
+    play.world.states[name] = new SessionState(target.prompt);
     screen.refresh(play.world.stateOf(screen.active));
   };
   const listen = (link) => Object.assign(link, { onMessage: (node) => show({ console: name, node }) });
@@ -120,6 +128,23 @@ function show(what) {
   screen.show(what);
 }
 
+/** Uses the dashboard's own connection, because a console may be blocked or in a transaction. */
+function lookUpCommand(name) {
+  return new Promise((resolve, reject) => {
+    setTimeout(() => reject(new Error("COMMAND INFO timed out")), LOOKUP_TIMEOUT_MS);
+    inspector()
+      .then((connection) => connection.call("COMMAND", "INFO", name))
+      .then(resolve, reject);
+  });
+}
+
+async function confirm(question, signal) {
+  // An earlier SELECT or MULTI decides where the commands go.
+  await turns.get(question.console);
+  const { db, tx, unanswered } = play.world.stateOf(question.console);
+  return askToRun(question, unanswered > 0 ? { name: target.name } : { name: target.name, db, tx }, signal);
+}
+
 /** Queues a line. It is bound to the current connection, so the rest of a paste never runs on another one. */
 function run(line, name) {
   const link = linkOf(name);
@@ -135,29 +160,42 @@ async function send(link, line, name) {
   show({ console: name, sent: line, state: { ...state } });
   const words = splitLine(line);
   if (words === undefined) return show({ console: name, fault: "unbalanced quotes" });
+  state.unanswered++;
   try {
     const node = await (await link).call(words);
-    const [command = "", argument = ""] = words.map((word) => decoder.decode(word).toLowerCase());
-    if (command === "multi" && node.type === "status") state.tx = true;
-    else if (command === "exec" || command === "discard") state.tx = false;
-    else if (command === "select" && node.type === "status") state.db = Number(argument);
+    state.update(words, node);
     show({ console: name, node, isText: answersText(words) });
   } catch (error) {
     show({ console: name, fault: error.message });
   }
+  state.unanswered--;
   screen.refresh(play.world.stateOf(screen.active));
   refresh();
 }
 
-const screen = new Console(run, (name) =>
+function interrupt(name) {
+  guard.cancel(name);
   links.get(name)?.then(
     (link) => link.close(),
     () => {},
-  ),
-);
+  );
+}
+
+// The browser can restore this page after the user has visited another target.
+addEventListener("pagehide", () => {
+  for (const name of play.world.consoles) guard.cancel(name);
+});
+
+// The prompt accepts no input until the target is known and marked.
+$("line").disabled = false;
+const screen = new Console(run, interrupt, undefined, {
+  history: new History({ id: target.id, secrets: () => [target.token, credentials?.[1]] }),
+  allows: (lines, name, isPaste) => guard.allows(lines, name, isPaste),
+});
 screen.onChoose = () => refresh();
 screen.idle = "Connecting…";
 screen.showAll(play);
+screen.refresh(play.world.stateOf(screen.active));
 
 const table = (heads, rows) =>
   rows.length === 0
@@ -227,7 +265,7 @@ async function sample() {
     if (error instanceof CommandError) metrics.interrupt("INFO failed", Date.now());
     $("figures").textContent = "";
   }
-  screen.idle = inspecting ? "Connected. Commands run on the server." : "Disconnected. Retrying…";
+  screen.idle = inspecting ? "Connected. Destructive commands ask first." : "Disconnected. Retrying…";
 }
 
 let isDrawing = false;

@@ -107,10 +107,12 @@ const paste = (target, text) =>
 const TRANSCRIPT = 'redis> MULTI\r\nOK\r\nredis(TX)> EVAL "local a = 6\r\nreturn a * 7" 0\r\nQUEUED\r\nredis(TX)> EXEC\r\n"Hello"\r\n';
 const TRANSCRIPT_LOG = ["cachelet> MULTI", "OK", 'cachelet(TX)> EVAL "local a = 6\\nreturn a * 7" 0', "QUEUED", "cachelet(TX)> EXEC", "1) (integer) 42", "Ignored 3 reply lines."];
 
-async function checkPaste(target) {
+/** `livePrompt` is the prompt of a real database, where a paste asks first. */
+async function checkPaste(target, livePrompt) {
   await paste(target, TRANSCRIPT);
+  if (livePrompt) await target.getByRole("button", { name: "Run 3 commands" }).click();
   await target.getByText("Ignored 3 reply lines.").waitFor();
-  assert.deepEqual((await target.locator("#log pre").allTextContents()).slice(-7), TRANSCRIPT_LOG);
+  assert.deepEqual((await target.locator("#log pre").allTextContents()).slice(-7), TRANSCRIPT_LOG.map((line) => line.replace("cachelet", livePrompt ?? "cachelet")));
 }
 
 test("a pasted transcript runs its commands only, and curly quotes get a hint", async () => {
@@ -145,11 +147,11 @@ test("the dashboard runs a paste in order, pages through keys and values, and su
   const sees = (text) => dashboard.locator("#view").getByText(text).first().waitFor();
   const press = (name) => dashboard.getByRole("button", { name, exact: true }).press("Enter");
   const find = async (pattern) => {
-    await dashboard.getByLabel("Pattern").fill(pattern);
+    await dashboard.getByLabel("Key name or pattern").fill(pattern);
     await press("Find");
   };
   await sees("Keys 1–50 of 2,001.");
-  await checkPaste(dashboard);
+  await checkPaste(dashboard, `live:127.0.0.1:${inspected.httpPort}`);
 
   await find("k:*");
   await sees("Matches 1–50 of 2,000.");

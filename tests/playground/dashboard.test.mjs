@@ -68,6 +68,30 @@ test("a search counts every match, and says when it has not finished", async (t)
   assert.deepEqual(partial.page(0), first);
 });
 
+test("a search finds a part of a name, a glob pattern or one quoted key", async (t) => {
+  const { db, inspector } = await setUp(t);
+  for (const key of ["user:ada:cart", "ada", "Ada", "a:ada", "cart[1]", "a\\b", "", Uint8Array.of(0xff)])
+    db.call("SET", key, 1);
+  for (const [query, ...expected] of [
+    ["ada", "ada", "a:ada", "user:ada:cart"],
+    [" ada:c ", "user:ada:cart"],
+    ["a\\b", "a\\b"],
+    ["user:*", "user:ada:cart"],
+    ["?da", "Ada", "ada"],
+    ["[A]da", "Ada"],
+    ['"ada"', "ada"],
+    ['"user"'],
+    ["'cart[1]'", "cart[1]"],
+    ['"\\xff"', '"\\xff"'],
+    ['""', '""'],
+    ['"ada'],
+  ]) {
+    const search = new KeySearch(query);
+    await search.scan(inspector);
+    assert.deepEqual([search.isComplete, ...search.matches.map(({ name }) => name)], [true, ...expected], query);
+  }
+});
+
 test("binary keys stay distinct and readable", async (t) => {
   const { db, inspector } = await setUp(t);
   for (const byte of [0xfe, 0xff]) db.call("SET", Uint8Array.of(0x61, byte), "v");
@@ -117,6 +141,7 @@ test("browsing changes neither the charts nor the eviction data", async (t) => {
   const metrics = new Metrics();
   const browseAndSample = async () => {
     await new KeySearch("").scan(inspector);
+    for (const query of ["string", '"missing"']) await new KeySearch(query).scan(inspector);
     await describeKey(inspector, bytes("missing"));
     for (const name of names) await pagesOf(inspector, name);
     metrics.add(await inspector.info(), 0);
@@ -165,6 +190,10 @@ test("ACL errors name the command, and optional details are left out", async (t)
   const search = new KeySearch("");
   await search.scan(inspector);
   assert.equal(search.summary(0), "Keys 1–2 of 2.");
+  const part = new KeySearch("lic");
+  await part.scan(inspector);
+  assert.equal(part.summary(0), "Matches 1–1 of 1.");
+  await assert.rejects(new KeySearch('"secret"').scan(inspector), /Permission denied for TYPE/);
   assert.equal((await describeKey(inspector, bytes("public:1"))).bytes, undefined);
   await assert.rejects(describeKey(inspector, bytes("secret")), /Permission denied for TYPE: NOPERM/);
   await assert.rejects(inspector.info(), /Permission denied for INFO: NOPERM/);

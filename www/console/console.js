@@ -31,7 +31,8 @@ export class Console {
   #idle = touchScreen.matches
     ? "Type a command, or HELP."
     : "Type a command, like SET greeting hello. Press Tab to complete, or type HELP.";
-  #history = new History();
+  #history;
+  #allows;
   #completions = new Completions([]);
   /** For each log, the latest entry and the number of times that it was repeated. */
   #last = new Map();
@@ -55,8 +56,14 @@ export class Console {
    * @param {(line: string, console: string) => void | Promise<void>} run
    * @param {(console: string) => void} interrupt cancels a blocking command
    * @param {() => void} [onEmpty] Enter was pressed at an empty prompt
+   * @param {object} [live] Only for a real database.
+   * @param {History} [live.history]
+   * @param {(lines: string[], console: string, isPaste: boolean) => Promise<boolean>} [live.allows] Decides whether
+   *   input may run. Its promises must resolve in the order of the calls.
    */
-  constructor(run, interrupt, onEmpty = () => {}) {
+  constructor(run, interrupt, onEmpty = () => {}, { history = new History(), allows } = {}) {
+    this.#history = history;
+    this.#allows = allows;
     this.run = run;
     this.interrupt = interrupt;
     this.onEmpty = onEmpty;
@@ -104,7 +111,7 @@ export class Console {
     if (matchMedia("(pointer: fine)").matches) line.focus();
   }
 
-  #enter(typed) {
+  #enter(typed, isAllowed = !this.#allows) {
     const word = typed.trim().toLowerCase();
     const button = this.#codeButton;
     this.#codeButton = undefined;
@@ -114,15 +121,20 @@ export class Console {
     this.#history.add(typed);
     if (word === "?" || word === "help")
       return this.#say(
-        "HELP SET describes a command. Tab completes, the arrow keys browse history, Ctrl+C cancels a blocking command, and 10x INCR n repeats a command.",
+        `HELP SET describes a command. Tab completes, the arrow keys browse history, Ctrl+C cancels a blocking command, and ${this.#allows ? "destructive commands ask first" : "10x INCR n repeats a command"}.`,
       );
     if (word.startsWith("help "))
       return this.#say(this.#completions.about(typed.trim().slice(5)) || "Unknown command.");
     if (word === "exit" || word === "quit") return this.#say("This console stays connected until you close the tab.");
     if (this.runCode && isJavaScript(typed)) return this.#offerCode(typed);
-    const running = this.run(typed, this.active);
+    const running = isAllowed ? this.run(typed, this.active) : this.#runIfAllowed(typed, this.active);
     this.#sayAfter(running, curlyQuoteHint(typed) || explainQuotes(typed)?.replaceAll("`", ""));
     return running;
+  }
+
+  async #runIfAllowed(line, console) {
+    if (await this.#allows([line], console, false)) return this.run(line, console);
+    this.#say(`Cancelled, and not sent: ${truncateLines(line)}`);
   }
 
   #offerCode(source) {
@@ -158,13 +170,15 @@ export class Console {
   async #enterAll(commands) {
     if (commands.length === 0) return;
     const { active, play } = this;
+    if (this.#allows && !(await this.#allows(commands, active, true)))
+      return this.#say("Cancelled. Nothing in the paste was sent.");
     this.#pasted = commands;
     let running;
     let pauseAt = performance.now() + PASTE_SLICE_MS;
     for (const [at, command] of commands.entries()) {
       if (this.#pasted !== commands || this.active !== active || this.play !== play)
         return this.#say(`Stopped the paste after ${at} of ${commands.length} commands.`);
-      running = this.#enter(command) ?? running;
+      running = this.#enter(command, true) ?? running;
       // A remote console only queues its commands, and must get all of them at once.
       if (running || performance.now() < pauseAt) continue;
       await new Promise((resume) => setTimeout(resume));

@@ -7,6 +7,12 @@ import { isJavaScript } from "./javascript.js";
 export const mayContainSecret = (source) =>
   /[."'`]auth2?[("'`]|\bauth2?:\s|requirepass|masterauth|setuser|-pass["'`]/i.test(source);
 
+/** A console's name or a repeat count, as in `B> 10x INCR n`. */
+const PREFIXES = /^\s*(?:\w+>\s+|\d+x\s+)+/i;
+
+/** @param {string} command */
+const commandHasSecret = (command) => hasSecret(splitLine(command) ?? command.trim().split(/\s+/));
+
 /** Whether a typed line contains a secret. */
 export const isSecret = (line) =>
-  (isJavaScript(line) && mayContainSecret(line)) || hasSecret(splitLine(line) ?? line.trim().split(/\s+/));
+  (isJavaScript(line) && mayContainSecret(line)) || commandHasSecret(line.replace(PREFIXES, ""));

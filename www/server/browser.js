@@ -72,8 +72,9 @@ export class KeyBrowser {
     if (this.#open) return this.#keyView(inspector, this.#open);
     const list = await this.#list(inspector).catch(asValue);
     return html`<form class="find" @submit=${(/** @type {SubmitEvent} */ event) => this.#find(event)}>
-        <label>Pattern <input name="pattern" .value=${this.#pattern} placeholder="user:*" autocapitalize="off" spellcheck="false" /></label>
+        <input name="pattern" type="search" aria-label="Key name or pattern" aria-describedby="find-help" .value=${this.#pattern} placeholder="Key name or pattern" autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" />
         <button>Find</button>
+        <p id="find-help">Part of a name: <code>ada</code>. Pattern: <code>user:*</code>. Exact key: <code>"user:1"</code>.</p>
       </form>
       ${list instanceof CommandError ? failure(list.message) : list}`;
   }

@@ -1,5 +1,6 @@
 // @ts-check
 // Finds the keys that match a pattern in small SCAN steps, so that other clients are served in between.
+import { splitLine } from "../../dist/resp/split.js";
 import { textOf } from "../learn/replies.js";
 import { escaped, readable } from "./bytes.js";
 import { asValue, bytesOf, CommandError, itemsOf } from "./inspector.js";
@@ -9,6 +10,20 @@ export const SCAN_COUNT = 1000;
 /** A search pauses after this many SCAN calls or new matches, until the user asks for more. */
 const MAX_ROUNDS = 100;
 const MAX_MATCHES = 10_000;
+
+/**
+ * Reads a search: a quoted name is one exact key, text with `*`, `?` or `[` is a glob pattern, and any other text is
+ * a part of a name, which may also be the whole name.
+ * @param {string} query
+ * @returns {{ pattern?: string, key?: Uint8Array }}
+ */
+function parseQuery(query) {
+  const text = query.trim();
+  const words = /^["']/.test(text) ? splitLine(text) : undefined;
+  if (words?.length === 1) return { key: words[0] };
+  if (text === "" || /[*?[]/.test(text)) return { pattern: text || "*" };
+  return { pattern: `*${text.replaceAll("\\", "\\\\")}*`, key: new TextEncoder().encode(text) };
+}
 
 export class KeySearch {
   /** Each batch is sorted and appended, so earlier pages never change. @type {{ name: string, key: Uint8Array }[]} */
@@ -20,16 +35,40 @@ export class KeySearch {
   #cursor = "0";
   /** SCAN can return a key more than once. @type {Set<string>} */
   #seen = new Set();
+  #key;
 
-  /** @param {string} pattern */
-  constructor(pattern) {
-    this.pattern = pattern || "*";
+  /** @param {string} query */
+  constructor(query) {
+    const { pattern, key } = parseQuery(query);
+    /** The pattern for SCAN, unless the search is for an exact key. */
+    this.pattern = pattern;
+    this.#key = key;
+  }
+
+  /** Lists the key with exactly this name first, however long a scan would take to reach it. @param {import("./inspector.js").Inspector} inspector */
+  async #findExact(inspector) {
+    const key = this.#key;
+    if (!key) return;
+    const type = await inspector.lookup("TYPE", key).catch(asValue);
+    if (type instanceof CommandError) {
+      // The user may still have access to longer names.
+      if (this.pattern === undefined) throw type;
+    } else if (textOf(type) !== "none") {
+      this.#seen.add(escaped(key));
+      this.matches = [{ name: readable(key), key }];
+    }
+    this.#key = undefined;
   }
 
   /** Scans the next batch. If that fails, it can be repeated. @param {import("./inspector.js").Inspector} inspector */
   async scan(inspector) {
     const size = await inspector.call("DBSIZE").catch(asValue);
     this.total = size instanceof CommandError ? undefined : Number(textOf(size));
+    await this.#findExact(inspector);
+    if (this.pattern === undefined) {
+      this.isComplete = true;
+      return;
+    }
     /** @type {Map<string, Uint8Array>} */
     const found = new Map();
     let cursor = this.#cursor;

@@ -42,16 +42,34 @@ async function check(target) {
   return { ...target, isCluster: fields[fields.indexOf("id") + 1] === "0" };
 }
 
-/** Resolves with `{ url, token, isCluster }`. For a deployment, it asks until a connection succeeds. */
+/**
+ * Names a deployment's history. Any part of its URL may select the database or be a secret, so the name is a digest.
+ * Outside a secure context there is none, and the history is not saved.
+ */
+async function historyId(url) {
+  const digest = await crypto.subtle?.digest("SHA-256", new TextEncoder().encode(url.href));
+  return digest && [...new Uint8Array(digest)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** Names the target in the banner and in the title. Browsers record titles, so that one omits the query. */
+function announce(kind, url) {
+  const address = url.host + url.pathname.replace(/\/$/, "");
+  const name = address + url.search;
+  $("target-kind").textContent = kind;
+  $("target-name").textContent = name;
+  document.title = `LIVE ${address} · Cachelet`;
+  return { name, prompt: `live:${url.host}` };
+}
+
+/** Resolves with `{ url, token, isCluster, id, name, prompt }`. For a deployment, it asks until a connection succeeds. */
 export async function chooseTarget() {
-  if (!isRemote) return { url: new URL(location.origin.replace(/^http/, "ws")) };
+  if (!isRemote) {
+    const url = new URL(location.origin.replace(/^http/, "ws"));
+    return { url, id: "server", ...announce("This server", url) };
+  }
   const dialog = $("remote");
   const [form, button] = [dialog.querySelector("form"), dialog.querySelector("button")];
-  const showTitle = (title) => {
-    document.querySelector("h1").textContent = title;
-    document.title = `Cachelet: ${title}`;
-  };
-  showTitle("Deployment");
+  document.title = "Open a deployment · Cachelet";
   dialog.addEventListener("cancel", (event) => event.preventDefault());
   dialog.showModal();
   const target = await new Promise((resolve) =>
@@ -69,6 +87,5 @@ export async function chooseTarget() {
   );
   form.reset();
   dialog.close();
-  showTitle(target.url.host + target.url.pathname.replace(/\/$/, ""));
-  return target;
+  return { ...target, id: await historyId(target.url), ...announce("Deployment", target.url) };
 }
