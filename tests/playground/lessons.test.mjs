@@ -8,6 +8,7 @@ import { readLink } from "../../www/learn/link.js";
 import { NAMED } from "../../www/learn/machine.js";
 import { textOf } from "../../www/learn/replies.js";
 import { assertFacts } from "./lessons/facts.mjs";
+import { nearMissCase } from "./lessons/near-misses.mjs";
 import {
   assertSolves,
   atStep,
@@ -20,7 +21,7 @@ import {
 } from "./lessons/play.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
-const stepTest = sampledTest(/the solution passes$/);
+const stepTest = sampledTest(/the solution passes$/, /^0[35]-.*each slip/);
 
 const ask = (play, command) => textOf(play.world.ask(command));
 
@@ -49,7 +50,7 @@ for (const lesson of selected) {
   });
 
   for (const [at, step] of lesson.steps.entries())
-    for (const one of [...serverCases(step), ...fairnessCases(lesson, at)])
+    for (const one of [...serverCases(step), ...fairnessCases(lesson, at), nearMissCase])
       stepTest(`${lesson.id}, step ${at + 1}: ${one.name}`, () =>
         runCase((entries) => replay(lesson, entries), at, one),
       );

@@ -3,7 +3,7 @@
 import { textOf } from "./replies.js";
 
 /** @import { Comparison, Condition, ReplyTest, Step, Test } from "./lesson.js" */
-/** @import { LessonMachine } from "./machine.js" */
+/** @import { LessonMachine, Node } from "./machine.js" */
 
 /**
  * Matches the whole text against a glob with `*` and `?`, or searches it with a `/regular expression/`.
@@ -24,11 +24,21 @@ function matches(pattern, text, flags = "") {
  * @param {string} actual
  * @param {Comparison} comparison
  */
-function compare(actual, { operator, expected }) {
+export function compare(actual, { operator, expected }) {
   if (operator === "==") return actual === expected;
   if (operator === "~") return matches(expected, actual);
   const [min, max = Infinity] = operator === "<=" ? [-Infinity, Number(expected)] : expected.split("..").map(Number);
   return actual !== "" && Number(actual) >= min && Number(actual) <= max;
+}
+
+/**
+ * Returns the part of a reply that a test compares: all of it, or one field of INFO.
+ * @param {Node} node
+ * @param {ReplyTest} test
+ */
+export function subjectOf(node, { field }) {
+  const reply = textOf(node);
+  return field ? (new RegExp(`^${field}:(.*?)\r?$`, "m").exec(reply)?.[1] ?? "") : reply;
 }
 
 /** The checker of one step. Create it when the step begins. */
@@ -44,6 +54,8 @@ export class Checker {
   #controlsObserved;
   /** @type {Map<string, boolean>} */
   #trialResults = new Map();
+  /** @type {Map<string, Node>} The replies to the checker's own commands since the latest action. */
+  #readings = new Map();
 
   /**
    * @param {LessonMachine} world
@@ -69,6 +81,7 @@ export class Checker {
   /** Call this after every action of the learner. */
   observe() {
     this.#trialResults.clear();
+    this.#readings.clear();
     for (const test of this.#pending) if (this.#replyMatches(test)) this.#pending.delete(test);
     const { controls, powers } = this.#world;
     if (controls.slice(this.#controlsObserved).some((control) => powers.includes(control)))
@@ -78,13 +91,46 @@ export class Checker {
 
   /** @param {Condition} condition */
   holds(condition) {
-    return condition.some((tests) => tests.every((test) => this.#isTrue(test) !== test.not));
+    return condition.some((tests) => tests.every((test) => this.passes(test)));
+  }
+
+  /** @param {Condition[number][number]} test */
+  passes(test) {
+    return this.#isTrue(test) !== test.not;
+  }
+
+  /**
+   * Returns the reply to a read command. It reaches the server only if no check has sent it since the latest action.
+   * @param {string} command
+   */
+  read(command) {
+    return this.#readings.get(command) ?? this.#ask(command);
+  }
+
+  /** @param {string} name */
+  metric(name) {
+    return String(this.#world.app?.metric(name) ?? "");
+  }
+
+  /**
+   * Returns a metric of the workload's latest run, which may have been in an earlier step.
+   * @param {string} name
+   */
+  earlierMetric(name) {
+    const [workload, field] = name.split(".");
+    return String(Reflect.get(this.#world.app ?? {}, workload)?.[field] ?? "");
+  }
+
+  /** @param {string} command */
+  #ask(command) {
+    const node = this.#world.ask(command);
+    this.#readings.set(command, node);
+    return node;
   }
 
   /** @param {ReplyTest} test */
   #replyMatches(test) {
-    const reply = textOf(this.#world.ask(test.command));
-    return compare(test.field ? (new RegExp(`^${test.field}:(.*?)\r?$`, "m").exec(reply)?.[1] ?? "") : reply, test);
+    return compare(subjectOf(this.#ask(test.command), test), test);
   }
 
   /**
@@ -116,7 +162,7 @@ export class Checker {
       case "did":
         return world.controls.includes(test.name, this.#start.controls);
       case "measured":
-        return compare(String(world.app?.metric(test.metric) ?? ""), test);
+        return compare(this.metric(test.metric), test);
       case "got": {
         const { pattern, words, after } = test;
         return this.replies.some(

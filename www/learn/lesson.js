@@ -26,6 +26,7 @@
  * @property {string} [code] The solution in JavaScript, if the step needs the editor.
  * @property {string[][]} solutions The first one is shown to the learner.
  * @property {Condition[]} checks
+ * @property {string[]} hidden Words of the checks that the goal must not reveal.
  * @property {Map<string, Trial>} trials
  * @property {Mistake[]} mistakes
  *
@@ -121,6 +122,7 @@ function addToStep(step, keyword, rest) {
   else if (keyword === "solve") step.solutions.unshift(splitCommands(rest));
   else if (keyword === "also") step.solutions.push(splitCommands(rest));
   else if (keyword === "check") step.checks.push(parseCondition(rest));
+  else if (keyword === "hide") step.hidden.push(...rest.split(/\s+/));
   else if (keyword === "trial")
     step.trials.set(parts[0], { setup: splitCommands(parts[1]), condition: parseCondition(parts[2]) });
   else if (keyword === "miss" || keyword === "fatal")
@@ -191,6 +193,7 @@ export function readLesson(id, text) {
         others: [],
         solutions: [],
         checks: [],
+        hidden: [],
         trials: new Map(),
         mistakes: [],
       });

@@ -5,11 +5,13 @@ import { explainQuotes } from "../console/quotes.js";
 import { explainError, STUCK, WRONG_DATABASE } from "./advice.js";
 import { Application } from "./application.js";
 import { Checker } from "./check.js";
+import { Goal } from "./goal.js";
 import { consoleOf, NAMED } from "./machine.js";
+import { NearMisses } from "./near-miss.js";
 import { RoundTrips } from "./round-trips.js";
 import { World } from "./world.js";
 
-/** @import { Lesson, Mistake, Step } from "./lesson.js" */
+/** @import { Lesson, Mistake, Step, Trial } from "./lesson.js" */
 /** @import { LessonMachine, Reply } from "./machine.js" */
 
 /** The longest journal that is saved, in entries. */
@@ -25,6 +27,7 @@ const CONDITIONAL_WRITE = /^(?:[hm]?setnx|set|p?expire|exec|eval|evalsha|fcall)$
  * @typedef {["code", connection: string, lines: string] | ["close", connection: string] | ["sleep", ms: number] | ["end"]} ProgramEntry
  * @typedef {["type" | "run", console: string, line: string] | ["flow", ms: number] | ["next"] | ["skip"] | ["break", console: string] | ["passed"] | ProgramEntry} Entry
  * @typedef {Reply | { console: string, sent: string, isControl: boolean, state: object } | { console: string, fault: string }} Output
+ * @typedef {{ text: string, needsReset: boolean }} Hint
  * @typedef {new (open: any, lesson: any) => LessonMachine} MachineClass
  */
 
@@ -49,12 +52,18 @@ export class Play {
   isDone = false;
   /** The explanation of the solved step, with its measurements filled in. */
   explanation = "";
-  /** @type {{ text: string, needsReset: boolean } | undefined} */
-  hint;
+  /** @type {Goal | undefined} The state that the current step asks for. */
+  goal;
+  /** @type {NearMisses | undefined} */
+  #nearMisses;
+  /** @type {Hint | undefined | (() => Hint | undefined)} A function until it is read, so that replays do not pay for it. */
+  #hint;
   /** @type {Checker | undefined} */
   #checker;
   /** The length of the journal when the step began. */
   #stepStart = 0;
+  /** The length of `shown` when the step began. */
+  #shownStart = 0;
   /** @type {Mistake[]} The mistakes whose conditions were true after the last action. */
   #matching = [];
   /** @type {Mistake | undefined} The latest mistake, while its condition stays true. */
@@ -95,6 +104,12 @@ export class Play {
   /** @returns {Step | undefined} */
   get step() {
     return this.lesson.steps[this.at];
+  }
+
+  /** @returns {Hint | undefined} The response to the learner's latest attempt. */
+  get hint() {
+    if (typeof this.#hint === "function") this.#hint = this.#hint();
+    return this.#hint;
   }
 
   get isProgramRunning() {
@@ -263,14 +278,21 @@ export class Play {
     this.#stepStart = this.entries.length;
     this.#othersHaveRun = this.#hasWritten = this.isDone = false;
     this.#refusals = [];
-    this.hint = this.#mistake = this.#checker = undefined;
+    this.#shownStart = this.shown.length;
+    this.#hint = this.#mistake = this.#checker = this.goal = this.#nearMisses = undefined;
     this.#setUp(step?.given ?? []);
     this.world.trace.reset();
     if (!step) return;
     this.world.app?.beginMeasurement();
     const checker = (this.#checker = new Checker(this.world, step, (name) => this.#runTrial(step, name)));
+    if (!this.#isChecked) return;
     // A condition that is already true says nothing about the learner, so it must not produce a hint.
-    this.#matching = this.#isChecked ? step.mistakes.filter(({ condition }) => checker.holds(condition)) : [];
+    this.#matching = step.mistakes.filter(({ condition }) => checker.holds(condition));
+    this.goal = new Goal(step, checker);
+    this.#nearMisses = new NearMisses(this.lesson, step, this.goal, {
+      rehearse: (lines, afterEachLine) => this.#rehearse(step, lines, afterEachLine),
+      watchTrial: (trial, watch) => this.#passesFrom(this.#refusals.at(-1) ?? this.#stepStart, trial, watch),
+    });
   }
 
   /** @param {number} ms */
@@ -307,8 +329,10 @@ export class Play {
     }
     const reply = this.world.replies.slice(replyCount).findLast((one) => one.console === target);
     if (reply?.node.type === "error") error = reply.text;
+    const quoteHint = explainQuotes(sent);
     this.#evaluate(
-      explainQuotes(sent) ?? explainError(error) ?? (this.world.stateOf(target).db === 0 ? undefined : WRONG_DATABASE),
+      quoteHint ?? explainError(error) ?? (this.world.stateOf(target).db === 0 ? undefined : WRONG_DATABASE),
+      quoteHint !== undefined,
     );
   }
 
@@ -339,15 +363,19 @@ export class Play {
     for (const other of others) this.world.run(other, "others");
   }
 
-  /** @param {string} [errorHint] A general hint for the error that the last line caused. */
-  #evaluate(errorHint) {
+  /**
+   * @param {string} [errorHint] A general hint for the error that the last line caused.
+   * @param {boolean} [isMisquoted] Whether the last line's words are not those that the learner meant to send.
+   */
+  #evaluate(errorHint, isMisquoted = false) {
     const { step } = this;
     const checker = this.#checker;
     if (!step || !checker || this.isDone || !this.#isChecked) return;
     checker.observe();
     if (step.checks.every((condition) => checker.holds(condition))) {
       this.isDone = true;
-      this.hint = undefined;
+      this.#hint = undefined;
+      this.goal?.freeze();
       this.explanation = step.won.replace(/\{(\w+\.\w+)\}/g, (_, name) => String(this.world.app?.metric(name)));
       return;
     }
@@ -363,9 +391,48 @@ export class Play {
       !this.lesson.isDesign &&
       step.solutions.every((solution) => lines > solution.length + 1);
     const general = errorHint ?? (isStuck ? STUCK : undefined);
+    const fallback = general === undefined ? undefined : { text: general, needsReset: false };
     if (this.#mistake && (latest || !errorHint))
-      this.hint = { text: this.#mistake.hint, needsReset: this.#mistake.needsReset };
-    else this.hint = general === undefined ? undefined : { text: general, needsReset: false };
+      this.#hint = { text: this.#mistake.hint, needsReset: this.#mistake.needsReset };
+    else if (isMisquoted || this.lesson.challenge) this.#hint = fallback;
+    else this.#hint = () => this.#explainNearMiss(errorHint !== undefined) ?? fallback;
+  }
+
+  /** @param {boolean} hasFailed Whether the last line caused an error, which only a typo in it explains better. */
+  #explainNearMiss(hasFailed) {
+    const lines = this.shown
+      .slice(this.#shownStart)
+      .flatMap((output) => ("sent" in output && !output.isControl ? [output.sent] : []));
+    if (hasFailed) return this.#nearMisses?.explainTypo(lines.slice(-1));
+    return this.#nearMisses?.explain(lines, this.world);
+  }
+
+  /** Returns a hidden copy of this play at the start of the current step. The caller closes it. */
+  #copyStepStart() {
+    const copy = new Play(this.open, this.lesson, this.#Kind, false);
+    for (const entry of this.entries.slice(0, this.#stepStart)) copy.do(entry);
+    return copy;
+  }
+
+  /**
+   * Runs lines in a hidden copy of the step's initial state, and returns whether they solve the step.
+   * @param {Step} step
+   * @param {string[]} lines
+   * @param {(checker: Checker) => void} [afterEachLine]
+   */
+  #rehearse(step, lines, afterEachLine) {
+    const copy = this.#copyStepStart();
+    const checker = /** @type {Checker} */ (copy.#checker);
+    try {
+      return lines.some((line) => {
+        copy.run(line);
+        checker.observe();
+        afterEachLine?.(checker);
+        return step.checks.every((condition) => checker.holds(condition));
+      });
+    } finally {
+      copy.close();
+    }
   }
 
   /**
@@ -384,16 +451,24 @@ export class Play {
 
   /**
    * @param {number} start The first journal entry of the attempt.
-   * @param {import("./lesson.js").Trial} trial
+   * @param {Trial} trial
+   * @param {(checker: Checker) => void} [watch] Called before and after the learner's actions.
    */
-  #passesFrom(start, trial) {
-    const copy = new Play(this.open, this.lesson, this.#Kind, false);
+  #passesFrom(start, trial, watch) {
+    const copy = this.#copyStepStart();
+    const checker = /** @type {Checker} */ (copy.#checker);
+    const inspect = () => {
+      if (!watch) return;
+      checker.observe();
+      watch(checker);
+    };
     try {
-      for (const entry of this.entries.slice(0, this.#stepStart)) copy.do(entry);
       copy.#setUp(trial.setup);
       copy.#othersHaveRun = true;
+      inspect();
       for (const entry of this.entries.slice(start)) copy.do(entry);
-      return copy.#checker?.holds(trial.condition) ?? false;
+      inspect();
+      return checker.holds(trial.condition);
     } finally {
       copy.close();
     }

@@ -9,6 +9,7 @@ import { Group } from "../../../www/learn/group.js";
 import { readLesson } from "../../../www/learn/lesson.js";
 import { Play } from "../../../www/learn/play.js";
 import { World } from "../../../www/learn/world.js";
+import { assertGoalAgrees } from "./near-misses.mjs";
 
 const folder = join(root, "www/lessons");
 
@@ -73,7 +74,7 @@ export function serverCases({ solutions, mistakes }) {
   return [
     ...solutions.map((lines, index) => ({
       name: index === 0 ? "the solution passes" : `alternative ${index} passes`,
-      run: (play) => assertSolvesCleanly(play, lines),
+      run: (play) => assertGoalAgrees(play, () => assertSolvesCleanly(play, lines)),
     })),
     ...mistakes.map(({ commands, hint, needsReset }) => ({
       name: `"${commands.join(" ; ")}" gets its hint, and then ${needsReset ? "a reset and " : ""}the solution pass`,

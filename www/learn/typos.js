@@ -1,0 +1,73 @@
+// @ts-check
+// Recognizes a word that was meant to be another, and says how the two differ.
+import { truncate } from "../views/format.js";
+
+/** Characters that belong to the sentence of a task rather than to a key or value. */
+const STRAY = /^[\s,;.!?'"`]+|[\s,;.!?'"`]+$/g;
+/** @type {Record<string, string>} */
+const STRAY_NAMES = { ",": "comma", ";": "semicolon", ".": "period", " ": "space", "`": "backtick" };
+/** Shorter words that differ by a letter are usually different words. */
+const MIN_MISSPELLED_LENGTH = 3;
+/** A word of this length may have two wrong letters. */
+const LONG_WORD_LENGTH = 8;
+const MAX_SHOWN_LENGTH = 40;
+
+/**
+ * Formats data for a hint. Quotes make spaces and empty strings visible.
+ * @param {string} data
+ */
+export const code = (data) =>
+  `\`${truncate(/^$|\s/.test(data) ? JSON.stringify(data) : data, MAX_SHOWN_LENGTH).replaceAll("`", "ˋ")}\``;
+
+/**
+ * Whether at most `edits` insertions, deletions, substitutions and swaps of neighbors turn one word into the other.
+ * @param {string} a
+ * @param {string} b
+ * @param {number} edits
+ * @returns {boolean}
+ */
+function isWithin(a, b, edits) {
+  if (a === b) return true;
+  if (edits === 0 || Math.abs(a.length - b.length) > edits) return false;
+  let at = 0;
+  while (a[at] === b[at]) at++;
+  const isSwap = a[at] === b[at + 1] && a[at + 1] === b[at];
+  const skips = [[1, 1], [1, 0], [0, 1], ...(isSwap ? [[2, 2]] : [])];
+  return skips.some(([inA, inB]) => isWithin(a.slice(at + inA), b.slice(at + inB), edits - 1));
+}
+
+/**
+ * @param {string} typed
+ * @param {string} wanted
+ * @returns {{ text: string, distance: number } | undefined} Undefined if the words are equal or unrelated.
+ */
+export function describeTypo(typed, wanted) {
+  if (typed === wanted) return undefined;
+  const [wrote, needed] = [code(typed), code(wanted)];
+  if (typed.toLowerCase() === wanted.toLowerCase())
+    return {
+      distance: 0,
+      text: `You wrote ${wrote}, but the task needs ${needed}. Keys and values are case-sensitive.`,
+    };
+  if (typed.replace(/\s/g, "") === wanted)
+    return { distance: 0, text: `${wrote} has a stray space. The task needs ${needed}.` };
+  const at = typed.indexOf(wanted);
+  const extra = at < 0 ? "" : typed.slice(0, at) + typed.slice(at + wanted.length);
+  if (extra && !extra.replace(STRAY, "")) {
+    const name = STRAY_NAMES[extra[0]];
+    const rule = name === "comma" ? " Separate arguments with spaces only." : "";
+    return {
+      distance: 0,
+      text: `${wrote} has ${name ? `a stray ${name}` : "stray punctuation"}. The task needs ${needed}.${rule}`,
+    };
+  }
+  if (typed === `${wanted}s`) return { distance: 1, text: `${wrote} has an extra \`s\`. The task needs ${needed}.` };
+  // Another number, as in `user:3`, is a choice rather than a slip.
+  if (wanted.length < MIN_MISSPELLED_LENGTH || typed.replace(/\d/g, "") === wanted.replace(/\d/g, "")) return undefined;
+  const distance = [1, ...(wanted.length >= LONG_WORD_LENGTH ? [2] : [])].find((edits) =>
+    isWithin(typed.toLowerCase().replace(STRAY, ""), wanted.toLowerCase().replace(STRAY, ""), edits),
+  );
+  return distance
+    ? { distance, text: `You wrote ${wrote}, but the task needs ${needed}. Check the spelling.` }
+    : undefined;
+}
