@@ -4,25 +4,15 @@ import { html, nothing, render } from "lit-html";
 import { guard } from "lit-html/directives/guard.js";
 import { live } from "lit-html/directives/live.js";
 import { plural } from "../views/format.js";
-import { diagram, layOut } from "./diagram.js";
-import { formatTime, planPlayback } from "./playback.js";
+import { diagram, legend } from "./diagram.js";
+import { layOut } from "./layout.js";
+import { formatTime, MAX_PLAYBACK_MS, planPlayback } from "./playback.js";
 import { createScene } from "./scene.js";
 
 /** @typedef {{ scene: import("./scene.js").Scene, isLive?: boolean }} Recording While live, it changes every second. */
 
 const SPEEDS = [0.25, 0.5, 1, 2, 4];
-/** A long action plays faster, so that it takes no longer than this at normal speed. */
-const MAX_PLAYBACK_MS = 25_000;
 const MAX_FRAME_MS = 100;
-const LEGEND = {
-  request: "command",
-  reply: "reply",
-  miss: "nil or miss",
-  query: "query",
-  copy: "copy",
-  error: "error",
-  blocked: "not delivered",
-};
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 /** The chosen speed applies to every view on the page. */
 let speed = 1;
@@ -31,8 +21,12 @@ export class RequestFlow extends HTMLElement {
   #scene = createScene([]);
   #size = 0;
   #playback = planPlayback(this.#scene);
-  #layout = layOut(this.#playback);
+  /** The size of the stage. Until it is known, a small one is assumed. */
+  #stage = { width: 280, height: 0 };
+  #layout = layOut(this.#playback, this.#stage.width, this.#stage.height);
   #position = 0;
+  /** The position from which the scene is played. A long remainder plays faster. */
+  #start = 0;
   #isPlaying = false;
   /** The value of `isPlaying` at the latest `playbackchange` event. */
   #wasPlaying = false;
@@ -47,6 +41,16 @@ export class RequestFlow extends HTMLElement {
     this.#animate();
   });
 
+  #resizer = new ResizeObserver(([{ contentRect }]) => {
+    if (contentRect.width === 0) return;
+    this.#stage = { width: Math.floor(contentRect.width), height: Math.floor(contentRect.height) };
+    // A new layout can change the stage's minimum height, which an observer must not do in the same frame.
+    requestAnimationFrame(() => {
+      this.#layOut();
+      this.#draw();
+    });
+  });
+
   /** Also true while the playback waits to become visible. A bubbling `playbackchange` event follows each change. */
   get isPlaying() {
     return this.#isPlaying;
@@ -59,10 +63,13 @@ export class RequestFlow extends HTMLElement {
 
   connectedCallback() {
     this.#observer.observe(this);
+    this.#draw();
+    this.#resizer.observe(/** @type {Element} */ (this.querySelector(".flow-stage")));
   }
 
   disconnectedCallback() {
     this.#observer.disconnect();
+    this.#resizer.disconnect();
     cancelAnimationFrame(this.#frame);
   }
 
@@ -75,7 +82,8 @@ export class RequestFlow extends HTMLElement {
     this.#scene = scene;
     this.#size = size;
     const playback = (this.#playback = planPlayback(scene));
-    this.#layout = layOut(playback);
+    this.#layOut();
+    this.#start = playback.latest;
     if (!isSame) {
       this.#isListOpen ||= this.hasAttribute("expanded");
       this.#isHeld = false;
@@ -86,6 +94,10 @@ export class RequestFlow extends HTMLElement {
     this.#animate();
   }
 
+  #layOut() {
+    this.#layout = layOut(this.#playback, this.#stage.width, this.#stage.height);
+  }
+
   #animate() {
     cancelAnimationFrame(this.#frame);
     this.#draw();
@@ -94,8 +106,8 @@ export class RequestFlow extends HTMLElement {
     if (!this.#isPlaying || !this.#isVisible) return;
     const before = performance.now();
     this.#frame = requestAnimationFrame(() => {
-      const { duration, latest } = this.#playback;
-      const rate = speed * (reducedMotion.matches ? 0.5 : Math.max(1, (duration - latest) / MAX_PLAYBACK_MS));
+      const { duration } = this.#playback;
+      const rate = speed * (reducedMotion.matches ? 0.5 : Math.max(1, (duration - this.#start) / MAX_PLAYBACK_MS));
       this.#position = Math.min(this.#position + rate * Math.min(performance.now() - before, MAX_FRAME_MS), duration);
       this.#isPlaying = this.#position < duration;
       this.#animate();
@@ -111,6 +123,7 @@ export class RequestFlow extends HTMLElement {
   /** @param {number} position */
   #seek(position, isPlaying = false) {
     this.#position = position;
+    this.#start = Math.min(this.#start, position);
     this.#isPlaying = isPlaying;
     this.#isHeld = !isPlaying && position < this.#playback.duration;
     this.#animate();
@@ -124,6 +137,7 @@ export class RequestFlow extends HTMLElement {
 
   #draw() {
     const playback = this.#playback;
+    const layout = this.#layout;
     const { events, stops, duration } = playback;
     // With reduced motion, playing shows one still picture after another.
     const position =
@@ -133,25 +147,23 @@ export class RequestFlow extends HTMLElement {
     const isEmpty = events.length === 0;
     const isAtEnd = position >= duration;
     const time = formatTime(playback.timeAt(position));
-    const caption = isEmpty
-      ? "Requests appear here when you send them."
-      : (events.findLast((event) => event.position <= position)?.text ?? "");
+    const caption = isEmpty ? "Requests appear here when you send them." : (playback.eventAt(position)?.text ?? "");
     const valueOf = (/** @type {Event} */ { target }) => Number(/** @type {HTMLInputElement} */ (target).value);
     const onToggle = (/** @type {Event} */ { target }) => {
       this.#isListOpen = /** @type {HTMLDetailsElement} */ (target).open;
       this.#draw();
     };
     render(
-      html`${diagram(playback, this.#layout, position)}
+      html`<div class="flow-stage" style=${`min-height:${layout.minHeight}px`}>${diagram(playback, layout, position)}</div>
+        <p class="legend" aria-hidden="true">${guard([playback], () => legend(playback, layout))}</p>
         <div class="transport" role="group" aria-label="Playback">
           <button ?disabled=${isEmpty} @click=${() => this.#seek(isAtEnd ? 0 : position, !this.#isPlaying)}>${this.#isPlaying ? "Pause" : isAtEnd ? "Replay" : "Resume"}</button>
           <button ?disabled=${isEmpty} @click=${() => this.#seek(stops.find((stop) => stop > position) ?? stops[0])}>Step</button>
-          <button aria-label="Skip animation" ?disabled=${isEmpty} @click=${() => this.skip()}>Skip</button>
+          <button aria-label="Skip to the end" ?disabled=${isEmpty} aria-disabled=${isAtEnd} @click=${() => this.skip()}>Skip</button>
           <input type="range" aria-label="Playback position" aria-valuetext=${time} max="200" ?disabled=${isEmpty} .value=${live(String(Math.round((200 * position) / (duration || 1))))} @input=${(/** @type {Event} */ event) => this.#seek((valueOf(event) * duration) / 200)} />
           <select aria-label="Playback speed" @change=${(/** @type {Event} */ event) => (speed = valueOf(event))}>${SPEEDS.map((one) => html`<option value=${one} ?selected=${one === speed}>${one}×</option>`)}</select>
         </div>
         <p class="caption" aria-live=${this.#isHeld ? "polite" : "off"}>${isEmpty ? nothing : html`<small>${time}</small>`} ${caption}</p>
-        <p class="legend" aria-hidden="true">${guard([playback], () => Object.entries(LEGEND).map(([kind, name]) => (events.some((event) => event.kind === kind) ? html`<span class=${kind}>${name}</span>` : nothing)))}</p>
         <details ?hidden=${isEmpty} .open=${this.#isListOpen} @toggle=${onToggle}><summary>${this.#scene.title || "This step"}: ${plural(events.length, "event")} as text</summary>
           ${guard([playback, this.#isListOpen], () => (this.#isListOpen ? this.#list() : nothing))}</details>`,
       this,

@@ -1,15 +1,19 @@
 // @ts-check
-// Lays a scene out on the playback timeline. A round trip takes 1 ms and a TTL takes minutes, so long waits are
-// compressed. The order of events is preserved. A "position" is in milliseconds of playback.
-import { HOP_MS } from "./scene.js";
+// Prepares a scene for playing: its timeline, its events as text, and the outcome of each request in a crowd.
+// A "position" is in milliseconds of playback.
+import { schedule } from "./schedule.js";
 
-/** @import { Message, Scene } from "./scene.js" */
+/** @import { Message, Scene, SceneNode } from "./scene.js" */
+/** @import { Flight } from "./schedule.js" */
+/** @import { Mark } from "./marks.js" */
 /** @typedef {ReturnType<typeof planPlayback>} Playback */
+/** @typedef {{ id: string, begin: number, finish: number, outcome: Mark }} Member A client in a crowd. */
 
-const HOP_PLAYBACK_MS = 650;
-/** Simultaneous messages on one route are spread out, and more than this many get extra time. */
-const CROWD = 12;
 const MAX_MESSAGES = 3000;
+/** More clients than this, with names that differ only by a number, are drawn as one crowd. */
+const MAX_CLIENTS = 5;
+/** A long scene plays faster, so that it takes no longer than this at normal speed. */
+export const MAX_PLAYBACK_MS = 7000;
 
 /** @param {number} ms */
 export const formatTime = (ms) => (ms < 1000 ? `${Math.max(ms, 0).toFixed(1)} ms` : `${(ms / 1000).toFixed(3)} s`);
@@ -18,71 +22,103 @@ export const formatTime = (ms) => (ms < 1000 ? `${Math.max(ms, 0).toFixed(1)} ms
 const describe = ({ from, to, label, kind }) =>
   `${from} → ${to}: ${label}${kind === "blocked" ? " (not delivered)" : ""}`;
 
+/**
+ * A reply is stale if its label says so, or if it was read from a key named `stale:…`.
+ * @param {Message[]} messages
+ * @returns {Message[]}
+ */
+function markStaleCopies(messages) {
+  /** @type {Map<string, string>} */
+  const lastSent = new Map();
+  return messages.map((message) => {
+    lastSent.set(message.from, message.label);
+    const isOldCopy = message.kind === "reply" && lastSent.get(message.to)?.startsWith("GET stale:");
+    return isOldCopy || message.label.startsWith("stale: ") ? { ...message, kind: "stale" } : message;
+  });
+}
+
+/**
+ * @param {Flight[]} flights The messages to and from one client.
+ * @returns {Mark}
+ */
+function outcomeOf(flights) {
+  const has = (/** @type {string} */ kind) => flights.some((flight) => flight.kind === kind);
+  const last = flights.at(-1);
+  if (has("query")) return "query";
+  if (has("stale")) return "stale";
+  if (last?.kind !== "reply") return last?.kind ?? "unsent";
+  if (!last.label.startsWith("hit")) return "reply";
+  return has("miss") ? "waited" : "hit";
+}
+
+/**
+ * Returns the clients of each crowd, by its name.
+ * @param {SceneNode[]} clients
+ */
+function crowdsOf(clients) {
+  /** @type {Map<string, string[]>} */
+  const similar = new Map();
+  for (const { id } of clients) {
+    const stem = id.replace(/\s*\d+$/, "");
+    if (!similar.get(stem)?.push(id)) similar.set(stem, [id]);
+  }
+  return [...similar]
+    .filter(([, ids]) => ids.length > MAX_CLIENTS)
+    .map(([stem, ids]) => ({ id: stem === "Client" ? `${ids.length} clients` : `${stem} × ${ids.length}`, ids }));
+}
+
+/**
+ * @param {ReturnType<typeof crowdsOf>} crowds
+ * @param {Flight[]} flights
+ */
+function withMembers(crowds, flights) {
+  /** @type {Map<string, Flight[]>} */
+  const involving = new Map(crowds.flatMap(({ ids }) => ids.map((id) => [id, []])));
+  for (const flight of flights.toSorted((a, b) => a.depart - b.depart))
+    for (const id of [flight.from, flight.to]) involving.get(id)?.push(flight);
+  /** @type {(id: string) => Member} */
+  const memberOf = (id) => {
+    const own = involving.get(id) ?? [];
+    const finish = Math.max(...own.map(({ arrive }) => arrive));
+    return { id, begin: own[0]?.depart ?? Infinity, finish, outcome: outcomeOf(own) };
+  };
+  return crowds.map(({ id, ids }) => ({ id, members: ids.map(memberOf) }));
+}
+
 /** @param {Scene} scene */
 export function planPlayback(scene) {
-  const recorded = scene.messages.slice(0, MAX_MESSAGES);
-  const clients = new Set(scene.nodes.filter(({ column }) => column === 0).map(({ id }) => id));
-  /** @type {Map<string, Message[]>} The messages that leave together on one route. */
-  const convoys = new Map();
-  for (const message of recorded) {
-    const key = [
-      message.start,
-      message.end,
-      ...[message.from, message.to].map((id) => (clients.has(id) ? "" : id)),
-    ].join();
-    if (!convoys.get(key)?.push(message)) convoys.set(key, [message]);
-  }
-  const crowded = new Set([...convoys.values()].filter(({ length }) => length > CROWD).map(([{ start }]) => start));
-  const times = [
-    ...new Set([-HOP_MS, ...recorded.flatMap(({ start, end }) => [start, end]), ...scene.notes.map(({ at }) => at)]),
-  ].sort((a, b) => a - b);
-  const positions = new Map([[times[0], 0]]);
-  let duration = 0;
-  for (let index = 1; index < times.length; index++) {
-    const hops = (times[index] - times[index - 1]) / HOP_MS;
-    const scale = crowded.has(times[index - 1]) ? 4 : Math.min(Math.sqrt(hops), 1.5);
-    positions.set(times[index], (duration += index === 1 ? 1 : Math.ceil(scale * HOP_PLAYBACK_MS)));
-  }
-  const positionOf = (/** @type {number} */ time) => positions.get(time) ?? duration;
-  const messages = [...convoys.values()].flatMap((convoy) =>
-    convoy.map((message, index) => {
-      const span = positionOf(message.end) - positionOf(message.start);
-      const spread = Math.min(0.045 * (convoy.length - 1), 0.7) * span;
-      const depart = positionOf(message.start) + (spread * index) / convoy.length;
-      const middle = Math.round(positionOf(message.start) + span / 2);
-      return {
-        ...message,
-        depart,
-        arrive: depart + span - spread,
-        middle,
-        lane: convoy.length > CROWD ? (index % 3) - 1 : 0,
-      };
-    }),
-  );
-  const notes = scene.notes
-    .map((note) => ({ ...note, position: positionOf(note.at) }))
-    .sort((a, b) => a.position - b.position);
+  const recorded = markStaleCopies(scene.messages.slice(0, MAX_MESSAGES));
+  const clients = scene.nodes.filter(({ column }) => column === 0);
+  const crowds = crowdsOf(clients);
+  const inCrowds = new Set(crowds.flatMap(({ ids }) => ids));
+  const { flights, notes, moments, duration } = schedule({ ...scene, messages: recorded }, inCrowds);
   const events = [
     ...notes.flatMap(({ at, text, position }) => (text ? [{ at, text, position, stop: position, kind: "note" }] : [])),
-    ...messages.map((message) => ({
-      at: message.start,
-      text: describe(message),
-      position: message.depart + 1,
-      stop: message.middle,
-      kind: message.kind,
+    ...flights.map((flight) => ({
+      at: flight.start,
+      text: describe(flight),
+      position: flight.depart + 1,
+      stop: flight.middle,
+      kind: flight.kind,
     })),
-  ].sort((a, b) => a.position - b.position);
+  ].sort((a, b) => a.at - b.at || a.position - b.position);
+  const byPosition = events.toSorted((a, b) => a.position - b.position);
   return {
     nodes: scene.nodes,
-    messages,
+    crowds: withMembers(crowds, flights),
+    messages: flights,
     notes,
     events,
     duration,
     omitted: scene.omitted + scene.messages.length - recorded.length,
-    latest: positionOf(times.find((time) => time >= scene.latest) ?? Infinity),
+    latest: moments.find(({ time, isArrival }) => !isArrival && time >= scene.latest)?.position ?? duration,
     /** The positions at which Step pauses. */
     stops: [...new Set([...events.map(({ stop }) => stop), duration])].sort((a, b) => a - b),
-    timeAt: (/** @type {number} */ position) => times.findLast((time) => positionOf(time) <= position) ?? 0,
+    eventAt: (/** @type {number} */ position) => byPosition.findLast((event) => event.position <= position),
+    timeAt(/** @type {number} */ position) {
+      const next = moments.findIndex((moment) => moment.position > position);
+      return moments[(next < 0 ? moments.length : next) - 1]?.time ?? 0;
+    },
   };
 }
 
@@ -95,3 +131,15 @@ export function planPlayback(scene) {
 export const loadAt = ({ messages }, id, position) =>
   messages.filter(({ to, arrive }) => to === id && arrive <= position).length -
   messages.filter(({ from, depart }) => from === id && depart <= position).length;
+
+/**
+ * @param {Playback} playback
+ * @param {string} id
+ */
+export function peakLoad({ messages }, id) {
+  const changes = messages
+    .flatMap(({ from, to, depart, arrive }) => (to === id ? [[arrive, 1]] : from === id ? [[depart, -1]] : []))
+    .sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+  let load = 0;
+  return Math.max(0, ...changes.map(([, change]) => (load += change)));
+}

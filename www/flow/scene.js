@@ -3,8 +3,8 @@
 import { truncate } from "../views/format.js";
 
 /**
- * @typedef {"request" | "reply" | "miss" | "error" | "query" | "copy" | "blocked"} Kind `copy` is data between servers,
- *   and `blocked` is a message that a partition holds up.
+ * @typedef {"request" | "reply" | "miss" | "stale" | "error" | "query" | "copy" | "blocked"} Kind `stale` is a reply
+ *   with an outdated value, `copy` is data between servers, and `blocked` is a message that a partition holds up.
  * @typedef {{ id: string, column: number, capacity?: number }} SceneNode Clients are in column 0. A node with a capacity
  *   serves that many queries at once, and queues the rest.
  * @typedef {{ from: string, to: string, start: number, end: number, label: string, kind: Kind }} Message
