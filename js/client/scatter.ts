@@ -163,6 +163,9 @@ export function slotOf(args: Args, keys = keysOf(args)): number | undefined {
   return slot;
 }
 
+/** PUBLISH is routed by its channel, but it reaches its subscribers from any node, so it can join any transaction. */
+const isPublish = (args: Args) => commandName(args) === "publish";
+
 /** The policy for merging the replies of several nodes, or undefined if the command runs on one node. */
 const policyOf = (args: Args) => lookUp((gathered ??= byName(GATHERED)), args);
 
@@ -272,9 +275,11 @@ export class Scatter<N> implements Router<N> {
             `CROSSSLOT ${name.join(" ").toUpperCase()} applies to all shards, so it cannot run in a transaction. Call it by itself or in a pipeline`,
           );
         }
-        const one = slotOf(args);
+        const one = isPublish(args) ? undefined : slotOf(args);
         if (one !== undefined && one !== (slot ??= one)) throw new ReplyError(CROSS_SLOT);
       }
+      const publish = commands.find(isPublish);
+      slot ??= publish && slotOf(publish);
     } catch (error) {
       await unwatch();
       throw error;

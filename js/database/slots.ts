@@ -140,6 +140,21 @@ export class Slots {
     return this.#ask((engine) => engine.is_dropping());
   }
 
+  /**
+   * Passes each message that is published on a channel of another node to `forward`, which must not call the engine. If it
+   * returns a reason, PUBLISH fails with that error.
+   */
+  forwardMessages(forward: (channel: Uint8Array, message: Uint8Array) => string | undefined): void {
+    this.#ask((engine) => engine.set_forwarder(forward));
+  }
+
+  /** Delivers messages that another node has forwarded to the subscribers of their channels. */
+  deliver(messages: Iterable<readonly [channel: Uint8Array, message: Uint8Array]>): void {
+    this.#ask((engine) => {
+      for (const [channel, message] of messages) engine.deliver_forwarded(channel, message);
+    });
+  }
+
   /** The number of keys in these slots. */
   count(slots: readonly SlotRange[]): number {
     return this.#ask((engine) => engine.keys_in_slots(text(slots)));

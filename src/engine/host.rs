@@ -73,6 +73,11 @@ pub trait Host {
         Err(HostError::Unsupported)
     }
 
+    /// Queues a published message for the node that owns its channel, in a cluster whose slots the host assigns.
+    fn forward_message(&self, _channel: &[u8], _message: &[u8]) -> HostResult {
+        Err(HostError::Unsupported)
+    }
+
     /// Replaces the `sentinel` directives of the configuration file. Each is given as its arguments.
     fn save_sentinel(&self, _directives: &[Vec<String>]) -> HostResult {
         Err(HostError::Unsupported)

@@ -378,6 +378,7 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
 
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
     engine.make_room_for_message(Kind::Channel, call.args)?;
+    engine.cluster.forward_through_host(&engine.config, call.args.at(1), call.args.at(2))?;
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // The cluster bus carries the message to all nodes, including replicas.

@@ -1,6 +1,6 @@
-//! Implements [`Host`] with two JavaScript callbacks.
+//! Implements [`Host`] with JavaScript callbacks.
 //!
-//! Released programs can reach both through `db.instance.door`, so their protocol is fixed. `files(job, input)` returns
+//! Released programs can reach them through `db.instance.door`, so their protocol is fixed. `files(job, input)` returns
 //! bytes on success, a string on failure, or `undefined` if it does not support the job.
 //!
 //! ```text
@@ -35,6 +35,19 @@ thread_local! {
     static FILES: RefCell<Option<Function>> = const { RefCell::new(None) };
     static SETTINGS: RefCell<Option<Function>> = const { RefCell::new(None) };
     static LOG: RefCell<Option<Function>> = const { RefCell::new(None) };
+    #[cfg(feature = "cluster")]
+    static FORWARD: RefCell<Option<Function>> = const { RefCell::new(None) };
+}
+
+#[cfg(feature = "cluster")]
+#[wasm_bindgen]
+impl Door {
+    /// Sets the `forward(channel, message)` callback, for messages whose channel belongs to another node. It returns a
+    /// string to refuse a message. It must not call the engine.
+    pub fn set_forwarder(&mut self, forward: Function) {
+        FORWARD.set(Some(forward));
+        self.inner.engine.config.set_host(Box::new(Callbacks));
+    }
 }
 
 #[wasm_bindgen]
@@ -63,8 +76,7 @@ impl Door {
                     list.push(&field.into());
                 }
             }
-            let outcome = store.call2(&JsValue::UNDEFINED, &list, &JsValue::UNDEFINED);
-            outcome.map_or(Some("the host threw an exception".into()), |result| result.as_string()).map_or(Ok(()), Err)
+            call_fallible(&store, &list, &JsValue::UNDEFINED)
         }));
     }
 
@@ -77,6 +89,12 @@ impl Door {
     pub fn password_hash(&self, password: &[u8]) -> String {
         Acl::password_hash(password)
     }
+}
+
+/// Calls a callback that returns a string if it has failed.
+fn call_fallible(callback: &Function, first: &JsValue, second: &JsValue) -> Result<(), String> {
+    let outcome = callback.call2(&JsValue::UNDEFINED, first, second);
+    outcome.map_or(Some("the host threw an exception".into()), |result| result.as_string()).map_or(Ok(()), Err)
 }
 
 fn request(job: &str, input: &[u8]) -> HostResult<Vec<u8>> {
@@ -140,6 +158,12 @@ impl Host for Callbacks {
 
     fn save_cluster(&self, text: &str) -> HostResult {
         request("cluster save", text.as_bytes()).map(drop)
+    }
+
+    #[cfg(feature = "cluster")]
+    fn forward_message(&self, channel: &[u8], message: &[u8]) -> HostResult {
+        let forward = FORWARD.with_borrow(Clone::clone).ok_or(HostError::Unsupported)?;
+        call_fallible(&forward, &Uint8Array::from(channel), &Uint8Array::from(message)).map_err(HostError::Failed)
     }
 
     #[cfg(feature = "sentinel")]

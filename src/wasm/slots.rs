@@ -45,6 +45,17 @@ impl Door {
 #[cfg(feature = "cluster")]
 #[wasm_bindgen]
 impl Door {
+    /// Delivers a message that another node has forwarded.
+    pub fn deliver_forwarded(&mut self, channel: &Uint8Array, message: &Uint8Array) -> Result<(), JsError> {
+        let channel = self.copy_in(channel)?;
+        let message = self.copy_in(message)?;
+        let engine = &mut self.inner.engine;
+        engine.memory.input_in_use = channel.len() + message.len();
+        engine.deliver_forwarded(&channel, &message);
+        engine.memory.input_in_use = 0;
+        Ok(())
+    }
+
     /// Starts an export of the keys in some slots, and returns its ID.
     pub fn begin_export(&mut self, slots: &str) -> Result<u32, JsError> {
         self.inner.engine.load_all().map_err(to_js_error)?;

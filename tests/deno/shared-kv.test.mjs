@@ -262,6 +262,15 @@ describe("contention", () => {
     await assert.rejects(a.call("EVAL", "redis.call('SET', 'a', 1)", 1, "b"), /non local key/);
     await assert.rejects(a.multi().set("a", 1).set("b", 1).exec(), /CROSSSLOT/);
   });
+
+  test("with several shards, a transaction publishes on any channel", async (t) => {
+    const [a, b] = await pair(t, { shards: 2 });
+    const seen = [];
+    await b.subscribe("news", ({ message }) => seen.push(message));
+    for (const key of ["a", "b"]) await a.multi().set(key, 1).publish("news", key).exec();
+    await until(() => seen.length === 2);
+    assert.deepEqual(seen.sort(), ["a", "b"]);
+  });
 });
 
 describe("time and memory", () => {

@@ -23,6 +23,7 @@ import type { RpcReplies } from "../rpc.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
 import { isUnknownCall, mapCalls } from "./map-calls.js";
 import type { Report } from "./map-recovery.js";
+import { MessageRouter } from "./messages.js";
 import { decoded } from "./own-keys.js";
 import {
   checkRouting,
@@ -146,6 +147,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #tableCheck: TableCheck | undefined;
   #slots: EngineSlots | undefined;
   #batches: ShardBatches | undefined;
+  #messages: MessageRouter | undefined;
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
   #creatingShard: Promise<Shard> | undefined;
@@ -240,6 +242,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
       first,
     );
     this.#tableCheck = new TableCheck(shard, CLOCK, isFromMap);
+    this.#messages = new MessageRouter(this.#host.instance, shard, cluster, (index) => this.#stubOf(index));
     return shard;
   }
 
@@ -335,7 +338,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const epoch = mayRewind ? run.epoch : shard.table.epoch;
     this.#feeds?.prune();
     this.#batches ??= new ShardBatches(this.#host, shard, this.#slots!);
+    const round = this.#messages!.round;
     const { part, table } = await this.#batches.run(commands, resp2);
+    // The caller's next message on the same channel must not overtake those of this batch.
+    const delivered = this.#messages!.deliveredSince(round);
+    if (delivered) await delivered;
     const isBare = acceptsBare && !needsTable(table, epoch, part.replies);
     return isBare ? asRpcReplies(part, this.#host.queue.streams) : this.#ran(part, table, epoch);
   }
@@ -371,6 +378,12 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     // Held slots may already belong to another shard, which may have accepted writes to them.
     for (let held = shard.settled; held; held = shard.settled) await held;
     return (this.#feeds ??= new Feeds(this.#host.instance)).next(region, position, shard.table, index);
+  }
+
+  async publish(index: number, epoch: number, messages: Uint8Array): Promise<void> {
+    const shard = await this.#forClient(index, epoch);
+    await shard.meet(epoch);
+    await this.#messages!.receive(epoch, messages);
   }
 
   /**

@@ -87,6 +87,8 @@ export interface MemberCalls {
   run(index: number, run: Run, acceptsBare?: true): Promise<Ran | RpcReplies>;
   read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran>;
   update(index: number, region: Region, position: Position): Promise<Update>;
+  /** Carries messages to the shard that owns their channels in the table of this epoch. See messages.ts. */
+  publish(index: number, epoch: number, messages: Uint8Array): Promise<void>;
   /** `isRestored` is set if the shard has followed the map to other slots than those it has keys for. */
   figures(index: number): Promise<ShardFigures & { readonly isRestored?: true }>;
   learn(index: number, table: SlotTable): Promise<boolean>;

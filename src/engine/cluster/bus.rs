@@ -115,6 +115,24 @@ impl ClusterNode {
             cluster.publish(is_sharded, channel, message);
         }
     }
+
+    /// A hosted cluster has no bus, so its host carries a message to the node that owns the channel. A host that
+    /// subscribes on every node need not support this.
+    pub(in crate::engine) fn forward_through_host(
+        &self,
+        config: &Config,
+        channel: &[u8],
+        message: &[u8],
+    ) -> Result<(), crate::resp::Fault> {
+        let hosted = self.state.as_deref().filter(|cluster| super::IS_SUPPORTED && cluster.is_hosted());
+        if hosted.is_none_or(|cluster| cluster.is_mine(crate::bytes::key_slot(channel))) {
+            return Ok(());
+        }
+        match config.host().forward_message(channel, message) {
+            Ok(()) | Err(HostError::Unsupported) => Ok(()),
+            Err(HostError::Failed(why)) => Err(crate::resp::Fault::made(format!("ERR {why}"))),
+        }
+    }
 }
 
 impl Engine {

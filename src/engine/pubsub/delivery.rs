@@ -29,6 +29,12 @@ impl Engine {
         }
     }
 
+    /// Sends a message that another node's host has forwarded to the subscribers of `channel`. Patterns are subscribed
+    /// on every node, so their subscribers already have it.
+    pub fn deliver_forwarded(&mut self, channel: &[u8], message: &[u8]) {
+        self.deliver(Kind::Channel, channel, &[b"message", channel, message]);
+    }
+
     /// Sends a message to the subscribers of a shard channel. Returns the number of receivers.
     pub(in crate::engine) fn publish_to_shard(&mut self, channel: &[u8], message: &[u8]) -> usize {
         if self.shared.is_enabled() {

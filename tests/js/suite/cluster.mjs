@@ -65,6 +65,15 @@ export default (test) => {
     t.equal(await cluster.get("a"), "2", "the first client ends the cluster, no other does");
   });
 
+  withCluster("a transaction publishes on channels of any slot", async (t, cluster) => {
+    const messages = await cluster.subscribe("news");
+    for (const name of names.slice(0, 9)) {
+      await cluster.multi().publish("news", name).set(name, 1).publish("other", "").exec();
+      t.equal((await messages.next()).value.message, name);
+    }
+    await t.rejects(cluster.multi().call("SPUBLISH", "news", "").set("a", 1).exec(), { code: "CROSSSLOT" });
+  });
+
   withCluster("waits end by a push to their key, and messages reach every subscription once", async (t, cluster) => {
     const jobs = names.slice(0, 9).map((name) => cluster.blpop(name, 0));
     const messages = await cluster.subscribe("news");

@@ -1,0 +1,142 @@
+// Carries pub/sub messages between shards. Clients subscribe to a channel on the shard that owns its slot, but a script
+// or a transaction publishes on the shard of its keys.
+//
+// The messages of one turn form a round, which costs one call for each shard that it addresses. The output gate holds
+// those calls until the turn's writes are durable. As in Redis, a message is delivered at most once and never stored.
+import { keySlot } from "../../client/scatter.js";
+import type { Instance } from "../../database/instance.js";
+import { Slots } from "../../database/slots.js";
+import { soon } from "../../engine/timers.js";
+import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { concat, encodeCommand } from "../../resp/codec.js";
+import { RequestReader } from "../../resp/requests.js";
+import type { ClusterName, MemberStub } from "./peers.js";
+import type { Shard } from "./shard.js";
+import { ownerOf } from "./table.js";
+
+type Message = readonly [channel: Uint8Array, message: Uint8Array];
+
+/** The memory that a queued message takes besides its channel and text. */
+const MESSAGE_OVERHEAD_BYTES = 160;
+
+const BACKLOG_FULL = `too many messages for channels on other shards: at most ${MAX_BUFFERED_BYTES >> 20} MB can wait for delivery`;
+
+/** The messages of one round for one shard, each as a RESP array. */
+interface Outbox {
+  readonly frames: Uint8Array[];
+  bytes: number;
+}
+
+/** Calls on one stub arrive in order, so a stub is reused for as long as any of its calls is outstanding. */
+interface Route {
+  readonly stub: MemberStub;
+  calls: number;
+}
+
+export class MessageRouter {
+  readonly #slots: Slots;
+  readonly #shard: Shard;
+  readonly #cluster: ClusterName;
+  readonly #stubOf: (shard: number) => MemberStub;
+  readonly #routes = new Map<number, Route>();
+  /** The unsent messages, by shard. */
+  #outboxes = new Map<number, Outbox>();
+  /** The rounds that are not delivered yet. */
+  readonly #rounds = new Map<number, Promise<void>>();
+  #round = 0;
+  /** The memory of their messages. */
+  #backlogBytes = 0;
+
+  constructor(instance: Instance, shard: Shard, cluster: ClusterName, stubOf: (shard: number) => MemberStub) {
+    this.#slots = new Slots(instance);
+    this.#shard = shard;
+    this.#cluster = cluster;
+    this.#stubOf = stubOf;
+    this.#slots.forwardMessages((...message) => (this.#enqueue(message) ? undefined : BACKLOG_FULL));
+  }
+
+  /** The round that the next message joins. */
+  get round(): number {
+    return this.#round;
+  }
+
+  /** Resolves when this round and the later ones have been delivered or have failed. Undefined if none is pending. */
+  deliveredSince(first: number): Promise<unknown> | undefined {
+    if (this.#rounds.size === 0) return undefined;
+    const pending = [...this.#rounds].filter(([round]) => round >= first);
+    return pending.length > 0 ? Promise.all(pending.map(([, delivered]) => delivered)) : undefined;
+  }
+
+  /**
+   * Delivers the messages of a shard whose table has this epoch. If a channel has moved since, its messages are passed
+   * on. Each such step needs a newer table, so shards that disagree cannot send a message in a circle.
+   */
+  async receive(epoch: number, frames: Uint8Array): Promise<void> {
+    const { table, index } = this.#shard;
+    const { round } = this;
+    const own: Message[] = [];
+    let isComplete = true;
+    for (const [channel, text] of new RequestReader(frames.length).take(frames)) {
+      const message: Message = [channel!, text!];
+      const hasMoved = table.epoch > epoch && ownerOf(table, keySlot(channel!)) !== index;
+      if (!hasMoved) own.push(message);
+      else if (!this.#enqueue(message)) isComplete = false;
+    }
+    this.#slots.deliver(own);
+    await this.deliveredSince(round);
+    if (!isComplete) throw new Error(BACKLOG_FULL);
+  }
+
+  /** Returns false if the backlog has no room for the message. */
+  #enqueue(message: Message): boolean {
+    const [channel, text] = message;
+    const bytes = channel.length + text.length + MESSAGE_OVERHEAD_BYTES;
+    if (this.#backlogBytes + bytes > MAX_BUFFERED_BYTES) return false;
+    this.#backlogBytes += bytes;
+    if (this.#outboxes.size === 0) this.#beginRound();
+    const owner = ownerOf(this.#shard.table, keySlot(channel));
+    const outbox = this.#outboxes.get(owner) ?? { frames: [], bytes: 0 };
+    this.#outboxes.set(owner, outbox);
+    outbox.frames.push(encodeCommand(message));
+    outbox.bytes += bytes;
+    return true;
+  }
+
+  /**
+   * A round does not wait for the previous one. A call continues the depth of the object's latest request, so two shards
+   * that sent in response to each other's calls would exceed Cloudflare's limit on nested calls.
+   */
+  #beginRound(): void {
+    const round = this.#round;
+    const { epoch } = this.#shard.table;
+    const send = async () => {
+      const outboxes = this.#outboxes;
+      this.#outboxes = new Map();
+      this.#round++;
+      await Promise.all(Array.from(outboxes, ([owner, outbox]) => this.#send(owner, epoch, outbox)));
+      this.#rounds.delete(round);
+    };
+    this.#rounds.set(round, new Promise((resolve) => soon(() => resolve(send()))));
+  }
+
+  /** Never rejects, because the publisher's writes have succeeded. A failed call may have arrived, so it is not repeated. */
+  async #send(owner: number, epoch: number, { frames, bytes }: Outbox): Promise<void> {
+    const count = frames.length;
+    let route = this.#routes.get(owner);
+    try {
+      route ??= { stub: this.#stubOf(owner), calls: 0 };
+      this.#routes.set(owner, route);
+      route.calls++;
+      await route.stub.cacheletCluster(this.#cluster, "publish", owner, epoch, concat(frames.splice(0)));
+      if (--route.calls > 0) return;
+    } catch (error) {
+      console.error(
+        `cachelet: ${count} pub/sub messages may not have reached shard ${this.#cluster.name}:${owner}: ${(error as Error).message}`,
+      );
+    } finally {
+      this.#backlogBytes -= bytes;
+    }
+    // The stub is idle, or it has failed and stays broken.
+    if (this.#routes.get(owner) === route) this.#routes.delete(owner);
+  }
+}

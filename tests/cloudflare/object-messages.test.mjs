@@ -1,0 +1,182 @@
+// Pub/sub on a Durable Object cluster: a message reaches its subscribers from whichever shard publishes it.
+import { test } from "node:test";
+import { scenarioRunner } from "./cluster-worker.mjs";
+
+const source = `
+/** All objects share one isolate, and so these variables. */
+let forwardedCalls = 0;
+let isForwardingBroken = false;
+
+export class Cache extends CacheletObject {
+  memoryLimit = "32mb";
+
+  cacheletCluster(name, call, ...args) {
+    if (call === "publish") forwardedCalls++;
+    if (call === "publish" && isForwardingBroken) throw new Error("on purpose");
+    return super.cacheletCluster(name, call, ...args);
+  }
+
+  announce(channel, message) {
+    this.db.publish(channel, message);
+  }
+
+  announceAndCrash(channel, message) {
+    this.db.set("{" + message + "}", 1);
+    this.db.publish(channel, message);
+    this.ctx.abort("on purpose");
+  }
+
+  restart() {
+    this.ctx.abort("restart");
+  }
+}
+
+const KEYS = [..."abcdefgh"];
+const ANNOUNCE = "redis.call('INCR', KEYS[1]) return redis.call('PUBLISH', ARGV[1], ARGV[2])";
+const REPEAT = "for n = 1, ARGV[2] do redis.call('PUBLISH', ARGV[1], n .. string.rep(' ', ARGV[3])) end";
+
+/** With four shards, the channel "news" is on shard 1, and the key "a" on shard 3. */
+const open = (env, name) => cluster(env.CACHE, { name, shards: 4, token: null });
+
+/** Returns the messages up to a last one, which it publishes. This shows duplicates as well as losses. */
+async function received(cache, subscription) {
+  await cache.publish("news", "end");
+  const messages = [];
+  for (;;) {
+    const { message } = (await subscription.next()).value;
+    if (message === "end") return messages;
+    messages.push(message);
+  }
+}
+
+const scenarios = {
+  async everyWay(env) {
+    const cache = open(env, "ways");
+    const channel = await cache.subscribe("news");
+    const pattern = await cache.psubscribe("n*");
+    await cache.call("FUNCTION", "LOAD", "#!lua name=f\\nredis.register_function('f', function(_, a) redis.call('PUBLISH', a[1], a[2]) end)");
+    const expected = [];
+    const next = (text) => (expected.push(text), text);
+    for (const key of KEYS) {
+      await cache.call("EVAL", ANNOUNCE, 1, key, "news", next("script " + key));
+      await cache.publish("news", next("plain " + key));
+      await cache.call("FCALL", "f", 1, key, "news", next("function " + key));
+      await cache.multi().publish("news", next("transaction " + key)).incr(key).publish("other", "").exec();
+      const body = JSON.stringify(["EVAL", ANNOUNCE, 1, key, "news", next("REST " + key)]);
+      await cache.fetch(new Request("http://cache/", { method: "POST", body }));
+    }
+    same(await received(cache, channel), expected);
+    same(await cache.mget(...KEYS), KEYS.map(() => "3"));
+    // Each shard sends pattern messages on a connection of its own, so they have no common order.
+    const byPattern = [];
+    while (byPattern.length <= expected.length) byPattern.push((await pattern.next()).value.message);
+    same(byPattern.sort(), [...expected, "end"].sort());
+    await env.CACHE.getByName("ways:3").announce("news", "this.db");
+    same((await channel.next()).value.message, "this.db");
+    await cache.close();
+  },
+
+  async orderAndCost(env) {
+    const cache = open(env, "order");
+    const channel = await cache.subscribe("news");
+    forwardedCalls = 0;
+    await cache.call("EVAL", ANNOUNCE, 1, "{news}", "news", "local");
+    await cache.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, "a");
+    same(forwardedCalls, 0);
+    await cache.call("EVAL", REPEAT, 1, "a", "news", 5_000, 0);
+    same(forwardedCalls, 1);
+    same(await received(cache, channel), ["local", ...Array.from({ length: 5_000 }, (_, at) => String(at + 1))]);
+    await cache.close();
+  },
+
+  async bothDirections(env) {
+    const cache = open(env, "both");
+    const channel = await cache.subscribe("news");
+    Object.assign(production.peaks, { depth: 0 });
+    const numbers = Array.from({ length: 40 }, (_, at) => String(at));
+    const announce = async (key, name) => {
+      const own = open(env, "both");
+      for (const number of numbers) await own.call("EVAL", ANNOUNCE, 1, key, name, number);
+    };
+    await Promise.all([announce("a", "news"), ...[1, 2, 3].flatMap(() => [announce("{news}", "a"), announce("a", "{news}2")])]);
+    same(await received(cache, channel), numbers);
+    if (production.peaks.depth > 4) throw new Error("calls nested " + production.peaks.depth + " deep");
+    await cache.close();
+  },
+
+  async fullBacklog(env) {
+    const cache = open(env, "full");
+    await rejects(cache.call("EVAL", REPEAT, 1, "a", "news", 1_000, 1_000_000), /too many messages .* 8 MB/);
+    await rejects(cache.call("EVAL", REPEAT, 1, "a", "news", 1_000_000, 0), /too many messages .* 8 MB/);
+    const channel = await cache.subscribe("news");
+    await cache.call("EVAL", REPEAT, 1, "a", "news", 2, 3_000_000);
+    same((await received(cache, channel)).map(({ length }) => length), [3_000_001, 3_000_001]);
+    await cache.close();
+  },
+
+  async movedChannel(env) {
+    const cache = open(env, "moved");
+    await cache.mset(Object.fromEntries(KEYS.map((key) => [key, 0])));
+    for (const shards of [5, 2, 7]) {
+      await cache.reshard(shards);
+      await idle(cache);
+      const names = Array.from({ length: 40 }, (_, at) => "room" + at);
+      const rooms = await cache.subscribe(names);
+      // Direct calls teach a shard no newer table, and reach the shards that have been removed too.
+      for (let shard = 0; shard < 4; shard++) {
+        for (const name of names) await env.CACHE.getByName("moved:" + shard).announce(name, String(shard));
+      }
+      const heard = new Set();
+      while (heard.size < 4 * names.length) {
+        const { channel, message } = (await rooms.next()).value;
+        same(heard.has(channel + " " + message), false);
+        heard.add(channel + " " + message);
+      }
+      await rooms.return();
+    }
+    await cache.close();
+  },
+
+  async crashes(env) {
+    const cache = open(env, "crashes");
+    await cache.set("a", 0);
+    const channel = await cache.subscribe("news");
+    await rejects(env.CACHE.getByName("crashes:3").announceAndCrash("news", "a"), /on purpose/);
+    same(await cache.get("{a}"), null);
+    await cache.call("EVAL", ANNOUNCE, 1, "a", "news", "after the restart");
+    same(await received(cache, channel), ["after the restart"]);
+    await cache.close();
+  },
+
+  async failedDelivery(env) {
+    const cache = open(env, "failed");
+    const channel = await cache.subscribe("news");
+    const logged = [];
+    const { error } = console;
+    console.error = (text) => logged.push(text);
+    isForwardingBroken = true;
+    await cache.call("EVAL", ANNOUNCE, 1, "a", "news", "lost");
+    isForwardingBroken = false;
+    console.error = error;
+    same(logged, ["cachelet: 1 pub/sub messages may not have reached shard failed:1: on purpose"]);
+    await cache.call("EVAL", ANNOUNCE, 1, "a", "news", "next");
+    same(await received(cache, channel), ["next"]);
+    same(await cache.get("a"), "2");
+    await cache.close();
+  },
+};
+`;
+
+const run = scenarioRunner("object-messages", source, { CACHE: "Cache" }, { production: { plan: "free" } });
+
+const SCENARIOS = {
+  everyWay: "scripts, functions, transactions and this.db reach each subscriber once, from every shard",
+  orderAndCost: "a script's messages stay in order and take one call, and local ones take none",
+  bothDirections: "shards that publish to each other do not nest their calls",
+  fullBacklog: "PUBLISH fails when too many messages are waiting, and works again afterwards",
+  movedChannel: "messages follow a channel that has moved, also from a shard with an old table",
+  crashes: "a message is not sent if the writes before it are rolled back",
+  failedDelivery: "a failed delivery is logged, and neither fails the script nor the next delivery",
+};
+
+for (const [scenario, title] of Object.entries(SCENARIOS)) test(title, () => run(scenario));
