@@ -3,17 +3,20 @@
 //
 // Every cache operation is a real command, and hits, misses, stale reads and queries are counted as they happen. Only
 // durations are simulated, from the constants below, so that a replay produces the same results.
-import { createScene, HOP_MS, kindOf, shorten } from "../flow/scene.js";
+import { HOP_MS, kindOf } from "../flow/scene.js";
+import { FILTER_KEY, filterBits, missingProductTraffic, NOT_FOUND, offsetsOf } from "./penetration.js";
 import { textOf } from "./replies.js";
+import { Batch, REQUESTS_PER_SECOND, summarize, valueOf, WINDOW_SECONDS } from "./requests.js";
+
+/** @import { Request, Result } from "./requests.js" */
+
+export { summarize, WINDOW_SECONDS };
 
 export const CACHE_MS = 2 * HOP_MS;
 export const QUERY_MS = 50;
 /** How many queries the database runs at once. The others wait in a queue. */
 export const CONNECTIONS = 10;
 const PRODUCTS = 50;
-const REQUESTS_PER_SECOND = 20;
-/** The length of one run of traffic, and of the window over which its metrics are calculated. */
-export const WINDOW_SECONDS = 10;
 const HISTORY_SECONDS = 60;
 const BURST_REQUESTS = 100;
 const LOCK_SECONDS = 5;
@@ -24,35 +27,27 @@ const MAX_POLLS = 25;
 /** @type {Record<string, [label: string, description: string]>} */
 export const CONTROLS = {
   traffic: ["Send traffic", `Sends ${WINDOW_SECONDS * REQUESTS_PER_SECOND} requests over ${WINDOW_SECONDS} seconds`],
-  reprice: ["Change price", "Raises the price of product 1 in the database by 5"],
+  reprice: ["Change price", "Raises the price of product 1 by 5"],
   burst: ["Send burst", `Sends ${BURST_REQUESTS} simultaneous requests for product 1`],
+  links: ["Send dead links", "Sends 200 requests, of which 160 are for four deleted products"],
+  guesses: ["Send random IDs", "Sends 200 requests, of which 160 are for IDs that never existed"],
+  build: ["Build filter", "Rebuilds the Bloom filter from the products in the database"],
+  sale: ["Send sale traffic", "Sends 100 requests in quick succession, most of them for one product"],
   race: ["Compare", "Sends ten commands one by one, and the same ten as a pipeline"],
   spike: ["Spike", "Tests your design with a traffic spike"],
   outage: ["Crash", "Tests your design with a power failure on every machine"],
   partition: ["Partition", "Tests your design by cutting a master off from the network"],
 };
 
-/**
- * @typedef {{ ms: number, isHit: boolean, isStale: boolean, hasQueried: boolean, hasWaited: boolean }} Result
- * @typedef {{ ttl?: string, invalidate?: string, lock?: string, stale?: string }} Settings The fields of the hash `app`.
- * @typedef {Generator<number | "query", void, void>} Request Yields each delay in milliseconds, or a database query.
- * @typedef {ReturnType<typeof summarize>} Metrics
- */
+/** @type {Record<string, string | undefined>} How the scene labels the reply to a lookup, by its kind. */
+const OUTCOMES = { reply: "hit: ", miss: "miss: ", stale: "stale: " };
+const SETTINGS = /** @type {const} */ (["ttl", "invalidate", "lock", "stale", "negative", "bloom"]);
 
-/** @param {Result[]} results */
-export function summarize(results) {
-  const count = (/** @type {keyof Result} */ flag) => results.filter((result) => result[flag]).length;
-  const times = results.map(({ ms }) => ms).sort((a, b) => a - b);
-  return {
-    requests: results.length,
-    hitRatio: Math.round((1000 * count("isHit")) / results.length) / 10,
-    queries: count("hasQueried"),
-    stale: count("isStale"),
-    waited: count("hasWaited"),
-    average: Math.round((10 * times.reduce((sum, ms) => sum + ms)) / times.length) / 10,
-    p99: times[Math.ceil(0.99 * times.length) - 1],
-  };
-}
+/**
+ * @typedef {Partial<Record<(typeof SETTINGS)[number], string>>} Settings The fields of the hash `app`.
+ * @typedef {{ batch: Batch, client: string }} Caller The client that sends a command, and the batch that records it.
+ * @typedef {import("./requests.js").Metrics} Metrics
+ */
 
 export class Application {
   /** The database: the price of each product, by ID. */
@@ -64,10 +59,10 @@ export class Application {
   /** The latest error reply from Redis. The application treats it as a miss. */
   error = "";
   #secondsMeasured = 0;
-  #isBurstMeasured = false;
+  /** @type {Map<string, Metrics>} The latest run of each control during this step, except `traffic`. */
+  #measured = new Map();
   #wasInvalidated = false;
-  /** @type {((request: string, reply: string, kind: import("../flow/scene.js").Kind) => void) | undefined} Set while a request runs. */
-  #record;
+  #missingProductTraffic = missingProductTraffic(() => this.#pickProduct());
   #seed = 1;
   #machine;
 
@@ -89,7 +84,7 @@ export class Application {
   /** Makes `metric()` ignore everything so far. */
   beginMeasurement() {
     this.#secondsMeasured = 0;
-    this.#isBurstMeasured = false;
+    this.#measured.clear();
   }
 
   /**
@@ -100,8 +95,7 @@ export class Application {
     if (name === "reprice.invalidated") return Number(this.#wasInvalidated);
     const [workload, field] = name.split(".");
     const traffic = this.#secondsMeasured >= WINDOW_SECONDS ? this.traffic : undefined;
-    const burst = this.#isBurstMeasured ? this.burst : undefined;
-    return (workload === "burst" ? burst : traffic)?.[/** @type {keyof Metrics} */ (field)];
+    return (workload === "traffic" ? traffic : this.#measured.get(workload))?.[/** @type {keyof Metrics} */ (field)];
   }
 
   /**
@@ -109,30 +103,54 @@ export class Application {
    * @param {string} argument The product whose price changes, by default 1.
    */
   perform(control, argument) {
-    if (control === "traffic") {
-      for (let second = 0; second < WINDOW_SECONDS; second++) {
-        this.serveOneSecond();
-        this.#machine.pass(1000);
-      }
-    } else if (control === "burst") {
+    if (control === "traffic") this.#sendTraffic();
+    else if (control === "reprice") this.#reprice(argument);
+    else if (control === "build") this.#buildFilter();
+    else if (control === "burst") {
       this.burst = summarize(this.#serve(Array(BURST_REQUESTS).fill(1), 0));
-      this.#isBurstMeasured = true;
-    } else {
-      const id = Number(argument || 1);
-      const price = this.prices.get(id);
-      if (price === undefined) throw new RangeError(`there is no product ${argument}`);
-      this.prices.set(id, price + 5);
-      // Earlier requests say nothing about how this change is handled.
-      this.beginMeasurement();
-      this.#wasInvalidated = this.#settings().invalidate === "yes";
-      if (this.#wasInvalidated) this.#call(`DEL product:${id}`);
-    }
+      this.#measured.set(control, this.burst);
+    } else this.#measured.set(control, this.#sendTraffic(this.#missingProductTraffic[control]));
   }
 
-  serveOneSecond() {
-    const ids = Array.from({ length: REQUESTS_PER_SECOND }, () => this.#pickProduct());
+  /** @param {(index: number) => number} [pick] Chooses the product of each request. */
+  serveOneSecond(pick = () => this.#pickProduct()) {
+    const ids = Array.from({ length: REQUESTS_PER_SECOND }, (_, index) => pick(index));
     this.seconds = [...this.seconds.slice(1 - HISTORY_SECONDS), this.#serve(ids, 1000 / REQUESTS_PER_SECOND)];
     this.#secondsMeasured++;
+  }
+
+  /** @param {(index: number) => number} [pick] */
+  #sendTraffic(pick) {
+    for (let second = 0; second < WINDOW_SECONDS; second++) {
+      this.serveOneSecond(pick);
+      this.#machine.pass(1000);
+    }
+    return /** @type {Metrics} */ (this.traffic);
+  }
+
+  /** @param {string} argument */
+  #reprice(argument) {
+    const id = Number(argument || 1);
+    const price = this.prices.get(id);
+    if (price === undefined) throw new RangeError(`there is no product ${argument}`);
+    this.prices.set(id, price + 5);
+    // Earlier requests say nothing about how this change is handled.
+    this.beginMeasurement();
+    this.#wasInvalidated = this.#settings().invalidate === "yes";
+    if (this.#wasInvalidated) this.#call(`DEL product:${id}`);
+  }
+
+  /** Sets the bits of every product, in one pipeline. */
+  #buildFilter() {
+    const bits = filterBits(this.#settings().bloom);
+    if (!bits) throw new RangeError("choose a size of up to 65536 bits first, with HSET app bloom BITS");
+    const batch = new Batch([{ id: "Shop", column: 0 }, ...this.#machine.trace.nodes], "Building the filter");
+    const caller = { batch, client: "Shop" };
+    this.#call(`DEL ${FILTER_KEY}`, caller);
+    for (const id of this.prices.keys())
+      for (const offset of offsetsOf(id, bits)) this.#call(`SETBIT ${FILTER_KEY} ${offset} 1`, caller);
+    this.beginMeasurement();
+    this.#machine.trace.show(batch.scene);
   }
 
   /** As in real traffic, a few products get most of the requests: popularity falls roughly as 1 / ID. */
@@ -143,73 +161,56 @@ export class Application {
 
   /**
    * @param {string} command
+   * @param {Caller} [caller] Without one, the command is not in the scene.
+   * @param {string} [current] For a lookup, the value in the database.
    * @returns {string | undefined} Undefined for a null or an error.
    */
-  #call(command) {
+  #call(command, caller, current) {
     const reply = this.#machine.ask(command);
-    const outcome = command.startsWith("GET") ? { reply: "hit: ", miss: "miss: " }[String(kindOf(reply))] : "";
-    this.#record?.(command, shorten(`${outcome ?? ""}${textOf(reply)}`), kindOf(reply));
+    const isStale = current !== undefined && (valueOf(reply) ?? current) !== current;
+    const kind = isStale ? "stale" : kindOf(reply);
+    const outcome = current === undefined ? "" : OUTCOMES[kind];
+    caller?.batch.send(caller.client, "Redis", command, "request");
+    caller?.batch.send("Redis", caller.client, `${outcome ?? ""}${textOf(reply)}`, kind, { delayMs: HOP_MS });
     if (reply?.type === "error") this.error = `${command}: ${textOf(reply)}`;
-    return !reply || reply.type === "null" || reply.type === "error" ? undefined : textOf(reply);
+    return valueOf(reply);
   }
 
   /** @returns {Settings} */
   #settings() {
-    return Object.fromEntries(
-      ["ttl", "invalidate", "lock", "stale"].map((name) => [name, this.#call(`HGET app ${name}`)?.toLowerCase()]),
-    );
+    return Object.fromEntries(SETTINGS.map((name) => [name, this.#call(`HGET app ${name}`)?.toLowerCase()]));
   }
 
   /**
-   * Runs requests concurrently, by always resuming the one that is due next.
    * @param {number[]} ids
    * @param {number} intervalMs The time between arrivals.
    */
   #serve(ids, intervalMs) {
     this.error = "";
     const settings = this.#settings();
-    /** When each database connection becomes free. */
-    const freeAt = Array(CONNECTIONS).fill(0);
     const { trace } = this.#machine;
-    const scene = createScene([...trace.nodes], intervalMs > 0 ? "The last second of traffic" : "The burst");
-    /** @type {(from: string, to: string, start: number, label: string, kind: import("../flow/scene.js").Kind) => void} */
-    const record = (from, to, start, label, kind) =>
-      void scene.messages.push({ from, to, start, end: start + HOP_MS, label, kind });
-    const requests = ids.map((id, index) => {
-      const client = `Client ${index + 1}`;
-      scene.nodes.push({ id: client, column: 0 });
-      const result = { ms: 0, isHit: false, isStale: false, hasQueried: false, hasWaited: false };
-      return {
-        id,
-        client,
-        result,
-        steps: this.#request(id, settings, result),
-        start: index * intervalMs,
-        due: index * intervalMs,
-      };
-    });
-    for (const running = new Set(requests); running.size > 0;) {
-      const request = [...running].reduce((first, other) => (other.due < first.due ? other : first));
-      const { id, client, due } = request;
-      this.#record = (command, reply, kind) => {
-        record(client, "Redis", due, command, "request");
-        record("Redis", client, due + HOP_MS, reply, kind);
-      };
-      const { done, value } = request.steps.next();
-      this.#record = undefined;
-      if (done) {
-        request.result.ms = request.due - request.start;
-        running.delete(request);
-      } else if (value === "query") {
-        const connection = freeAt.indexOf(Math.min(...freeAt));
-        request.due = freeAt[connection] = Math.max(request.due, freeAt[connection]) + QUERY_MS;
-        request.result.hasQueried = true;
-        record(client, "Database", due, `price of product ${id}`, "query");
-        record("Database", client, request.due - HOP_MS, String(this.prices.get(id)), "reply");
-      } else request.due += value;
-    }
-    trace.show(scene);
-    return requests.map(({ result }) => result);
+    const clients = ids.map((_, index) => ({ id: `Client ${index + 1}`, column: 0 }));
+    const batch = new Batch([...trace.nodes, ...clients], intervalMs > 0 ? "The last second of traffic" : "The burst");
+    const results = batch.run(ids.length, intervalMs, (index, result) =>
+      this.#request(ids[index], settings, result, { batch, client: clients[index].id }),
+    );
+    trace.show(batch.scene);
+    return results;
+  }
+
+  /**
+   * @param {number} id
+   * @param {Result} result
+   * @param {Caller} caller
+   * @returns {Request}
+   */
+  *#query(id, result, { batch, client }) {
+    const price = this.prices.get(id);
+    const ms = batch.occupy("Database", QUERY_MS);
+    result.hasQueried = true;
+    batch.send(client, "Database", `price of product ${id}`, "query");
+    batch.send("Database", client, String(price ?? "not found"), price ? "reply" : "miss", { delayMs: ms - HOP_MS });
+    yield ms;
   }
 
   /**
@@ -217,23 +218,40 @@ export class Application {
    * @param {number} id
    * @param {Settings} settings
    * @param {Result} result
+   * @param {Caller} caller
    * @returns {Request}
    */
-  *#request(id, { ttl, lock, stale }, result) {
-    if (ttl === undefined) return yield "query";
+  *#request(id, { ttl, lock, stale, negative, bloom }, result, caller) {
+    if (ttl === undefined) return yield* this.#query(id, result, caller);
     const key = `product:${id}`;
+    const price = this.prices.get(id);
+    const current = String(price ?? NOT_FOUND);
+    const call = (/** @type {string} */ command) => this.#call(command, caller);
     const read = (/** @type {string} */ name) => {
-      const value = this.#call(`GET ${name}`);
-      result.isStale = value !== undefined && value !== String(this.prices.get(id));
+      const value = this.#call(`GET ${name}`, caller, current);
+      result.isStale = value !== undefined && value !== current;
       return value !== undefined;
     };
+
+    const bits = filterBits(bloom);
+    if (bits) {
+      // The bits are read in one pipeline.
+      const found = offsetsOf(id, bits).map((offset) => call(`GETBIT ${FILTER_KEY} ${offset}`));
+      yield CACHE_MS;
+      if (found.includes("0")) {
+        result.isHit = price === undefined;
+        result.hasFailed = !result.isHit;
+        return;
+      }
+    }
+
     result.isHit = read(key);
     yield CACHE_MS;
     if (result.isHit) return;
 
     let hasLock = false;
     if (lock === "yes") {
-      hasLock = this.#call(`SET lock:${key} app NX EX ${LOCK_SECONDS}`) === "OK";
+      hasLock = call(`SET lock:${key} app NX EX ${LOCK_SECONDS}`) === "OK";
       yield CACHE_MS;
       if (!hasLock && stale === "yes") {
         const hasCopy = read(`stale:${key}`);
@@ -249,11 +267,15 @@ export class Application {
       }
     }
 
-    yield "query";
+    yield* this.#query(id, result, caller);
+    const writes = [];
+    if (price !== undefined) {
+      writes.push(`SET ${key} ${price} EX ${JSON.stringify(ttl)}`);
+      if (stale === "yes") writes.push(`SET stale:${key} ${price} EX 3600`);
+    } else if (negative !== undefined) writes.push(`SET ${key} ${NOT_FOUND} EX ${JSON.stringify(negative)}`);
+    if (hasLock) writes.push(`DEL lock:${key}`);
     // These writes are pipelined, so they take one round trip.
-    this.#call(`SET ${key} ${this.prices.get(id)} EX ${JSON.stringify(ttl)}`);
-    if (stale === "yes") this.#call(`SET stale:${key} ${this.prices.get(id)} EX 3600`);
-    if (hasLock) this.#call(`DEL lock:${key}`);
-    yield CACHE_MS;
+    for (const command of writes) call(command);
+    if (writes.length > 0) yield CACHE_MS;
   }
 }

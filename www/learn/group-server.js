@@ -33,7 +33,8 @@ export class Server {
 
   /** @param shade The index of its color, which a master shares with its replicas. */
   constructor(group, name, at, shade) {
-    Object.assign(this, { group, name, shade, ip: `10.0.0.${at}`, isSentinel: false, config: {} });
+    this.name = name;
+    Object.assign(this, { group, shade, ip: `10.0.0.${at}`, isSentinel: false, config: {} });
   }
 
   get port() {
@@ -134,6 +135,8 @@ export class Server {
     if (this.#reader?.of !== this.db) {
       const client = this.db.client();
       client.call("READONLY");
+      // The views must not count as accesses in OBJECT FREQ.
+      client.call("CLIENT", "NO-TOUCH", "ON");
       const get =
         (_, name) =>
         (...args) => {

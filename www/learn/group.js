@@ -3,10 +3,13 @@
 //
 //   needs sentinels M:R1:R2 S1 S2 S3    a master with two replicas, and three sentinels
 //   needs cluster A:A2 B:B2 C:C2 +D     three masters that share the slots, a replica of each, and a node that has not joined
+//   needs servers Origin Paris Tokyo    independent servers
 import { splitLine } from "../../dist/resp/split.js";
 import { Network } from "../../dist/database/network.js";
 import { Chronicle } from "./chronicle.js";
+import { Edge } from "./edge.js";
 import { idOf, MASTER_NAME, NODE_TIMEOUT_MS, Server } from "./group-server.js";
+import { HotKey } from "./hot-key.js";
 import { consoleOf, Machine, NAMED } from "./machine.js";
 import { textOf } from "./replies.js";
 import { Session } from "./session.js";
@@ -25,6 +28,8 @@ const LINE_DURATION_MS = 100;
 const STARTUP_TIMEOUT_MS = 15_000;
 /** How long Next event waits for an event. A Sentinel can take 10 s to notice that an old master is back. */
 const EVENT_TIMEOUT_MS = 15_000;
+/** The simulated clients that a lesson can name in `needs workload`. */
+const WORKLOADS = { edge: Edge, "hot-key": HotKey };
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -47,9 +52,9 @@ export class Group extends Machine {
 
   /**
    * @param {any} open
-   * @param {{ group: string[], seed?: number[], config?: object }} options `config` applies to all data servers, and gives each a disk.
+   * @param {{ group: string[], workload?: string, seed?: number[], config?: object }} options `config` applies to all data servers, and gives each a disk.
    */
-  constructor(open, { group: [kind, ...words], seed = [1, 2], config }) {
+  constructor(open, { group: [kind, ...words], workload, seed = [1, 2], config }) {
     super();
     Object.assign(this, { open, seed, config, isCluster: kind === "cluster" });
     const shards = words.map((word) => word.replace("+", "").split(":"));
@@ -58,7 +63,7 @@ export class Group extends Machine {
       .map(([name, shade], at) => new Server(this, name, at + 1, shade));
     this.consoles = [...this.servers.map(({ name }) => name), ...(this.isCluster ? [APP] : [])];
     if (this.isCluster) this.#configureCluster(shards.filter((_, at) => !words[at].startsWith("+")));
-    else this.#configureReplication(shards);
+    else if (kind === "sentinels") this.#configureReplication(shards);
     for (const server of this.servers) server.start();
     this.#waitUntilReady();
     this.events.length = 0;
@@ -67,6 +72,7 @@ export class Group extends Machine {
       { id: "Client", column: 0 },
       ...this.servers.filter(({ isSentinel }) => !isSentinel).map(({ name }) => ({ id: name, column: columnOf(name) })),
     ];
+    if (workload) this.app = new WORKLOADS[workload](this);
     this.note();
   }
 

@@ -39,6 +39,7 @@
  * @property {string[]} [server] Command-line options of a server with a disk.
  * @property {string[]} [group] The topology of several servers.
  * @property {string[]} [app] The controls of the simulated application.
+ * @property {string} [workload] The name of the simulated clients of several servers.
  * @property {string} view
  * @property {string} [challenge] The name of the coding challenge that solves its step.
  * @property {string} [starter] The editor's initial code.
@@ -152,7 +153,7 @@ function addToLesson(lesson, keyword, rest) {
   else if (keyword === "needs") {
     const [kind, ...words] = rest.split(/\s+/);
     if (kind === "server" || kind === "app") lesson[kind] = words;
-    else if (kind === "challenge") lesson.challenge = words[0];
+    else if (kind === "challenge" || kind === "workload") lesson[kind] = words[0];
     else if (kind === "design") lesson.isDesign = true;
     else lesson.group = [kind, ...words];
   } else if (/^[A-Z][\w-]*:$/.test(keyword)) lesson.notes.push([keyword.slice(0, -1), rest]);

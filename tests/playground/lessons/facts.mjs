@@ -32,6 +32,18 @@ const FACTS = [
   ["CONFIG GET cluster-node-timeout", / 15000$/],
   ["CONFIG GET cluster-require-full-coverage", / yes$/],
   ["CLUSTER KEYSLOT user:1", /^10778$/, "--cluster-enabled yes"],
+  ["CLUSTER KEYSLOT product:2", /^12387$/, "--cluster-enabled yes"],
+  ["CLUSTER KEYSLOT {product:2}:1", /^12387$/, "--cluster-enabled yes"],
+  // The copies of the hot key are on A, C and B.
+  ["CLUSTER KEYSLOT product:2:1", /^808$/, "--cluster-enabled yes"],
+  ["CLUSTER KEYSLOT product:2:2", /^13131$/, "--cluster-enabled yes"],
+  ["CLUSTER KEYSLOT product:2:3", /^9066$/, "--cluster-enabled yes"],
+  ["CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0 ; SET a x ; 80x GET a ; OBJECT FREQ a", /^85$/],
+  ["CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0 ; SET a x ; 300x GET a ; OBJECT FREQ a", /^255$/],
+  ["SET a x ; OBJECT FREQ a", /^ERR An LFU maxmemory policy is not selected/],
+  ["GETBIT missing 958", /^0$/],
+  // A Bloom filter of a million items, at 10 bits each.
+  ["SETBIT filter 9999999 1 ; STRLEN filter", /^1250000$/],
   [
     "XADD s * a b ; XGROUP CREATE s g 0 ; XREADGROUP GROUP g one STREAMS s > ; wait 3600 ; XREADGROUP GROUP g two STREAMS s >",
     /^\(nil\)$/,
