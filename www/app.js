@@ -7,6 +7,7 @@ import { CodeTab } from "./code/tab.js";
 import { Console } from "./console/console.js";
 import { Demo } from "./home/demo.js";
 import { isHome, showPage } from "./home/page.js";
+import { fillPicker, markDone } from "./home/picker.js";
 import { readLesson } from "./learn/lesson.js";
 import { NAMED } from "./learn/machine.js";
 import { isAction, MAX_SAVED_ENTRIES, Play, TICK_MS } from "./learn/play.js";
@@ -16,11 +17,14 @@ import { World } from "./learn/world.js";
 import { fetchLessons, importCode, importGroup } from "./loading.js";
 import { setRoute } from "./route.js";
 import { Cards } from "./views/cards.js";
+import { ExplanationHold } from "./views/explanation.js";
 import { summaryOf } from "./views/keyspace.js";
 import { usageLine } from "./views/memory.js";
 import { clearNotice, offerJournal, showNotice } from "./views/notice.js";
-import { lastChange, readServer, tabsOf, viewOf } from "./views/panel.js";
+import { lastChange, readServer, viewOf } from "./views/panel.js";
 import { listenToPanes, showPanes } from "./views/panes.js";
+import { arrange, focusPrompt } from "./views/screen.js";
+import { mainOf, stageOf, startsInFront } from "./views/stage.js";
 import { listenToTabs } from "./views/tabs.js";
 import { revealStep, task } from "./views/task.js";
 import { time } from "./views/time.js";
@@ -62,6 +66,9 @@ class App {
   futures = [];
   view = "keys";
   solution = false;
+  /** Whether More controls is open. */
+  isExpanded = false;
+  #hold = new ExplanationHold($("view"), () => this.#explain());
   before;
   /** The state of each lesson that was left, by ID. It has more than the saved journal, and needs no storage. */
   #visited = new Map();
@@ -75,7 +82,7 @@ class App {
     this.console = new Console(
       (line, console) => this.type(line, console),
       (console) => this.interrupt(console),
-      () => this.play.isDone && this.act.next(),
+      () => (this.#hold.isHolding ? this.#hold.skip() : this.play.isDone && this.act.next()),
     );
     this.console.onChoose = () => this.refresh();
     this.console.runCode = async (source) => {
@@ -161,12 +168,11 @@ class App {
     document.body.classList.toggle("framed", window.top !== window);
     document.body.classList.toggle("beside", isBeside);
     document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === SANDBOX));
-    const views = tabsOf(lesson);
-    for (const tab of $("tabs").children) tab.hidden = !views.includes(tab.id.slice("tab-".length));
-    this.view = state.view ?? lesson.view;
+    this.view = "keys";
     this.seek(state.at ?? this.entries.length, state.console ?? "");
     for (const button of $("consoles").children) button.classList.remove("news");
-    this.chooseView(state.view ?? this.play.step?.view ?? lesson.view);
+    this.#hold.reset();
+    this.#showStepView(state.view);
     revealStep($("task"));
   }
 
@@ -211,23 +217,21 @@ class App {
     this.#focusStep();
   }
 
-  #showStepView() {
-    const { step } = this.play;
-    // The summary needs the editor's space. On a phone, choosing a workload's view again puts the task back in front.
-    const view = step ? (step.view ?? (this.play.world.app && this.view)) : this.view === "code" && "keys";
-    if (view) this.chooseView(view);
+  #showStepView(view = stageOf(this.lesson, this.play.at).view) {
+    this.chooseView(view, startsInFront(view, this.at));
+  }
+
+  #enterStep() {
+    this.solution = false;
+    if (!this.lesson.group && this.console.active !== "A") this.console.choose("A");
+    this.#showStepView();
+    this.#focusStep();
   }
 
   #focusStep() {
-    if (this.play.step || this.lesson === SANDBOX) this.#toPrompt();
+    if (this.play.step || this.lesson === SANDBOX) focusPrompt();
     else $("notes").focus();
     revealStep($("task"));
-  }
-
-  /** Focuses the prompt, except on touch screens, where that would open the keyboard. */
-  #toPrompt() {
-    if (matchMedia("(pointer: fine)").matches) $("line").focus();
-    else $(this.lesson === SANDBOX ? "log" : "task").focus();
   }
 
   /** Restores the state after the first `at` entries of the journal. */
@@ -259,6 +263,9 @@ class App {
     // A reload or an undo can leave a program's connections open, where they could still pop a list.
     if (entry[0] !== "end" && this.play.isProgramRunning && !this.code.workbench?.isRunning) this.play.do(["end"]);
     const isAct = isAction(entry);
+    // On a phone, the picture comes forward with the lesson's first action, and whenever a control changes it.
+    if (isAct && (this.at === 0 || entry[0] === "run") && mainOf(this.view) === "picture")
+      this.chooseView(this.view, true);
     if (entry[0] !== "flow" && !this.play.isProgramRunning)
       this.before = new Map(this.found.keys.map((key) => [key.name, summaryOf(key)]));
     this.eventsBefore = this.play.world.events.length;
@@ -297,21 +304,23 @@ class App {
 
   act = {
     next: () => {
-      this.solution = false;
       if (this.play.at === this.lesson.steps.length - 1 && this.play.skipped.size === 0) {
         done.add(this.lesson.id);
         if (!framed) keepProgress(this.lesson.id);
       }
       this.do(["next"]);
-      this.#mark();
-      this.#showStepView();
-      this.#focusStep();
+      markDone($("lesson"), done);
+      this.#enterStep();
     },
     reset: () => this.#switchTo(this.play.resetJournal()),
     skip: () => {
-      this.solution = false;
       this.#switchTo(this.play.skipJournal());
-      this.#showStepView();
+      this.#enterStep();
+    },
+    skipAnimation: () => this.#hold.skip(),
+    toggleExpanded: () => {
+      this.isExpanded = !this.isExpanded;
+      this.refresh();
     },
     toggleClock: () => {
       this.play.isClockRunning = !this.play.isClockRunning;
@@ -325,7 +334,7 @@ class App {
     nextLesson: () => this.navigate(all[this.#position + 1].id),
     again: () => {
       this.#switchTo([], true);
-      this.chooseView(this.play.step.view ?? this.lesson.view);
+      this.#enterStep();
     },
     type: (line) => this.type(line, this.console.active),
     editCode: (source) => this.code.open(source),
@@ -347,12 +356,12 @@ class App {
       this.console.offer([world.resolve(command)]);
     },
     control: (line) => {
-      this.do(["run", this.console.active, line]);
-      // A workload is meant to be watched, and on a phone its view is behind the console.
-      if (this.play.world.trace.scene.title) {
-        this.chooseView(this.lesson.view, true);
+      // A workload is meant to be watched. Its view opens first, so that the explanation can wait for it.
+      if (this.play.world.app?.controls.includes(line.split(" ")[0])) {
+        this.chooseView(this.play.step?.view === "flow" ? "flow" : this.lesson.view, true);
         $("view").scrollTop = 0;
       }
+      this.do(["run", this.console.active, line]);
     },
     undo: () => this.seek(this.play.undoPosition),
     seek: (at) => this.seek(at),
@@ -372,49 +381,39 @@ class App {
     const { active } = this.console;
     this.found = readServer(play.world, active);
     if (isAct) $("changes").textContent = lastChange(this);
-    if (this.lesson !== SANDBOX)
-      render(
-        task(play, {
-          solution: this.solution,
-          act: this.act,
-          number: this.#position + 1,
-          done: all.map(({ id }) => done.has(id)),
-        }),
-        $("task"),
-      );
-    const isSplit = showPanes(play, active, (console) => this.interrupt(console));
-    // The lesson above it may have grown.
-    if (isAtEnd) log.scrollTop = log.scrollHeight;
-    document.body.classList.toggle("coding", this.view === "code");
+    const stage = arrange(play, this);
+    const isSplit = showPanes(play, { active, stage }, (console) => this.interrupt(console));
     render(viewOf(this), $("view"));
-    render(
-      time(play, { at: this.at, console: active, entries: this.entries, futures: this.futures.length, act: this.act }),
-      $("time"),
-    );
+    this.#hold.update(play);
+    this.#drawTask();
+    const { at, entries, futures, isExpanded, act } = this;
+    render(time(play, { at, console: active, entries, futures: futures.length, stage, isExpanded, act }), $("time"));
+    // The panels around it may have grown.
+    if (isAtEnd) log.scrollTop = log.scrollHeight;
     $("figures").textContent = usageLine(this.found);
     this.console.refresh({ ...play.world.stateOf(active), ...(isSplit && { name: active }) });
     // If the focused button was removed or disabled, the focus returns to the prompt.
-    if (focused && focused !== document.body && (!focused.isConnected || focused.disabled)) this.#toPrompt();
+    if (focused && focused !== document.body && (!focused.isConnected || focused.disabled)) focusPrompt();
   }
 
-  /** Shows which lessons are done. */
-  #mark() {
-    for (const option of $("lesson").options)
-      option.textContent = option.textContent.replace(/^✓ /, "").replace(/^/, done.has(option.value) ? "✓ " : "");
+  #drawTask() {
+    if (this.lesson === SANDBOX) return;
+    const { solution, act } = this;
+    const course = { number: this.#position + 1, done: all.map(({ id }) => done.has(id)) };
+    render(task(this.play, { solution, act, isWatching: this.#hold.isHolding, ...course }), $("task"));
+  }
+
+  /** Shows the explanation that waited for the animation. */
+  #explain() {
+    const wasOnSkip = document.activeElement.matches(".watching button");
+    this.#drawTask();
+    if (wasOnSkip) $("task").querySelector(".praise button").focus();
+    revealStep($("task"));
   }
 
   async start() {
-    const chapters = Map.groupBy ? Map.groupBy(all, ({ chapter }) => chapter) : new Map([["Lessons", all]]);
-    for (const [chapter, inside] of chapters) {
-      const group = Object.assign(document.createElement("optgroup"), { label: chapter });
-      group.append(
-        ...inside.map(
-          ({ id, title }) => new Option(`${all.findIndex((lesson) => lesson.id === id) + 1}. ${title}`, id),
-        ),
-      );
-      $("lesson").append(group);
-    }
-    this.#mark();
+    fillPicker($("lesson"), all);
+    markDone($("lesson"), done);
     listenToPanes();
     // Rotating a phone or opening its keyboard changes the size of the panel.
     new ResizeObserver(() => this.play?.step && revealStep($("task"))).observe($("task"));

@@ -148,7 +148,7 @@ test("every lesson can be completed by keyboard on a desktop, and is accessible 
     // Lessons alternate between light and dark mode. page.test.mjs checks each kind of view in both.
     await page.emulateMedia({ colorScheme: at % 2 === 0 ? "light" : "dark" });
     await learner.learn(lesson, async () => {
-      const all = await barriers(page, ["#task", "#view"]);
+      const all = await barriers(page, ["#task", "#view", "#time"]);
       if (all.length > 0) found[lesson.id] = all;
     });
   }

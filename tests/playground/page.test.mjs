@@ -93,6 +93,7 @@ test("both consoles are in view while one waits, side by side or stacked", async
   await page.setViewportSize({ width: 360, height: 640 });
   [a, b] = await boxes();
   assert.ok(a.x === b.x && a.y + a.height <= b.y);
+  await page.getByRole("button", { name: "More controls" }).click();
   await page.getByRole("button", { name: "+10 s" }).click();
   await page.getByRole("button", { name: "Stop waiting in console B" }).click();
   assert.equal(await page.locator(".waiting span").count(), 0);
@@ -141,7 +142,7 @@ test("each lesson has a URL, and keeps its step, data and transcript through Bac
   await page.locator(".key", { hasText: "mine" }).waitFor();
   await page.getByRole("link", { name: "Course", exact: true }).click();
   await page.locator("#home h2:focus").waitFor();
-  await page.locator("#course").getByText("Step 2 of 3").waitFor();
+  await page.locator("#course .current").getByText("Step 2 of 3").waitFor();
   await page.getByRole("link", { name: "Continue: Strings" }).click();
   await isInLesson();
   await end();
@@ -219,6 +220,7 @@ test("a lesson's clock stands still until it is played, unlike the sandbox's", a
   await page.selectOption("#lesson", "18-locks");
   await type("set lock:job mine nx ex 10");
   await page.locator(".praise").waitFor();
+  await page.getByRole("button", { name: "More controls" }).click();
   await page.clock.runFor(30_000);
   assert.equal(await time(), "12:00:00");
   await page.getByRole("button", { name: "Play the clock" }).click();
@@ -252,6 +254,11 @@ test("progress and a link from an earlier version open in the page", async () =>
   await page.evaluate((storage) => Object.assign(localStorage, storage), saved.storage);
   await page.reload();
   await page.getByText(/^9 of \d+ lessons complete/).waitFor();
+  const tallies = await page.locator("#course .tally").allTextContents();
+  assert.equal(
+    tallies.reduce((sum, text) => sum + parseInt(text), 0),
+    9,
+  );
   await page.getByRole("link", { name: "Continue: Distributed locks" }).click();
   await page.locator('.steps [aria-current][data-step="4"]', { hasText: "lock:job" }).waitFor();
   assert.equal(await page.locator("#lesson option", { hasText: "✓" }).count(), 9);
@@ -281,6 +288,7 @@ test("killing or disconnecting a lesson's servers survives a reload and can be u
     page.locator(".servers li", { has: page.locator("b", { hasText: new RegExp(`^${name}$`) }) });
   await page.selectOption("#lesson", "20-failover");
   await server("R1").getByText("replica of M").waitFor();
+  await page.getByRole("button", { name: "More controls" }).click();
   await page.getByRole("button", { name: "Kill M" }).click();
   await server("M").getByText("down").waitFor();
   await type("PING");
@@ -289,6 +297,7 @@ test("killing or disconnecting a lesson's servers survives a reload and can be u
   await server("R1").getByText("master").waitFor();
   await page.reload();
   await server("R1").getByText("master").waitFor();
+  await page.getByRole("button", { name: "More controls" }).click();
   await page.getByRole("button", { name: "R1", exact: true }).click();
   await page.getByRole("button", { name: "Disconnect R1" }).click();
   await server("R1").getByText("disconnected").waitFor();
@@ -434,6 +443,8 @@ for (const colorScheme of ["light", "dark"]) {
       await type("SET user:1:name alice");
       await page.getByRole("button", { name: "Show solution" }).click();
       await look("lesson", page);
+      await page.getByRole("button", { name: "More controls" }).click();
+      await look("all controls", page);
       await type("SET user:1:name Alice");
       await look("step that is done", page);
       for (const line of ["", "INCR views", "", "INCRBY views 10", ""]) await type(line);

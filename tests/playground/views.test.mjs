@@ -86,6 +86,7 @@ for (const [width, height, colorScheme] of [
       await openLesson("19-streams", "Pub/Sub");
       await type("3x XADD log * text hi", "XGROUP CREATE log <i>w</i> 0");
       await type("2x XREADGROUP GROUP <i>w</i> w# COUNT 1 STREAMS log >");
+      await press("More controls");
       await press("+1 min");
       await showTab("Keys");
       const group = view.locator(".consumer-group");
@@ -146,6 +147,7 @@ for (const [width, height, colorScheme] of [
       const link = await page.evaluate(() => navigator.clipboard.readText());
       await page.reload();
       assert.equal(await timeline(), expected);
+      await press("More controls");
       await press("+10 s");
       assert.notEqual(await timeline(), expected);
       await page.goto(link);

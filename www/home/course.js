@@ -4,8 +4,19 @@ import { html, nothing } from "lit-html";
 import { journalOf, lastLesson } from "../learn/kept.js";
 import { hrefOf } from "../route.js";
 import { plural } from "../views/format.js";
+import { progressBar } from "../views/progress.js";
 
 /** @typedef {{ id: string, title: string, chapter: string, steps: number }} Listing */
+
+/**
+ * @param {Listing[]} lessons
+ * @returns {[name: string, lessons: Listing[]][]}
+ */
+export const chaptersOf = (lessons) =>
+  [...new Set(lessons.map(({ chapter }) => chapter))].map((name) => [
+    name,
+    lessons.filter(({ chapter }) => chapter === name),
+  ]);
 
 /**
  * The latest lesson if it is incomplete, or else the next one that is.
@@ -41,7 +52,7 @@ export function resume(lessons, done) {
       <a id="continue" class="button main" href=${next ? hrefOf(next.id) : "#cards"}>${isNew ? "Start the first lesson" : next ? `Continue: ${next.title}` : "Practice interview questions"}</a>
       <a class="button" href=${hrefOf("")}>Open the sandbox</a>
     </p>
-    <p class="progress" aria-hidden="true">${lessons.map(({ id }) => html`<i class=${done.has(id) ? "done" : ""}></i>`)}</p>
+    ${progressBar(lessons.map(({ id }) => done.has(id)))}
     <p class="about">${count} of ${lessons.length} lessons complete. Your progress is saved in this browser.</p>`;
 }
 
@@ -56,10 +67,13 @@ export function courseMap(lessons, done) {
     const isDone = done.has(lesson.id);
     return html`<li class=${isDone ? "done" : lesson === next ? "next" : nothing}><a href=${hrefOf(lesson.id)}>
       <i aria-hidden="true">${isDone ? "✓" : lessons.indexOf(lesson) + 1}</i> <span>${lesson.title}</span>
-      <small>${isDone ? "Complete" : (position(lesson) ?? plural(lesson.steps, "step"))}</small></a></li>`;
+      <small>${isDone ? "Complete" : (position(lesson) ?? (lesson === next ? "Up next" : plural(lesson.steps, "step")))}</small></a></li>`;
   };
-  return [...new Set(lessons.map(({ chapter }) => chapter))].map(
-    (chapter) =>
-      html`<section><h3>${chapter}</h3><ol>${lessons.filter((one) => one.chapter === chapter).map(item)}</ol></section>`,
-  );
+  return chaptersOf(lessons).map(([name, inside], index) => {
+    const states = inside.map(({ id }) => done.has(id));
+    return html`<section class=${next && inside.includes(next) ? "current" : nothing}>
+      <div class="heading"><p>Chapter ${index + 1}</p><h3>${name}</h3>
+        ${progressBar(states)}<p class="tally">${states.filter(Boolean).length} of ${inside.length} complete</p></div>
+      <ol>${inside.map(item)}</ol></section>`;
+  });
 }

@@ -27,14 +27,6 @@ export function readServer(world, console) {
   }
 }
 
-/** @param {import("../learn/lesson.js").Lesson} lesson */
-export function tabsOf({ group, challenge, view }) {
-  if (challenge) return ["keys", "code"];
-  if (group) return ["nodes", "keys", "flow", "code"];
-  // These two views include the requests.
-  return view === "app" || view === "design" ? [view, "keys", "code"] : ["keys", "memory", "log", "flow", "code"];
-}
-
 /** Returns the content of the application's selected tab. */
 export function viewOf({ play, view, found, before, group, code, act }) {
   const { world } = play;
@@ -47,7 +39,7 @@ export function viewOf({ play, view, found, before, group, code, act }) {
     flow,
     nodes: () => group.nodes(world),
     design: () => group.designView(world.app, scene, act.type),
-    app: () => html`${flow()}${application(world, world.app)}`,
+    app: () => html`<div class="with-facts">${flow()}<div class="facts">${application(world, world.app)}</div></div>`,
     memory: () => (found.trouble ? keys() : memory(world, found)),
     log: () => effects(world),
     code: () => code.view(),
@@ -61,7 +53,7 @@ export function lastChange({ play: { world, entries }, found, before, eventsBefo
   if (metrics) return summaryLine(metrics);
   // On a phone, the view hides the console, so the reply is repeated here.
   const reply =
-    document.body.classList.contains("looking") && isNarrow.matches && !world.app?.controls.includes(line)
+    document.body.classList.contains("viewing") && isNarrow.matches && !world.app?.controls.includes(line)
       ? world.replies.at(-1)?.text.slice(0, 60)
       : "";
   return [reply, world.events.slice(eventsBefore).at(-1)?.text ?? changes(found, before)].filter(Boolean).join(" · ");

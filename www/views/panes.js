@@ -3,14 +3,19 @@
 // Both share the prompt, which belongs to the active console. console.js writes the transcripts.
 import { html, nothing, render } from "lit-html";
 
-/** @import { Lesson } from "../learn/lesson.js" */
 /** @import { Play } from "../learn/play.js" */
 /** @typedef {{ db: number, pending?: string[], subscriptions?: number }} ConsoleState */
 
 const $ = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
-/** @param {Lesson} lesson */
-const usesConsoleB = ({ steps }) => steps.some(({ solutions }) => solutions[0]?.some((line) => line.startsWith("B> ")));
+/**
+ * Whether the learner has used console B in the current step, or anywhere in the sandbox.
+ * @param {Play} play
+ */
+function hasUsedB({ entries }) {
+  const start = entries.findLastIndex(([kind]) => kind === "next" || kind === "skip");
+  return entries.slice(start + 1).some(([, console, line]) => console === "B" || line?.startsWith("B> "));
+}
 
 /**
  * Returns undefined for a console that is not waiting.
@@ -24,17 +29,15 @@ function waitingFor({ pending = [], subscriptions = 0 }) {
 
 /**
  * @param {Play} play
- * @param {string} active The console that has the prompt.
+ * @param {{ active: string, stage: import("./stage.js").Stage }} view `active` is the console that has the prompt.
  * @param {(console: string) => void} interrupt
  * @returns {boolean} Whether both consoles are shown.
  */
-export function showPanes({ lesson, world, shown }, active, interrupt) {
+export function showPanes(play, { active, stage }, interrupt) {
+  const { lesson, world } = play;
   const isSplit =
     !lesson.group &&
-    (active === "B" ||
-      usesConsoleB(lesson) ||
-      waitingFor(world.stateOf("A")) !== undefined ||
-      shown.some(({ console }) => console === "B"));
+    (active === "B" || stage.hasSecondConsole || waitingFor(world.stateOf("A")) !== undefined || hasUsedB(play));
   const wasSplit = document.body.classList.contains("split");
   const logs = [$("log"), $("other-log")];
   const following = logs.filter(
@@ -72,6 +75,14 @@ function anchorToEnd(log) {
 
 export function listenToPanes() {
   for (const id of ["log", "other-log"]) anchorToEnd($(id));
+  // The space below the prompt belongs to the console too.
+  $("screen").addEventListener("click", ({ target, currentTarget }) => {
+    if (target === currentTarget && getSelection()?.isCollapsed) $("line").focus();
+  });
+  // Holding Enter down must not run past an explanation.
+  $("line").addEventListener("keydown", (event) => {
+    if (event.key === "Enter" && event.repeat) event.preventDefault();
+  });
   // A click on the other console moves the prompt there. Keyboards use the console buttons.
   const pane = $("other-pane");
   pane.addEventListener("click", ({ target }) => {

@@ -2,12 +2,15 @@
 // The lesson panel: the introduction, the current step with its hint and solution, and the summary at the end.
 import { html, nothing } from "lit-html";
 import { controlLabel } from "./controls.js";
+import { goal } from "./goal.js";
+import { progressBar } from "./progress.js";
 
 /** @import { Step } from "../learn/lesson.js" */
 /** @import { Play } from "../learn/play.js" */
 /**
  * @typedef {object} TaskView
  * @property {boolean} solution Whether the solution is shown.
+ * @property {boolean} isWatching Whether the explanation waits for an animation.
  * @property {Record<string, (...args: any[]) => void>} act
  * @property {number} number The lesson's position in the course, from 1.
  * @property {boolean[]} done Whether each lesson is complete.
@@ -39,25 +42,35 @@ function note([name, text]) {
     ${question ? html`<details><summary>${question}</summary><p>${rich(answer)}</p></details>` : html`<p>${rich(text)}</p>`}`;
 }
 
-/** @param {Play} play */
-function stepList({ lesson, at, isDone, skipped }) {
-  return html`<ol class="steps">
-    ${lesson.steps.map((step, index) => {
-      const past = skipped.has(index) ? "done skipped" : "done";
-      const state = index > at ? "later" : index < at || isDone ? past : "now";
-      return html`<li class=${state} data-step=${index + 1} aria-current=${index === at ? "step" : nothing}>
-        ${skipped.has(index) ? "Skipped: " : nothing}
-        ${index <= at ? rich(step.task) : html`<span class="unseen">Later step</span>`}
-        ${state === "now" ? step.tell.map((text) => html`<p class="tell">${rich(text)}</p>`) : nothing}</li>`;
-    })}
-  </ol>`;
+/**
+ * The steps so far. The current one is a card, with its goal.
+ * @param {Play} play
+ * @param {TaskView} view
+ */
+function stepList(play, { isWatching }) {
+  const { lesson, at, skipped } = play;
+  const { length } = lesson.steps;
+  const isSolved = play.isDone && !isWatching;
+  /** @param {Step} step @param {number} index */
+  const past = (step, index) =>
+    html`<li class=${skipped.has(index) ? "done skipped" : "done"} data-step=${index + 1}>${skipped.has(index) ? "Skipped: " : nothing}${rich(step.task)}</li>`;
+  /** @param {Step} step */
+  const current = (step) => html`<li class=${isSolved ? "solved" : "now"} data-step=${at + 1} aria-current="step">
+    <p class="count">${lesson.challenge ? "Your task" : `Step ${at + 1} of ${length}`}
+      ${length > 1 ? progressBar(lesson.steps.map((_, index) => index < at || (index === at && isSolved))) : nothing}</p>
+    <p class="ask">${rich(step.task)}</p>
+    ${isSolved ? nothing : step.tell.map((text) => html`<p class="tell">${rich(text)}</p>`)}
+    ${goal(play)}</li>`;
+  return html`<ol class="steps">${lesson.steps.slice(0, at).map(past)}${play.step ? current(play.step) : nothing}</ol>`;
 }
 
 /**
  * @param {Play} play
  * @param {TaskView} view
  */
-function feedback({ lesson, at, isDone, explanation, hint }, { act }) {
+function feedback({ lesson, at, isDone, explanation, hint }, { act, isWatching }) {
+  if (isWatching)
+    return html`<p class="watching">Watch what happens. <button @click=${act.skipAnimation}>Skip to the result</button></p>`;
   if (isDone)
     return html`<div class="praise"><p><b>${lesson.isDesign ? "Done." : "Correct."}</b> ${rich(explanation)}</p>
       <p><button class="main" @click=${act.next}>${at + 1 < lesson.steps.length ? "Next step" : "Finish"}</button> <small>or press Enter</small></p></div>`;
@@ -73,9 +86,9 @@ function feedback({ lesson, at, isDone, explanation, hint }, { act }) {
 function help({ isStarted, lesson }, step, { solution, act }) {
   const code = lesson.challenge ? lesson.code : step.code?.replaceAll("; ", ";\n");
   return html`<p class="help">
-      <button @click=${act.toggleSolution} aria-expanded=${solution ? "true" : "false"}>${solution ? "Hide solution" : "Show solution"}</button>
-      <button @click=${act.reset} title="Go back to the start of this step">Reset step</button>
-      <button @click=${act.skip} title="Run the solution and go to the next step">Skip</button>
+      <button class="quiet" @click=${act.toggleSolution} aria-expanded=${solution ? "true" : "false"}>${solution ? "Hide solution" : "Show solution"}</button>
+      <button class="quiet" @click=${act.reset} title="Go back to the start of this step">Reset step</button>
+      <button class="quiet" @click=${act.skip} title="Run the solution and go to the next step">Skip</button>
     </p>
     ${
       solution && code
@@ -97,14 +110,13 @@ function summary({ lesson, skipped }, { act, number, done }) {
       ? html`<b>End of the lesson.</b> To complete it, restart it and solve the steps that you skipped.`
       : html`<b>Lesson complete.</b> You have completed ${done.filter(Boolean).length} of ${done.length}.`;
   return html`<div id="notes" tabindex="-1">
-      <p>${status}</p>
-      <p class="progress" aria-hidden="true">${done.map((isDone) => html`<i class=${isDone ? "done" : ""}></i>`)}</p>
+      <p class="status">${status} ${progressBar(done)}</p>
       ${lesson.notes.map(note)}
       <h3>${lesson.challenge ? "One solution" : "In JavaScript"}</h3>
       <pre><code>${lesson.code}</code></pre>
       <p><button @click=${() => act.runCode(lesson.code)}>Run this example</button></p>
     </div>
-    <p>${number < done.length ? html`<button class="main" @click=${act.nextLesson}>Next lesson</button>` : html`That was the last lesson. <button class="main" @click=${act.cards}>Practice interview questions</button>`} <button @click=${act.again}>Restart lesson</button></p>`;
+    <p class="onward">${number < done.length ? html`<button class="main" @click=${act.nextLesson}>Next lesson</button>` : html`That was the last lesson. <button class="main" @click=${act.cards}>Practice interview questions</button>`} <button @click=${act.again}>Restart lesson</button></p>`;
 }
 
 /**
@@ -121,7 +133,7 @@ export function revealStep(panel) {
   const end = (element) => element.getBoundingClientRect().bottom - origin + MARGIN - panel.clientHeight;
   const step = panel.querySelector("[aria-current]");
   const notes = panel.querySelector("#notes");
-  const feedback = panel.querySelector(".solution") ?? panel.querySelector(".hint, .praise");
+  const feedback = panel.querySelector(".solution") ?? panel.querySelector(".hint, .praise, .watching");
   if (notes) panel.scrollTop = top(notes);
   else if (feedback) panel.scrollTop = Math.min(top(feedback), end(feedback));
   else if (step) {
@@ -141,7 +153,7 @@ export function task(play, view) {
     <p class="chapter">Lesson ${view.number} of ${view.done.length} · ${lesson.chapter}</p>
     <h2>${lesson.title}</h2>
     <div class="intro"><p>${rich(lesson.problem)}</p><p>${rich(lesson.concept)}</p></div>
-    ${stepList(play)}
+    ${stepList(play, view)}
     <div aria-live="polite">${feedback(play, view)}</div>
     ${step ? (play.isDone ? nothing : help(play, step, view)) : summary(play, view)}`;
 }
