@@ -24,7 +24,8 @@ const LIVE_TITLE = "The last second of traffic";
 
 /**
  * @typedef {(typeof EDGES)[number]} Place
- * @typedef {Result & { edge: string, age: number }} Visit `age` is the age of a stale copy in seconds, or else 0.
+ * @typedef {Result & { edge: string, age: number }} Visit `age` is the time since a stale copy was fetched, up to the
+ *   end of the current second. It is 0 for a current price.
  * @typedef {{ batch: Batch, ttl: string | undefined, prices: Map<string, string | undefined> }} Second
  */
 
@@ -82,13 +83,13 @@ export class Edge {
       this.beginMeasurement();
       return;
     }
-    const scenes = Array.from({ length: WINDOW_SECONDS }, () => {
-      const scene = this.#serve("The first second of traffic");
+    const scenes = Array.from({ length: WINDOW_SECONDS }, (_, second) => {
+      const scene = this.#serve(`Second ${second + 1} of the traffic`);
       this.#group.pass(1000);
       return scene;
     });
-    // The caches fill during the first second.
-    this.#group.trace.show(scenes[0]);
+    // Shows the first stale replies, or else how the caches fill.
+    this.#group.trace.show(scenes.find(({ messages }) => messages.some(({ kind }) => kind === "stale")) ?? scenes[0]);
   }
 
   serveOneSecond() {
@@ -152,7 +153,8 @@ export class Edge {
     }
     visit.hasFailed = value === undefined;
     visit.isStale = !visit.hasFailed && value !== prices.get(key);
-    if (visit.isStale) visit.age = Math.round((group.now - (this.#fetchedAt.get(name + key) ?? group.now)) / 1000);
+    const fetchedAt = this.#fetchedAt.get(name + key) ?? group.now;
+    if (visit.isStale) visit.age = Math.floor((group.now - fetchedAt) / 1000) + 1;
 
     const outcome = visit.isStale ? "stale" : visit.isHit ? "hit" : "fetched";
     if (visit.hasFailed) batch.send(name, visitors, "unavailable", "error", { travelMs });

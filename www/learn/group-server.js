@@ -90,7 +90,9 @@ export class Server {
   get status() {
     if (!this.isUp) return "down";
     try {
-      return `${this.call("ROLE")[0] === "master" ? "master" : "replica"}, ${plural(this.call("DBSIZE"), "key")}`;
+      const keys = plural(this.call("DBSIZE"), "key");
+      if (this.call("ROLE")[0] !== "master") return `replica, ${keys}`;
+      return this.group.isIndependent ? keys : `master, ${keys}`;
     } catch {
       return "busy"; // For example, with a script.
     }

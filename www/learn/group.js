@@ -56,14 +56,14 @@ export class Group extends Machine {
    */
   constructor(open, { group: [kind, ...words], workload, seed = [1, 2], config }) {
     super();
-    Object.assign(this, { open, seed, config, isCluster: kind === "cluster" });
+    Object.assign(this, { open, seed, config, isCluster: kind === "cluster", isIndependent: kind === "servers" });
     const shards = words.map((word) => word.replace("+", "").split(":"));
     this.servers = shards
       .flatMap((names, shade) => names.map((name) => [name, shade]))
       .map(([name, shade], at) => new Server(this, name, at + 1, shade));
     this.consoles = [...this.servers.map(({ name }) => name), ...(this.isCluster ? [APP] : [])];
     if (this.isCluster) this.#configureCluster(shards.filter((_, at) => !words[at].startsWith("+")));
-    else if (kind === "sentinels") this.#configureReplication(shards);
+    else if (!this.isIndependent) this.#configureReplication(shards);
     for (const server of this.servers) server.start();
     this.#waitUntilReady();
     this.events.length = 0;

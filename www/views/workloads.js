@@ -70,7 +70,7 @@ function edgeFacts(group, workload) {
   const metrics =
     traffic &&
     html`<h3>Recent traffic: ${traffic.requests} requests</h3>
-      ${metricList({ ...Object.fromEntries(latencies), "Hit ratio": `${traffic.hitRatio}%`, "Sent to origin": traffic.queries, "Stale reads": traffic.stale, "Oldest stale": traffic.stale > 0 ? `${traffic.age} s` : "none" })}
+      ${metricList({ ...Object.fromEntries(latencies), "Hit ratio": `${traffic.hitRatio}%`, "Sent to origin": traffic.queries, "Stale reads": traffic.stale, "Oldest stale": traffic.stale > 0 ? `≤ ${traffic.age} s` : "none" })}
       ${failures(traffic.failed)}`;
   return html`${metrics ?? NO_REQUESTS}
     <table class="prices">
