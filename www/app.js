@@ -218,12 +218,12 @@ class App {
   }
 
   #showStepView(view = stageOf(this.lesson, this.play.at).view) {
+    if (!this.lesson.group && !this.play.isStarted && this.console.active !== "A") this.console.choose("A");
     this.chooseView(view, startsInFront(view, this.at));
   }
 
   #enterStep() {
     this.solution = false;
-    if (!this.lesson.group && this.console.active !== "A") this.console.choose("A");
     this.#showStepView();
     this.#focusStep();
   }
@@ -358,7 +358,7 @@ class App {
     control: (line) => {
       // A workload is meant to be watched. Its view opens first, so that the explanation can wait for it.
       if (this.play.world.app?.controls.includes(line.split(" ")[0])) {
-        this.chooseView(this.play.step?.view === "flow" ? "flow" : this.lesson.view, true);
+        this.chooseView(mainOf(this.view) === "picture" ? this.view : this.lesson.view, true);
         $("view").scrollTop = 0;
       }
       this.do(["run", this.console.active, line]);

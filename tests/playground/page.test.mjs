@@ -202,9 +202,11 @@ test("a wrong try gets a hint, and many equal replies are one line", async () =>
   await page.selectOption("#lesson", "01-counters");
   await type("STE user:1:name Alice");
   await page.locator(".hint").getByText("Redis has no command STE").waitFor();
-  await type("SET user:1:nam Alice");
-  await type("SET user:1:names Alice");
+  await type("PING");
+  await type("DBSIZE");
   await page.locator(".hint").getByText("match the task exactly").waitFor();
+  await type("SET user:1:nam Alice");
+  await page.locator(".hint", { hasText: "but the task needs user:1:name" }).waitFor();
   await type("60x INCRBY views 0");
   await page.locator("#log .reply").getByText("× 60").waitFor();
   await end();

@@ -12,12 +12,13 @@ const $ = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.get
  * @param {Play} play
  * @param {{ view: string, isExpanded: boolean }} state `isExpanded` adds what the step does not need.
  */
-export function arrange({ lesson, at, step, shown }, { view, isExpanded }) {
+export function arrange({ lesson, at, step, shown, world }, { view, isExpanded }) {
   const { body } = document;
   const stage = stageOf(lesson, at);
   const main = mainOf(view);
   Object.assign(body.dataset, { main, view });
   body.classList.toggle("summary", !step && lesson.steps.length > 0);
+  body.classList.toggle("has-workload", world.app !== undefined);
   body.classList.toggle("one-console", step !== undefined && !lesson.group && !isExpanded);
   // A challenge's tests run on their own servers, so its console has nothing to show.
   const isUnused = Boolean(lesson.challenge) && main === "editor" && shown.length === 0;

@@ -43,7 +43,7 @@ function note([name, text]) {
 }
 
 /**
- * The steps so far. The current one is a card, with its goal.
+ * The steps so far. The current one is a card with its goal, which would give away the result of an animation.
  * @param {Play} play
  * @param {TaskView} view
  */
@@ -60,7 +60,7 @@ function stepList(play, { isWatching }) {
       ${length > 1 ? progressBar(lesson.steps.map((_, index) => index < at || (index === at && isSolved))) : nothing}</p>
     <p class="ask">${rich(step.task)}</p>
     ${isSolved ? nothing : step.tell.map((text) => html`<p class="tell">${rich(text)}</p>`)}
-    ${goal(play)}</li>`;
+    ${isWatching ? nothing : goal(play)}</li>`;
   return html`<ol class="steps">${lesson.steps.slice(0, at).map(past)}${play.step ? current(play.step) : nothing}</ol>`;
 }
 
