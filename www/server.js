@@ -14,6 +14,7 @@ import { Metrics } from "./server/metrics.js";
 import { askToRun } from "./server/question.js";
 import { SessionState } from "./server/session.js";
 import { chooseTarget, isRemote, openLink } from "./server/target.js";
+import { plural } from "./views/format.js";
 import { listenToTabs } from "./views/tabs.js";
 
 const $ = (id) => document.getElementById(id);
@@ -259,7 +260,7 @@ async function sample() {
     metrics.add(info, Date.now());
     samplingError = "";
     $("figures").textContent =
-      `${target.isCluster ? "First shard: " : ""}${fields.get("redis_version") ?? ""}, ${fields.get("connected_clients")} clients, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
+      `${target.isCluster ? "First shard: " : ""}${fields.get("redis_version") ?? ""}, ${plural(Number(fields.get("connected_clients")), "client")}, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
   } catch (error) {
     samplingError = explain(error);
     if (error instanceof CommandError) metrics.interrupt("INFO failed", Date.now());

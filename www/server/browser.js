@@ -74,7 +74,7 @@ export class KeyBrowser {
     return html`<form class="find" @submit=${(/** @type {SubmitEvent} */ event) => this.#find(event)}>
         <input name="pattern" type="search" aria-label="Key name or pattern" aria-describedby="find-help" .value=${this.#pattern} placeholder="Key name or pattern" autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" />
         <button>Find</button>
-        <p id="find-help">Part of a name: <code>ada</code>. Pattern: <code>user:*</code>. Exact key: <code>"user:1"</code>.</p>
+        <p id="find-help">Part: <code>ada</code> · Pattern: <code>user:*</code> · Exact: <code>"user:1"</code></p>
       </form>
       ${list instanceof CommandError ? failure(list.message) : list}`;
   }
