@@ -51,7 +51,7 @@ function copiesOf(group, key) {
     const text = truncate(value, MAX_VALUE_LENGTH);
     return value === price
       ? html`<td>${text}</td>`
-      : html`<td class="stale"><s>${text}</s><span class="unseen"> (stale)</span></td>`;
+      : html`<td class="stale" aria-label=${`${text}, stale`}><s>${text}</s></td>`;
   };
   return html`<tr><th scope="row">${key.replace("product:", "")}</th>${[price, ...copies].map(cell)}</tr>`;
 }
