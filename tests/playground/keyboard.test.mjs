@@ -74,8 +74,8 @@ class Learner {
   /** Performs one line of a solution. */
   async perform(line) {
     const [, console = "A", bare] = NAMED.exec(line);
-    const [, control, what] =
-      /^(wait|kill|unplug|start|cut|join|traffic|reprice|burst|race|spike|outage|partition)\b ?(.*)$/.exec(bare) ?? [];
+    // Solutions write controls in lower case, and commands in upper case.
+    const [, control, what] = /^([a-z]+)\b ?(.*)$/.exec(bare) ?? [];
     if (control === "wait") {
       let left = Number(what);
       for (const [size, name] of CLOCK) {
