@@ -8,7 +8,7 @@ import { readLink } from "../../www/learn/link.js";
 import { NAMED } from "../../www/learn/machine.js";
 import { textOf } from "../../www/learn/replies.js";
 import { assertFacts } from "./lessons/facts.mjs";
-import { nearMissCase } from "./lessons/near-misses.mjs";
+import { assertLookingIsHarmless, nearMissCase } from "./lessons/near-misses.mjs";
 import {
   assertSolves,
   atStep,
@@ -21,7 +21,7 @@ import {
 } from "./lessons/play.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
-const stepTest = sampledTest(/the solution passes$/, /^0[35]-.*each slip/);
+const stepTest = sampledTest(/the solution passes$/, /^03-.*each slip/, /^10-lru: looking/);
 
 const ask = (play, command) => textOf(play.world.ask(command));
 
@@ -33,6 +33,10 @@ function requiredValues({ checks, solutions }) {
 }
 
 for (const lesson of selected) {
+  stepTest(`${lesson.id}: looking at goals and hints changes nothing`, () =>
+    assertLookingIsHarmless(() => replay(lesson)),
+  );
+
   test(`${lesson.id} has every part, and its tasks state the values that are checked`, () => {
     assert.ok(lesson.problem && lesson.concept.includes("**"));
     for (const name of ["Trade-off", "Interview"]) assert.equal(lesson.notes.filter(([one]) => one === name).length, 1);
@@ -111,6 +115,99 @@ test("answers that only resemble the task do not pass", () => {
       for (const line of lines.split(" ; ")) play.run(line);
       assert.ok(!play.isDone, lines);
     });
+});
+
+/** Runs lines at the start of a step, and returns the hint after the last one. */
+function hintAfter(id, step, lines) {
+  let hint;
+  atStep(id, step, (play) => {
+    for (const line of lines.split(" ; ")) play.run(line);
+    assert.ok(!play.isDone, lines);
+    hint = play.hint?.text;
+  });
+  return hint;
+}
+
+test("`plan Premium` is told that values are case-sensitive", () =>
+  assert.match(hintAfter("03-hashes", 2, "HSET user:1 plan Premium"), /`Premium`.*`premium`.*case-sensitive/));
+
+test("`name Bob,` is told about the comma", () =>
+  assert.match(hintAfter("03-hashes", 1, "HSET user:2 name Bob, plan free"), /`Bob,` has a stray comma/));
+
+test("`pens` is told that the member is `pen`", () =>
+  assert.match(hintAfter("23-shop", 1, "ZADD top 7 book 3 pens"), /`pens` has an extra `s`.*`pen`/));
+
+test("a near miss says what differs", () => {
+  for (const [id, step, lines, hint] of [
+    ["01-counters", 1, 'SET user:1:name "Alice "', /`"Alice "` has a stray space/],
+    ["03-hashes", 1, "HSET user:2 nmae Bob", /`nmae`.*`name`.*spelling/],
+    ["03-hashes", 2, "HSET user:1 plan gold", /^`plan` in `user:1` is `gold`, but the goal is `premium`/],
+    ["03-hashes", 2, "HDEL user:1 name", /^`name` in `user:1` is gone/],
+    ["04-lists", 1, "SADD jobs mail:1", /`jobs` has the type set, but the task needs the type list/],
+    ["04-lists", 1, "LPUSH jobs mail:1,mail:2", /`mail:1,mail:2` is a single argument/],
+    ["05a-reading-collections", 1, "LRANGE posts 3, 5", /`3,` has a stray comma/],
+    ["05a-reading-collections", 2, "SISMEMBER follows: ann ed", /stray space/],
+    ["08-pipelines-transactions", 2, "MULTI ; DECR stocks ; INCR sold", /`stocks`/],
+    ["10-lru", 3, "CONFIG SET maxmemory-samples 9", /`maxmemory-samples` is `9`, but the goal is `10`/],
+    ["15-sessions", 1, "SET session:b7 bob EX 180000", /TTL of `session:b7` is 180,000 s/],
+    ["17-sliding-window", 3, "ZADD w:7 1065 c 1064 f ; ZREM w:7 b", /^The order is wrong/],
+    ["23-shop", 1, "ZADD top 3 book 7 pen", /score of `book` in `top` is `3`, but the goal is `7`/],
+    ["21-slots", 2, "App> SET {user:2}:name carl", /`{user:2}:name` is `carl`/],
+  ])
+    assert.match(hintAfter(id, step, lines) ?? "", hint, lines);
+});
+
+test("unfinished work, free choices and corrected typos get no hint", () => {
+  for (const [id, step, lines] of [
+    ["03-hashes", 1, "HGETALL user:1"],
+    ["03-hashes", 4, "HSET user:1 otp 1234,"],
+    ["04-lists", 2, "RPOP feed"],
+    ["08c-stampede", 2, "SET lock:product:1 A NX EX 5"],
+    ["16-fixed-window", 3, "INCR rl:9:1201 ; INCR rl:9:1201"],
+    ["18-locks", 2, "GET lock:a"],
+    ["23-shop", 1, "CONFIG SET AppendOnly Yes"],
+    ["23-shop", 1, "ZADD top 3 pens ; ZADD top 3 pen ; ZREM top pens"],
+  ])
+    assert.equal(hintAfter(id, step, lines), undefined, lines);
+});
+
+test("the right data from the wrong commands is explained, even if the lesson does not list the mistake", () => {
+  for (const [id, lines, hint] of [
+    [
+      "06-leaderboard",
+      "ZADD board 3200 alice",
+      /had been `0`, it would now be `3200`. The right result would be `700`/,
+    ],
+    ["18-locks", "SET lock:job mine EX 10", /If `lock:job` had been `rival`, it would now be `mine`/],
+    ["02-expiry", "SET page:home x ; EXPIRE page:home 60", /how to get there/],
+  ]) {
+    const lesson = lessonOf(id);
+    const play = replay({ ...lesson, steps: [{ ...lesson.steps[0], mistakes: [] }] });
+    for (const line of lines.split(" ; ")) play.run(line);
+    assert.ok(play.goal.compare().isMet && !play.isDone);
+    assert.match(play.hint.text, hint);
+    play.close();
+  }
+});
+
+test("a goal states what the check allows, and hides what the learner has to find", () => {
+  for (const [id, step, expected] of [
+    ["02-expiry", 1, "page:home value: no key / any value, TTL: no key / 59 to 60 s"],
+    ["16-fixed-window", 2, "rl:8 TTL: no TTL / 0 to 60 s, or no key"],
+    ["08c-stampede", 3, "Database queries: 100 last time / 1"],
+    ["19b-replication-lag", 3, "M order value: no key / paid; R Role: replica / master"],
+    ["21-slots", 3, "user:1 … user:12 keys: 1 / 12, with any value"],
+    ["05a-reading-collections", 2, ""],
+    ["15-sessions", 3, ""],
+    ["20a-limits", 3, ""],
+  ])
+    atStep(id, step, (play) => {
+      const describe = ({ server, key, lines }) =>
+        [server, key, lines.map(({ label, now, goal }) => `${label}: ${now} / ${goal}`).join(", ")].filter(Boolean);
+      const { sections } = play.goal.compare();
+      assert.equal(sections.map((section) => describe(section).join(" ")).join("; "), expected);
+    });
+  atStep("23-shop", 1, (play) => assert.doesNotMatch(JSON.stringify(play.goal.compare()), /hash|sorted|volatile/));
 });
 
 test("a typed $cursor continues a scan, and is data in other commands", () =>

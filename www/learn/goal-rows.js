@@ -86,7 +86,7 @@ export function typeOf(checker, { key, server }) {
  * @param {Node} node
  */
 function describeFailure(node) {
-  if (node === undefined) return "server is down";
+  if (node === undefined) return "unavailable";
   if (node.type !== "error") return undefined;
   const error = textOf(node);
   if (/^(?:MOVED|ASK) /.test(error)) return "on another node";

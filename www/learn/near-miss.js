@@ -4,7 +4,7 @@
 import { splitLine } from "../../dist/resp/split.js";
 import { MISSING, NO_KEY, rowsOf, typeName, typeOf } from "./goal-rows.js";
 import { NAMED } from "./machine.js";
-import { code, describeTypo } from "./typos.js";
+import { code, describeJoinedWords, describeTypo } from "./typos.js";
 
 /** @import { Checker } from "./check.js" */
 /** @import { Goal } from "./goal.js" */
@@ -28,6 +28,7 @@ const MAX_CANDIDATES = 3;
 const MAX_SHOWN_ELEMENTS = 8;
 /** An option such as NX, which is case-insensitive. A misspelled one gets an error from the server. */
 const OPTION = /^[A-Z][A-Z-]*$/;
+const REMOVAL = /^(?:\w?DEL|UNLINK|\wREM|RENAME) /i;
 const TOKEN = /"(?:\\.|[^"])*"|'[^']*'|\S+/g;
 const decoder = new TextDecoder();
 
@@ -45,6 +46,17 @@ const argumentsOf = (line) =>
         .split(", ")
         .flatMap((command) => wordsOf(command).slice(1))
     : wordsOf(withoutPrefix(line)).slice(1);
+
+/**
+ * @param {string} line In lesson syntax.
+ * @param {string} word
+ * @param {string} replacement
+ */
+function replaceWord(line, word, replacement) {
+  const replace = (/** @type {string} */ token) => (wordsOf(token)[0] === word ? JSON.stringify(replacement) : token);
+  const commands = line.startsWith("pipeline ") ? line.split(", ") : [line];
+  return commands.map((command) => command.replace(TOKEN, replace)).join(", ");
+}
 
 /** @param {Cell} cell */
 function show(cell) {
@@ -72,12 +84,14 @@ function subjectOf({ kind, key, field, label, server }) {
  * @param {Row} row
  * @param {Cell} cell
  * @param {[is: string, has: string, isMissing: string]} verbs
+ * @param {boolean} [isRepeated] Whether the sentence has already named the subject.
  */
-function clause(row, cell, [is, has, isMissing]) {
-  if (cell === "no TTL") return `${code(row.key ?? "")} ${has} no TTL`;
-  if (cell === MISSING || cell === NO_KEY) return `${subjectOf(row)} ${isMissing}`;
-  if (cell === "exists") return `${subjectOf(row)} ${is} present`;
-  return `${subjectOf(row)} ${row.kind === "order" || row.kind === "member" ? has : is} ${show(cell)}`;
+function clause(row, cell, [is, has, isMissing], isRepeated = false) {
+  const subject = isRepeated ? "it" : subjectOf(row);
+  if (cell === "no TTL") return `${code(row.field ?? row.key ?? "")} ${has} no TTL`;
+  if (cell === MISSING || cell === NO_KEY) return `${subject} ${isMissing}`;
+  if (cell === "exists") return `${subject} ${is} present`;
+  return `${subject} ${row.kind === "order" || row.kind === "member" ? has : is} ${show(cell)}`;
 }
 
 /** @param {Cell} cell */
@@ -154,6 +168,9 @@ export class NearMisses {
     const typed = lines.map(argumentsOf);
     const candidates = typed.flatMap((words, at) => {
       const uncorrected = wanted.filter((word) => !typed.slice(at + 1).some((later) => later.includes(word)));
+      // Removing what a typo has created repeats the typo on purpose.
+      if (REMOVAL.test(lines[at]) && words.some((word) => !isKnown(word) && typed.slice(0, at).flat().includes(word)))
+        return [];
       // A space splits a word in two, as in `user: 1`.
       const pairs = words.slice(1).map((word, index) => `${words[index]} ${word}`);
       return [...words, ...pairs.filter((pair) => wanted.includes(pair.replace(" ", "")))]
@@ -169,7 +186,8 @@ export class NearMisses {
       .sort((a, b) => b.at - a.at || a.distance - b.distance)
       .slice(0, MAX_CANDIDATES)
       .find(({ word, meant }) => this.#breaksSolution(word, meant));
-    return typo && { text: typo.text, needsReset: false };
+    const text = typo?.text ?? describeJoinedWords(typed.at(-1)?.filter((word) => !isKnown(word)) ?? [], wanted);
+    return text ? { text, needsReset: false } : undefined;
   }
 
   /** Returns a test for the words that the lesson itself uses, which are no typos however similar they are. */
@@ -191,9 +209,15 @@ export class NearMisses {
     const id = JSON.stringify([typed, wanted]);
     let isFatal = this.#isFatal.get(id);
     if (isFatal === undefined) {
-      const solution = this.#step.solutions.find((lines) => lines.flatMap(argumentsOf).includes(wanted)) ?? [];
-      const replace = (/** @type {string} */ token) => (wordsOf(token)[0] === wanted ? JSON.stringify(typed) : token);
-      isFatal = !this.#replays.rehearse(solution.map((line) => line.replace(TOKEN, replace)));
+      const { solutions, task } = this.#step;
+      const uses = (/** @type {string} */ line) => argumentsOf(line).includes(wanted);
+      const solution = solutions.find((lines) => lines.some(uses)) ?? [];
+      const changed = solution.map((line) => replaceWord(line, wanted, typed));
+      const first = solution.findIndex(uses);
+      // Some checks accept any name that is used consistently. If the task gives the name, one slip counts too.
+      const isNamed = task.includes(code(wanted)) && solution.filter(uses).length > 1;
+      const attempts = isNamed ? [changed, solution.with(first, changed[first])] : [changed];
+      isFatal = attempts.some((lines) => !this.#replays.rehearse(lines));
       this.#isFatal.set(id, isFatal);
     }
     return isFatal;
@@ -273,14 +297,16 @@ export class NearMisses {
     this.#replays.watchTrial(trial, (checker) => readings.push(rows.map((row) => row.read(checker))));
     const [before, after] = readings;
     const at = after.findIndex(({ isMet }) => !isMet);
-    const opening = "That works for this data, but not in general.";
-    const otherData = `With other data in ${code(argumentsOf(trial.setup[0])[0])}`;
+    const opening = "That gives the right result here, but not always.";
+    const changed = argumentsOf(trial.setup[0]);
+    const otherData = `With other data in ${code(changed[0])}`;
     if (at < 0) return `${opening} ${otherData}, the same commands give a wrong result.`;
     const row = rows[at];
-    // The trial may have changed another key than the one that it checks.
-    const isSameKey = argumentsOf(trial.setup[0]).includes(row.key ?? "") && !before[at].isAbsent;
-    const premise = isSameKey ? `If ${clause(row, before[at].now, ["had been", "had held", ""])}` : otherData;
-    const result = clause(row, after[at].now, ["would now be", "would now have", "would not exist"]);
-    return `${opening} ${premise}, ${result}, but the goal would be ${showGoal(row.goal)}.`;
+    const [was, now] = [before[at].now, after[at].now];
+    // The trial may have changed something else than it checks.
+    const isPremise = changed.includes(row.key ?? "") && !before[at].isAbsent && `${was}` !== `${now}`;
+    const premise = isPremise ? `If ${clause(row, was, ["had been", "had held", ""])}` : otherData;
+    const result = clause(row, now, ["would now be", "would now have", "would not exist"], isPremise);
+    return `${opening} ${premise}, ${result}. The right result would be ${show(row.goal)}.`;
   }
 }

@@ -291,7 +291,7 @@ export class Play {
     this.goal = new Goal(step, checker);
     this.#nearMisses = new NearMisses(this.lesson, step, this.goal, {
       rehearse: (lines, afterEachLine) => this.#rehearse(step, lines, afterEachLine),
-      watchTrial: (trial, watch) => this.#passesFrom(this.#refusals.at(-1) ?? this.#stepStart, trial, watch),
+      watchTrial: (trial, watch) => this.#passesFrom(this.#latestAttempt, trial, watch),
     });
   }
 
@@ -405,6 +405,11 @@ export class Play {
       .flatMap((output) => ("sent" in output && !output.isControl ? [output.sent] : []));
     if (hasFailed) return this.#nearMisses?.explainTypo(lines.slice(-1));
     return this.#nearMisses?.explain(lines, this.world);
+  }
+
+  /** The first journal entry of the latest attempt, which may itself have been refused. */
+  get #latestAttempt() {
+    return this.#refusals.at(this.#hasWritten ? -1 : -2) ?? this.#stepStart;
   }
 
   /** Returns a hidden copy of this play at the start of the current step. The caller closes it. */

@@ -39,10 +39,11 @@ function isWithin(a, b, edits) {
 /**
  * @param {string} typed
  * @param {string} wanted
- * @returns {{ text: string, distance: number } | undefined} Undefined if the words are equal or unrelated.
+ * @returns {{ text: string, distance: number } | undefined} Undefined unless one word is a typo for the other.
  */
 export function describeTypo(typed, wanted) {
-  if (typed === wanted) return undefined;
+  // A hint could not show where two scripts differ.
+  if (typed === wanted || wanted.length > MAX_SHOWN_LENGTH) return undefined;
   const [wrote, needed] = [code(typed), code(wanted)];
   if (typed.toLowerCase() === wanted.toLowerCase())
     return {
@@ -70,4 +71,16 @@ export function describeTypo(typed, wanted) {
   return distance
     ? { distance, text: `You wrote ${wrote}, but the task needs ${needed}. Check the spelling.` }
     : undefined;
+}
+
+/**
+ * Finds an argument that consists of several wanted words, as in `ann,bob`.
+ * @param {string[]} typed
+ * @param {string[]} wanted
+ */
+export function describeJoinedWords(typed, wanted) {
+  const joined = typed.find(
+    (word) => /[\s,]/.test(word) && word.split(/[\s,]+/).every((part) => wanted.includes(part)),
+  );
+  return joined && `${code(joined)} is a single argument. Separate arguments with spaces, without commas or quotes.`;
 }

@@ -74,3 +74,26 @@ export const nearMissCase = {
     );
   },
 };
+
+/**
+ * Plays a lesson with a typo in each step, with and without reading its goals and hints, and compares the results.
+ * @param {() => import("../../../www/learn/play.js").Play} open
+ */
+export function assertLookingIsHarmless(open) {
+  const [watched, unwatched] = [true, false].map((isWatched) => {
+    const play = open();
+    while (play.step) {
+      const [solution] = play.step.solutions;
+      const word = solution[0].split(" ").find((token) => isData(token)) ?? "key";
+      for (const line of [`EXISTS ${word}s`, ...solution]) {
+        play.run(line);
+        if (isWatched) void [play.goal.compare(), play.hint];
+      }
+      play.next();
+    }
+    const { now, units, events, replies } = play.world;
+    play.close();
+    return { now, units, events, replies: replies.map(({ text }) => text) };
+  });
+  assert.deepEqual(watched, unwatched);
+}
