@@ -150,7 +150,7 @@ test("a near miss says what differs", () => {
     ["08-pipelines-transactions", 2, "MULTI ; DECR stocks ; INCR sold", /`stocks`/],
     ["10-lru", 3, "CONFIG SET maxmemory-samples 9", /`maxmemory-samples` is `9`, but the goal is `10`/],
     ["15-sessions", 1, "SET session:b7 bob EX 180000", /TTL of `session:b7` is 180,000 s/],
-    ["17-sliding-window", 3, "ZADD w:7 1065 c 1064 f ; ZREM w:7 b", /^The order is wrong/],
+    ["04-lists", 2, "LSET feed 0 e ; LSET feed 1 f ; RPOP feed 3", /^The order is wrong/],
     ["23-shop", 1, "ZADD top 3 book 7 pen", /score of `book` in `top` is `3`, but the goal is `7`/],
     ["21-slots", 2, "App> SET {user:2}:name carl", /`{user:2}:name` is `carl`/],
   ])

@@ -172,7 +172,7 @@ export class NearMisses {
       if (REMOVAL.test(lines[at]) && words.some((word) => !isKnown(word) && typed.slice(0, at).flat().includes(word)))
         return [];
       // A space splits a word in two, as in `user: 1`.
-      const pairs = words.slice(1).map((word, index) => `${words[index]} ${word}`);
+      const pairs = words.slice(1).flatMap((word, index) => (word && words[index] ? [`${words[index]} ${word}`] : []));
       return [...words, ...pairs.filter((pair) => wanted.includes(pair.replace(" ", "")))]
         .filter((word) => !isKnown(word))
         .flatMap((word) =>
