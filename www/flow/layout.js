@@ -30,9 +30,11 @@ const LOOP_SPACE = 56;
 const MIN_BOX_WIDTH = 50;
 /** A scene with a convoy of more messages than this gets smaller marks. */
 const LARGE_CONVOY = 12;
-const MIN_ROAD = { plain: 60, crowded: 92 };
+const MIN_ROAD = { plain: 60, crowded: 80 };
 /** The distances between the marks in a box. The largest that fits is used. */
-const PITCHES = [22, 20, 18, 16, 14, 12, 11];
+const PITCHES = [22, 20, 18, 16, 14, 12, 11, 10];
+/** At a smaller pitch, space is so scarce that the grids get no headings. */
+const MIN_PITCH_WITH_HEADINGS = 11;
 
 /** @type {(isNarrow: boolean, isDense: boolean) => Style} */
 const styleOf = (isNarrow, isDense) => ({
@@ -95,7 +97,8 @@ function measure(node, width, pitch, style) {
       : [["", members?.length ?? capacity + queue]];
   const grids = contents
     .filter(([, count]) => count > 0)
-    .map(([name, count]) => {
+    .map(([heading, count]) => {
+      const name = pitch >= MIN_PITCH_WITH_HEADINGS ? heading : "";
       const top = height + (name ? style.line + 2 : 4);
       height = top + pitch * Math.ceil(count / perRow);
       return {
@@ -143,15 +146,14 @@ function leftToRight(columns, { width, height, pitch, style, isBusy, tail }) {
   const widths = columns.map((nodes) => Math.min(Math.max(...nodes.map(widthOf)), maxWidth));
   const boxes = columns.map((nodes, index) => nodes.map((node) => measure(node, widths[index], pitch, style)));
   if (isBusy) for (const box of boxes.flat()) grow(box, 4.5 * pitch);
-  // Routes to a later column pass between the boxes.
-  const spacing = columns.length > 2 ? 34 : 14;
+  const spacings = columns.map((_, index) => 1.6 * spacingOf(columns, index));
   const heightOf = (/** @type {Box[]} */ column) => sum(column.map((box) => box.height));
-  const needed = Math.max(...boxes.map((column) => heightOf(column) + spacing * column.length), 150);
+  const needed = Math.max(...boxes.map((column, index) => heightOf(column) + spacings[index] * column.length), 150);
   const total = Math.max(height, needed);
   const free = width - 2 * MARGIN - tail - sum(widths);
   let x = MARGIN + (columns.length === 1 ? free / 2 : 0);
   for (const [index, column] of boxes.entries()) {
-    const spare = (total - heightOf(column)) / column.length - spacing;
+    const spare = (total - heightOf(column)) / column.length - spacings[index];
     for (const box of column) {
       if (box.members) grow(box, box.height + spare);
       else if (!hasGrid(box)) grow(box, Math.min(box.height + spare, (isBusy ? 104 : 84) * reachOf(columns, index)));
@@ -243,14 +245,20 @@ export function layOut(playback, width, height) {
       (share, at) => share >= Math.max(MIN_BOX_WIDTH, textWidth(nodes[at].id, style.title) + 6),
     ),
   );
-  const isVertical = isNarrow && fitsInRows;
   const last = new Set(columns.at(-1)?.map(({ id }) => id));
   const tail = playback.messages.some(({ from, to }) => last.has(from) && last.has(to)) ? LOOP_SPACE : 0;
-  const arrange = isVertical ? topToBottom : leftToRight;
-  const options = PITCHES.filter((pitch) => !isNarrow || pitch <= 16).map((pitch) =>
-    arrange(columns, { width, height, pitch, style, isBusy, tail }),
-  );
-  const tightest = options[options.length - 1];
+  // The preferred direction comes first. A wide picture turns if it would be too high otherwise.
+  const directions = !fitsInRows ? [false] : isNarrow ? [true] : [false, true];
+  const options = directions.flatMap((isVertical) => {
+    // A box has space for at least ten marks side by side.
+    const maxPitch = isVertical ? width / 21 : (0.3 * (width - tail) - 2 * PADDING) / 10;
+    const arrange = isVertical ? topToBottom : leftToRight;
+    return PITCHES.filter((pitch, index) => pitch <= maxPitch || index === PITCHES.length - 1).map((pitch) => ({
+      isVertical,
+      ...arrange(columns, { width, height, pitch, style, isBusy, tail }),
+    }));
+  });
+  const tightest = options.reduce((best, option) => (option.needed < best.needed ? option : best));
   const chosen = options.find(({ needed }) => needed <= height) ?? tightest;
   const boxes = chosen.boxes.flat();
   const byId = new Map(boxes.flatMap((box) => (box.members ?? [box]).map(({ id }) => [id, box])));
@@ -260,6 +268,6 @@ export function layOut(playback, width, height) {
     minHeight: Math.ceil(tightest.needed),
     style,
     boxes,
-    ...layRoads(playback.messages, chosen.boxes, byId, { bounds, isVertical, radius: style.radius }),
+    ...layRoads(playback.messages, chosen.boxes, byId, { bounds, isVertical: chosen.isVertical, radius: style.radius }),
   };
 }

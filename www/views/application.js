@@ -1,6 +1,7 @@
 // @ts-check
 // The application of the caching lessons: its hit ratio and latency, and the database beside the cache.
 import { html, nothing } from "lit-html";
+import { drawMark, markIcon } from "../flow/marks.js";
 import { CACHE_MS, CONNECTIONS, QUERY_MS, summarize, WINDOW_SECONDS } from "../learn/application.js";
 import { textOf } from "../learn/replies.js";
 
@@ -26,13 +27,32 @@ const metricList = (title, metrics) => html`<h3>${title}: ${metrics.requests} re
     <div><dt>Lock waits</dt><dd>${metrics.waited}</dd></div>
   </dl>`;
 
-/** @param {Application} app */
+/** @param {Application["seconds"][number][number]} result */
+const outcomeOf = ({ isStale, isHit }) => (isStale ? "stale" : isHit ? "hit" : "miss");
+
+/**
+ * Draws each recent request, and the hit ratio of each second.
+ * @param {Application} app
+ */
 function chart({ seconds }) {
+  const recent = seconds.slice(-WINDOW_SECONDS);
   const ratios = seconds.map((results) => summarize(results).hitRatio);
-  return html`<div class="chart" role="img" aria-label=${`Hit ratio per second, in percent: ${ratios.slice(-WINDOW_SECONDS).join(", ")}`}>
-      ${ratios.map((ratio) => html`<i style=${`--share:${ratio}%`}></i>`)}
-    </div>
-    <p class="about">One bar per second of traffic: <b class="safe">hits</b> below, <b class="written">misses</b> above.</p>`;
+  const marks = recent.flatMap((results, row) =>
+    results.map((result, column) =>
+      drawMark({ mark: outcomeOf(result), x: 20 * column + 10, y: 20 * row + 10, radius: 10 }, "cell"),
+    ),
+  );
+  const label = `Hit ratio per second, in percent: ${ratios.slice(-WINDOW_SECONDS).join(", ")}`;
+  return html`<div class="traffic" role="img" aria-label=${label}>
+    <svg viewBox=${`0 0 ${20 * recent[0].length} ${20 * recent.length}`}>${marks}</svg>
+    <p class="legend"><span>${markIcon("hit")}hit</span><span>${markIcon("miss")}miss</span><span>${markIcon("stale")}stale</span><span>one row per second</span></p>
+    ${
+      seconds.length > WINDOW_SECONDS
+        ? html`<div class="chart">${ratios.map((ratio) => html`<i style=${`--share:${ratio}%`}></i>`)}</div>
+          <p class="legend">Hit ratio in the last ${seconds.length} seconds</p>`
+        : nothing
+    }
+  </div>`;
 }
 
 /**
@@ -50,7 +70,7 @@ export function application(world, app) {
   return html`
     ${burst ? metricList("Last burst", burst) : nothing}
     ${traffic ? html`${metricList("Recent traffic", traffic)}${chart(app)}` : nothing}
-    ${burst || traffic ? nothing : html`<p class="empty">No requests yet. Send some with the buttons at the bottom of the page.</p>`}
+    ${burst || traffic ? nothing : html`<p class="empty">No requests yet. Send some with the buttons below.</p>`}
     ${error ? html`<p class="about stale">The application got an error from Redis: ${error}</p>` : nothing}
     <table class="prices">
       <caption>Prices of the first ${PRODUCTS_SHOWN} of ${app.prices.size} products</caption>

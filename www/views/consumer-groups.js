@@ -1,6 +1,7 @@
 // @ts-check
 // The consumer groups of a stream, with their consumers and pending entries.
 import { html, nothing } from "lit-html";
+import { markIcon } from "../flow/marks.js";
 import { duration, plural, truncate } from "./format.js";
 
 /**
@@ -18,6 +19,7 @@ import { duration, plural, truncate } from "./format.js";
 const MAX_GROUPS = 4;
 const MAX_CONSUMERS = 6;
 const MAX_PENDING = 5;
+const MAX_MARKS = 12;
 
 /**
  * Reads the first groups of a stream without changing them.
@@ -47,13 +49,29 @@ export function readConsumerGroups(db, key) {
   return { count: groups.length, shown };
 }
 
-/** @param {ConsumerGroup} group */
-function consumerList({ consumers, consumerCount }) {
-  if (consumerCount === 0) return html`<p><small>No consumers yet</small></p>`;
+/**
+ * Draws one mark for each entry.
+ * @param {import("../flow/marks.js").Mark} mark
+ * @param {number} count
+ */
+const entries = (mark, count) =>
+  html`<span class="entry-marks" aria-hidden="true">${Array.from({ length: Math.min(count, MAX_MARKS) }, () => markIcon(mark))}${count > MAX_MARKS ? "…" : nothing}</span>`;
+
+/**
+ * Draws the entries that wait in the stream, and those that each consumer has not acknowledged.
+ * @param {ConsumerGroup} group
+ */
+function deliveries({ lag, consumers, consumerCount }) {
   const more = consumerCount - consumers.length;
-  return html`<p class="cells"><small>Consumers</small>
-    ${consumers.map(({ name, pending }) => html`<i>${truncate(name, 14)} <small>${pending} pending</small></i>`)}
-    ${more > 0 ? html`<em>and ${more.toLocaleString("en")} more</em>` : nothing}</p>`;
+  return html`<div class="deliveries">
+    <p class="backlog"><b>Not delivered</b> <small>${lag === null ? "unknown" : plural(lag, "entry", "entries")}</small>${entries("copy", lag ?? 0)}</p>
+    <span aria-hidden="true">→</span>
+    <div>
+      ${consumers.map(({ name, pending }) => html`<p><b>${truncate(name, 14)}</b> <small>${pending} pending</small>${entries("waiting", pending)}</p>`)}
+      ${consumerCount === 0 ? html`<small>No consumers yet</small>` : nothing}
+      ${more > 0 ? html`<em>and ${more.toLocaleString("en")} more</em>` : nothing}
+    </div>
+  </div>`;
 }
 
 /** @param {ConsumerGroup} group */
@@ -71,7 +89,7 @@ export function consumerGroups({ count, shown }) {
   return html`${shown.map(
     (group) => html`<div class="consumer-group">
       <p>Group <b>${truncate(group.name, 24)}</b> <small>${group.pendingCount.toLocaleString("en")} pending${group.lag === null ? "" : ` · ${group.lag.toLocaleString("en")} not delivered yet`}</small></p>
-      ${consumerList(group)}${pendingTable(group)}
+      ${deliveries(group)}${pendingTable(group)}
     </div>`,
   )}${count > shown.length ? html`<em>and ${plural(count - shown.length, "more group")}</em>` : nothing}`;
 }

@@ -9,6 +9,7 @@ import { duration, plural, truncate } from "./format.js";
 
 /** The number of keys shown at each end of the ranking. */
 const RANKING_END = 4;
+const MAX_COLUMNS = 60;
 
 const MEASURES = {
   lru: "Idle time",
@@ -35,15 +36,25 @@ const formatValue = (order, value) =>
   order === "lfu" || order === "auto" ? String(value) : duration(order === "ttl" ? value : value * 1000);
 
 /**
+ * A table row with a key, a bar and its value.
+ * @param {string} key
+ * @param {string} value
+ * @param {number} share The length of the bar, from 0 to 1.
+ * @param {string} [status] Marks the key as evicted.
+ */
+export const barRow = (key, value, share, status) => html`<tr class=${status ? "victim" : ""}>
+  <th scope="row">${truncate(key, 40)}${status ? html` <small>${status}</small>` : nothing}</th>
+  <td style=${`--share:${100 * share}%`}>${value}</td>
+</tr>`;
+
+/**
  * @param {Candidate} candidate
  * @param {Order} order
  * @param {number} max The value of a full bar.
  * @param {string} [status]
  */
-const row = ([key, value], order, max, status) => html`<tr class=${status ? "victim" : ""}>
-  <th scope="row">${truncate(key, 40)}${status ? html` <small>${status}</small>` : nothing}</th>
-  <td style=${`--share:${(100 * value) / Math.max(max, 1)}%`}>${formatValue(order, value)}</td>
-</tr>`;
+const row = ([key, value], order, max, status) =>
+  barRow(key, formatValue(order, value), value / Math.max(max, 1), status);
 
 /**
  * @param {Order} order
@@ -91,6 +102,24 @@ function history([latest, ...earlier]) {
     }</div>`;
 }
 
+/**
+ * Draws a column for each candidate, or for evenly spaced ones if there are many.
+ * @param {Candidate[]} keys
+ * @param {Order} order
+ * @param {number} max
+ */
+function lineup(keys, order, max) {
+  const count = Math.min(keys.length, MAX_COLUMNS);
+  const drawn = Array.from(
+    { length: count },
+    (_, index) => keys[Math.round((index * (keys.length - 1)) / Math.max(count - 1, 1))],
+  );
+  return html`<div aria-hidden="true">
+    <div class="lineup">${drawn.map(([key, value]) => html`<i style=${`height:${(100 * value) / Math.max(max, 1)}%`} title=${`${truncate(key, 40)}: ${formatValue(order, value)}`}></i>`)}</div>
+    <p class="legend ends"><span>← evicted first</span><span>evicted last →</span></p>
+  </div>`;
+}
+
 /** @param {ReturnType<typeof rankKeys>} ranked */
 function ranking(ranked) {
   if (!ranked) return nothing;
@@ -100,7 +129,7 @@ function ranking(ranked) {
   const max = Math.max(...keys.map(([, value]) => value));
   const rows = (/** @type {Candidate[]} */ part) => part.map((key) => row(key, order, max));
   const omitted = keys.length - 2 * RANKING_END;
-  return html`<div class="ranking"><h3>Eviction order</h3>${table(
+  return html`<div class="ranking"><h3>Eviction order</h3>${lineup(keys, order, max)}${table(
     order,
     `${plural(keys.length, "candidate")}${scope}, ${RANKINGS[order]}`,
     omitted > 0

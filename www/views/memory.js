@@ -1,8 +1,11 @@
 // The Memory tab: a bar with the largest keys' share of the memory limit, and the recent evictions.
 import { html, nothing } from "lit-html";
-import { eviction } from "./eviction.js";
+import { barRow, eviction } from "./eviction.js";
 import { plural } from "./format.js";
 import { policyComparison } from "./policy-comparison.js";
+
+const DRAWN_KEYS = 60;
+const LISTED_KEYS = 10;
 
 const kilo = (bytes) =>
   bytes < 10_240
@@ -26,18 +29,32 @@ export const usageLine = ({ trouble, total, used }) =>
 /** @param {import("../learn/world.js").World} world */
 export function memory(world, { keys, more, total, db, field, used }) {
   const [limit, evicted] = ["maxmemory", "evicted_keys"].map((name) => Number(field(name)));
-  const largest = keys.toSorted((a, b) => b.bytes - a.bytes).slice(0, 60);
+  const largest = keys.toSorted((a, b) => b.bytes - a.bytes).slice(0, DRAWN_KEYS);
   const drawn = largest.reduce((sum, { bytes }) => sum + bytes, 0);
   // Without a limit the keys are compared with each other.
   const whole = limit ? Math.max(limit, used) : Math.max(drawn, 1);
+  const rest = Math.max(used - drawn, 0);
+  const share = (bytes) => `${(100 * bytes) / whole}%`;
+  const rows = largest
+    .slice(0, LISTED_KEYS)
+    .map(({ name, bytes }) => barRow(name, kilo(bytes), bytes / largest[0].bytes));
   return html`
-    <p class="about">${kilo(used)} used${limit ? html` of ${kilo(limit)}. Eviction policy: <code>${field("maxmemory_policy")}</code>` : ", with no limit."}</p>
-    <div class="bar" role="img" aria-label=${limit ? `${Math.round((100 * used) / limit)} percent of memory used` : "Keys by size"}>
-      ${largest.map(({ name, bytes }) => html`<i style=${`width:${(100 * bytes) / whole}%`} title=${`${name}: ${kilo(bytes)}`}></i>`)}
-      ${limit ? html`<i class="rest" style=${`width:${(100 * Math.max(used - drawn, 0)) / whole}%`} title=${`Other keys and server overhead: ${kilo(Math.max(used - drawn, 0))}`}></i>` : nothing}
+    <div class="usage">
+      <p><b>${kilo(used)} used</b>${limit ? html` of ${kilo(limit)}. Eviction policy: <code>${field("maxmemory_policy")}</code>` : ", with no limit."}</p>
+      <p>${plural(total, "key")}, ${evicted.toLocaleString("en")} evicted</p>
     </div>
-    <p class="about">${plural(total, "key")}, ${evicted.toLocaleString("en")} evicted</p>
+    <div class="bar" role="img" aria-label=${limit ? `${Math.round((100 * used) / limit)} percent of memory used` : "Keys by size"}>
+      ${limit ? html`<i class="rest" style=${`width:${share(rest)}`} title=${`Other keys and server overhead: ${kilo(rest)}`}></i>` : nothing}
+      ${largest.map(({ name, bytes }) => html`<i style=${`width:${share(bytes)}`} title=${`${name}: ${kilo(bytes)}`}></i>`)}
+    </div>
+    <p class="legend">
+      ${limit ? html`<span><i class="swatch rest"></i>${total > largest.length ? "overhead and other keys" : "server overhead"}: ${kilo(rest)}</span>` : nothing}
+      <span><i class="swatch"></i>${plural(largest.length, "key")}: ${kilo(drawn)}</span>
+      ${limit ? html`<span><i class="swatch spare"></i>free: ${kilo(Math.max(limit - used, 0))}</span>` : nothing}
+    </p>
     ${policyComparison(world.open)}
-    ${eviction(world.client(db), field("maxmemory_policy"))}
-    ${largest.length > 0 ? html`<table><caption>${more > 0 ? `Largest of the ${keys.length} keys in the Keys tab` : "Largest keys"}</caption><tbody>${largest.slice(0, 10).map(({ name, bytes }) => html`<tr><th scope="row">${name}</th><td>${kilo(bytes)}</td></tr>`)}</tbody></table>` : nothing}`;
+    <div class="spread">
+      ${eviction(world.client(db), field("maxmemory_policy"))}
+      ${rows.length > 0 ? html`<div><h3>${more > 0 ? `Largest of the ${keys.length} keys in the Keys tab` : "Largest keys"}</h3><table class="candidates"><tbody>${rows}</tbody></table></div>` : nothing}
+    </div>`;
 }

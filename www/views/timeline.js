@@ -7,6 +7,18 @@ import { plural } from "./format.js";
 
 const RECENT_EVENTS = 5;
 const MAX_EVENTS = 100;
+const STAGES = ["Suspected down", "Agreed down", "Election", "Promotion", "Reconfiguration"];
+
+/**
+ * Shows how far the latest failover has come. The list has the same stages as text.
+ * @param {ServerEvent[]} events
+ */
+function progress(events) {
+  const stage = events.findLast((event) => event.stage)?.stage;
+  if (!stage) return nothing;
+  const current = STAGES.indexOf(stage);
+  return html`<p class="stages" aria-hidden="true">${STAGES.map((_, index) => html`<i class=${index <= current ? "reached" : ""}></i>`)}<span>Failover stage ${current + 1} of ${STAGES.length}: <b>${stage}</b></span></p>`;
+}
 
 /** @param {ServerEvent} event */
 const item = ({ at, stage, text }) => html`<li data-stage=${stage ?? nothing}>
@@ -22,6 +34,7 @@ export function timeline(events) {
   const earlier = shown.slice(RECENT_EVENTS);
   const omitted = events.length - shown.length;
   return html`<div class="timeline">
+    ${progress(events)}
     <ol class="events" reversed start=${events.length} aria-label="Events, newest first">${shown.slice(0, RECENT_EVENTS).map(item)}</ol>
     ${
       earlier.length > 0
