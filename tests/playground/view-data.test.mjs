@@ -12,6 +12,7 @@ import { World } from "../../www/learn/world.js";
 import { readConsumerGroups } from "../../www/views/consumer-groups.js";
 import { keysOf, summaryOf } from "../../www/views/keyspace.js";
 import { migrationsOf } from "../../www/views/migrations.js";
+import { failoverStage } from "../../www/views/timeline.js";
 import { assertSolves, lessons, runCase } from "./lessons/play.mjs";
 
 /** Runs a function at the start of a step, counted from 1. */
@@ -198,4 +199,14 @@ test("groups, consumers and pending entries are limited, and a binary group name
     [count, shown.length, consumerCount, consumers.length, pendingCount, pending.length, lag],
     [10, 4, 9, 6, 18, 5, 2],
   );
+});
+
+test("the timeline shows the stage of a failover, but not of a reconfiguration without one", () => {
+  const stageAfter = (...stages) => failoverStage(stages.map((stage) => ({ stage })));
+  const failover = ["Suspected down", "Agreed down", "Election", "Suspected down", "Promotion", "Reconfiguration"];
+  assert.equal(stageAfter(undefined, "Reconfiguration"), undefined);
+  assert.equal(stageAfter("Suspected down", "Agreed down", "Reconfiguration"), "Agreed down");
+  assert.equal(stageAfter(...failover.slice(0, 4)), "Election");
+  assert.equal(stageAfter(...failover), "Reconfiguration");
+  assert.equal(stageAfter(...failover, "Suspected down"), "Suspected down");
 });

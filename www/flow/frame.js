@@ -20,9 +20,12 @@ const MAX_LABELS = 6;
 const LABEL_LENGTHS = [32, 24, 18, 13, 9];
 const LABEL_SPOTS = [0.5, 0.35, 0.65, 0.2, 0.8];
 /** A mark whose place is taken tries these offsets, nearest first, in units of its radius. */
-const DETOURS = Array.from({ length: 33 * 33 }, (_, index) => [(index % 33) - 16, Math.floor(index / 33) - 16]).sort(
-  (a, b) => Math.hypot(...a) - Math.hypot(...b),
-);
+const DETOURS = Array.from({ length: 81 * 25 }, (_, index) => ({
+  right: (index % 81) - 40,
+  down: Math.floor(index / 81) - 12,
+}))
+  .map((detour) => ({ ...detour, distance: Math.hypot(detour.right, detour.down) }))
+  .sort((a, b) => a.distance - b.distance);
 
 /** @type {(flight: Flight) => Mark} */
 export const markOf = ({ kind, label }) => (kind === "reply" && label.startsWith("hit") ? "hit" : kind);
@@ -125,15 +128,17 @@ function placeLabels(travelers, { bounds, boxes, style }) {
       return around({ x: x - dy * offset, y: y + dx * offset }, across(dy), across(dx));
     }),
   );
-  obstacles.push(...boxes);
+  obstacles.unshift(...boxes);
   const isFree = (/** @type {Rect} */ rect) => contains(bounds, rect) && !obstacles.some((one) => overlaps(one, rect));
 
   /** @type {(traveler: Traveler) => { text: string, mark: Mark, rect: Rect } | undefined} */
   const place = ({ flight, road, isForward }) => {
     const height = style.line + 2;
     const beside = road.lanes * road.pitch;
-    for (const length of LABEL_LENGTHS) {
-      const text = fitText(flight.label, textWidth("x".repeat(length), style.label) + 1, style.label);
+    const column = textWidth("x", style.label);
+    for (const text of new Set(
+      LABEL_LENGTHS.map((length) => fitText(flight.label, length * column + 1, style.label)),
+    )) {
       const width = textWidth(text, style.label) + 8;
       for (const side of isForward ? [-1, 1] : [1, -1])
         for (const spot of LABEL_SPOTS)
@@ -166,9 +171,9 @@ function placePackets(travelers, { bounds, style: { radius } }, obstacles, posit
   const packets = [];
   /** @param {Point} point */
   const isFree = (point) => {
-    if (packets.some(({ x, y }) => (x - point.x) ** 2 + (y - point.y) ** 2 < 4 * radius ** 2)) return false;
     const rect = around(point, 2 * radius);
-    return contains(bounds, rect) && !obstacles.some((one) => overlaps(one, rect));
+    if (!contains(bounds, rect) || obstacles.some((one) => overlaps(one, rect))) return false;
+    return packets.every(({ x, y }) => (x - point.x) ** 2 + (y - point.y) ** 2 >= 4 * radius ** 2);
   };
   for (const { flight, road, isForward } of travelers) {
     const progress = (position - flight.depart) / (flight.arrive - flight.depart);
@@ -177,8 +182,8 @@ function placePackets(travelers, { bounds, style: { radius } }, obstacles, posit
     const { x, y, dx, dy } = road.at(isForward ? traveled : road.length - traveled);
     const way = isForward ? 1 : -1;
     const offset = -way * road.pitch * (0.5 + (flight.rank % road.lanes));
-    /** @type {(detour: number[]) => Point} */
-    const pointOf = ([right, down]) => ({ x: x - dy * offset + right * radius, y: y + dx * offset + down * radius });
+    /** @type {(detour: (typeof DETOURS)[number]) => Point} */
+    const pointOf = ({ right, down }) => ({ x: x - dy * offset + right * radius, y: y + dx * offset + down * radius });
     const detour = DETOURS.find((one) => isFree(pointOf(one)));
     const intended = isForward && road.from.column === 0 ? "request" : "copy";
     const mark = isBlocked && progress < BLOCKED_AT ? intended : markOf(flight);

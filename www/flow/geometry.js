@@ -26,21 +26,22 @@ export const around = ({ x, y }, width, height = width) => ({ x: x - width / 2, 
 /** @typedef {{ size: number, isBold?: boolean, isMono?: boolean }} Font */
 
 /**
- * Estimates a text's width for DejaVu, the widest of the usual system fonts, so that layout needs no browser.
- * @param {string} text
+ * Estimates a character's width for DejaVu, the widest of the usual system fonts, so that layout needs no browser.
+ * @param {string} character
  * @param {Font} font
  */
-export function textWidth(text, { size, isBold, isMono }) {
-  const ems = [...text].map((character) => {
-    if (character > "\u2e7f") return 1.3;
-    if (isMono) return 0.61;
-    if (/[ ijl.,:·']/.test(character)) return 0.33;
-    if (/[frt()-]/.test(character)) return 0.42;
-    if (/[mwMW…%@]/.test(character)) return 1;
-    return /[^a-z\d]/.test(character) ? 0.78 : 0.64;
-  });
-  return sum(ems) * size * (isBold && !isMono ? 1.12 : 1);
+function characterWidth(character, { size, isBold, isMono }) {
+  if (character > "\u2e7f") return 1.3 * size;
+  if (isMono) return 0.61 * size;
+  const em = isBold ? 1.12 * size : size;
+  if (" ijl.,:·'".includes(character)) return 0.33 * em;
+  if ("frt()-".includes(character)) return 0.42 * em;
+  if ("mwMW…%@".includes(character)) return em;
+  return (/[a-z\d]/.test(character) ? 0.64 : 0.78) * em;
 }
+
+/** @type {(text: string, font: Font) => number} */
+export const textWidth = (text, font) => sum([...text].map((character) => characterWidth(character, font)));
 
 /**
  * Shortens a text until it fits.
@@ -50,9 +51,9 @@ export function textWidth(text, { size, isBold, isMono }) {
  */
 export function fitText(text, width, font) {
   if (textWidth(text, font) <= width) return text;
-  const characters = [...text];
-  while (characters.length > 0 && textWidth(`${characters.join("")}…`, font) > width) characters.pop();
-  return `${characters.join("").trimEnd()}…`;
+  let rest = width - characterWidth("…", font);
+  const kept = [...text].filter((character) => (rest -= characterWidth(character, font)) >= 0);
+  return `${kept.join("").trimEnd()}…`;
 }
 
 /**

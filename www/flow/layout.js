@@ -30,7 +30,11 @@ const LOOP_SPACE = 56;
 const MIN_BOX_WIDTH = 50;
 /** A scene with a convoy of more messages than this gets smaller marks. */
 const LARGE_CONVOY = 12;
-const MIN_ROAD = { plain: 60, crowded: 80 };
+/** The shortest roads between two rows: normally, for many marks, and where many roads cross. */
+const MIN_ROAD = { plain: 60, crowded: 80, crossing: 110 };
+const MAX_CROWD_ROW = 25;
+/** A message that takes longer than this covers a distance, and gets a longer road. */
+const NEARBY_MS = 5;
 /** The distances between the marks in a box. The largest that fits is used. */
 const PITCHES = [22, 20, 18, 16, 14, 12, 11, 10];
 /** At a smaller pitch, space is so scarce that the grids get no headings. */
@@ -75,18 +79,20 @@ function columnsOf(playback) {
  * Returns a box of this width, as high as its content.
  * @param {Node} node
  * @param {number} width
- * @param {number} pitch
+ * @param {number} sharedPitch
  * @param {Style} style
  * @returns {Box}
  */
-function measure(node, width, pitch, style) {
+function measure(node, width, sharedPitch, style) {
   const { id, members, capacity = 0, queue, statuses } = node;
+  // A small crowd takes little space anyway.
+  const pitch = members && members.length <= MAX_CROWD_ROW ? Math.max(sharedPitch, 15) : sharedPitch;
   const textSpace = width - 6;
   const lines = Math.max(0, ...statuses.map((text) => wrapText(text, textSpace, style.status, 3).length));
   let height = PADDING + style.line * (1 + lines);
   const fitting = Math.max(Math.floor((width - 2 * PADDING) / pitch), 1);
   // Rows of five or ten are easier to count.
-  const perRow = members && fitting > 10 ? fitting - (fitting % 5) : fitting;
+  const perRow = members && fitting > 10 ? Math.min(fitting - (fitting % 5), MAX_CROWD_ROW) : fitting;
   /** @type {[name: string, count: number][]} */
   const contents =
     capacity > 1
@@ -106,7 +112,7 @@ function measure(node, width, pitch, style) {
         top,
         count,
         pitch,
-        perRow: Math.min(perRow, Math.max(...contents.map(([, size]) => size), capacity ? 10 : 0)),
+        perRow: Math.min(perRow, Math.max(...contents.map(([, size]) => size))),
       };
     });
   const title = fitText(id, textSpace, style.title);
@@ -130,13 +136,13 @@ function grow(box, height) {
 const reachOf = (columns, index) =>
   columns[index].length === 1 && (columns[index - 1] ?? columns[index + 1] ?? []).length > 1 ? 1.8 : 1;
 
-/** @typedef {{ width: number, height: number, pitch: number, style: Style, isBusy: boolean, tail: number }} Space */
+/** @typedef {{ width: number, height: number, pitch: number, style: Style, isBusy: boolean, tail: number, gaps: number[] }} Space */
 
 /**
  * @param {Node[][]} columns
  * @param {Space} space
  */
-function leftToRight(columns, { width, height, pitch, style, isBusy, tail }) {
+function leftToRight(columns, { width, height, pitch, style, isBusy, tail, gaps }) {
   const maxWidth = (width - tail) * (columns.length > 2 ? 0.6 / columns.length : 0.3);
   /** @param {Node} node */
   const widthOf = (node) => {
@@ -164,7 +170,7 @@ function leftToRight(columns, { width, height, pitch, style, isBusy, tail }) {
       Object.assign(box, { x, y });
       y += box.height + gap;
     }
-    x += widths[index] + free / Math.max(columns.length - 1, 1);
+    x += widths[index] + free * (gaps[index] ?? 0);
   }
   return { boxes, needed, total };
 }
@@ -192,7 +198,7 @@ const spacingOf = (columns, index) => (index > 0 && index < columns.length - 1 ?
  * @param {Node[][]} columns
  * @param {Space} space
  */
-function topToBottom(columns, { width, height, pitch, style, isBusy, tail }) {
+function topToBottom(columns, { width, height, pitch, style, isBusy, tail, gaps }) {
   const boxes = columns.map((nodes, index) => {
     const widths = shareWidth(columns, index, width);
     return nodes.map((node, at) => measure(node, widths[at], pitch, style));
@@ -200,7 +206,8 @@ function topToBottom(columns, { width, height, pitch, style, isBusy, tail }) {
   for (const box of boxes.flat()) grow(box, 40);
   const heights = boxes.map((row) => Math.max(...row.map((box) => box.height)));
   const fixed = sum(heights) + 2 * MARGIN + tail;
-  const needed = fixed + (columns.length - 1) * (isBusy ? MIN_ROAD.crowded : MIN_ROAD.plain);
+  const isCrossing = columns[0]?.length > 2 && columns[1]?.length > 2;
+  const needed = fixed + (columns.length - 1) * MIN_ROAD[isCrossing ? "crossing" : isBusy ? "crowded" : "plain"];
   const total = Math.max(height, needed);
   let y = columns.length === 1 ? (total - fixed) / 2 + MARGIN : MARGIN;
   for (const [index, row] of boxes.entries()) {
@@ -212,9 +219,22 @@ function topToBottom(columns, { width, height, pitch, style, isBusy, tail }) {
       Object.assign(box, { x, y });
       x += box.width + (free - 2 * edge) / Math.max(row.length - 1, 1);
     }
-    y += heights[index] + (total - fixed) / Math.max(columns.length - 1, 1);
+    y += heights[index] + (total - fixed) * (gaps[index] ?? 0);
   }
   return { boxes, needed, total };
+}
+
+/**
+ * Returns the share of the free space that follows each column.
+ * @param {Playback} playback
+ * @param {Node[][]} columns
+ */
+function gapsOf({ messages }, columns) {
+  const weights = columns.slice(1).map((nodes) => {
+    const times = messages.filter(({ to }) => nodes.some(({ id }) => id === to)).map(({ start, end }) => end - start);
+    return Math.sqrt(clamp(Math.max(...times) / NEARBY_MS, 1, 3));
+  });
+  return weights.map((weight) => weight / sum(weights));
 }
 
 /**
@@ -247,6 +267,7 @@ export function layOut(playback, width, height) {
   );
   const last = new Set(columns.at(-1)?.map(({ id }) => id));
   const tail = playback.messages.some(({ from, to }) => last.has(from) && last.has(to)) ? LOOP_SPACE : 0;
+  const gaps = gapsOf(playback, columns);
   // The preferred direction comes first. A wide picture turns if it would be too high otherwise.
   const directions = !fitsInRows ? [false] : isNarrow ? [true] : [false, true];
   const options = directions.flatMap((isVertical) => {
@@ -255,7 +276,7 @@ export function layOut(playback, width, height) {
     const arrange = isVertical ? topToBottom : leftToRight;
     return PITCHES.filter((pitch, index) => pitch <= maxPitch || index === PITCHES.length - 1).map((pitch) => ({
       isVertical,
-      ...arrange(columns, { width, height, pitch, style, isBusy, tail }),
+      ...arrange(columns, { width, height, pitch, style, isBusy, tail, gaps }),
     }));
   });
   const tightest = options.reduce((best, option) => (option.needed < best.needed ? option : best));

@@ -23,21 +23,6 @@ const describe = ({ from, to, label, kind }) =>
   `${from} → ${to}: ${label}${kind === "blocked" ? " (not delivered)" : ""}`;
 
 /**
- * A reply is stale if its label says so, or if it was read from a key named `stale:…`.
- * @param {Message[]} messages
- * @returns {Message[]}
- */
-function markStaleCopies(messages) {
-  /** @type {Map<string, string>} */
-  const lastSent = new Map();
-  return messages.map((message) => {
-    lastSent.set(message.from, message.label);
-    const isOldCopy = message.kind === "reply" && lastSent.get(message.to)?.startsWith("GET stale:");
-    return isOldCopy || message.label.startsWith("stale: ") ? { ...message, kind: "stale" } : message;
-  });
-}
-
-/**
  * @param {Flight[]} flights The messages to and from one client.
  * @returns {Mark}
  */
@@ -87,7 +72,7 @@ function withMembers(crowds, flights) {
 
 /** @param {Scene} scene */
 export function planPlayback(scene) {
-  const recorded = markStaleCopies(scene.messages.slice(0, MAX_MESSAGES));
+  const recorded = scene.messages.slice(0, MAX_MESSAGES);
   const clients = scene.nodes.filter(({ column }) => column === 0);
   const crowds = crowdsOf(clients);
   const inCrowds = new Set(crowds.flatMap(({ ids }) => ids));

@@ -30,9 +30,9 @@ import { timeline } from "./timeline.js";
  * Describes a server's state as text.
  * @param {ServerState} server
  */
-function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone, trouble }) {
-  if (!isUp) return "down";
-  if (trouble) return trouble;
+function factsOf({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone, trouble }) {
+  if (!isUp) return ["down"];
+  if (trouble) return [trouble];
   const facts = [];
   if (role === "sentinel") facts.push(of ? `Sentinel, monitoring master ${of} and its replicas` : "Sentinel");
   else if (role === "replica") facts.push(`replica of ${of ?? "an unknown node"}${isLinked ? "" : ", not connected"}`);
@@ -43,7 +43,7 @@ function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone,
     facts.push(`slot ${slot} ${isSource ? "migrating to" : "importing from"} ${peer}`);
   if (count !== undefined) facts.push(plural(count, "key"));
   if (isCut) facts.push("disconnected");
-  return facts.join(" · ");
+  return facts;
 }
 
 /**
@@ -59,7 +59,7 @@ function ownerOf(servers, slot) {
 function card(server) {
   const { name, ip, role, isUp, isCut, keys, count } = server;
   return html`<li class=${[isUp ? role : "down", isCut ? "cut" : ""].join(" ")}>
-    <b>${name}</b> <small>${ip}</small> <span>${words(server)}</span>${keyChips(keys, count ?? 0)}</li>`;
+    <b>${name}</b> <small>${ip}</small> ${factsOf(server).map((fact) => html`<span>${fact}</span> `)}${keyChips(keys, count ?? 0)}</li>`;
 }
 
 /** @param {ServerState[]} servers */

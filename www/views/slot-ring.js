@@ -64,7 +64,7 @@ export function slotRing(servers, asked, migrations) {
         ${asked ? svg`<path class="needle" d=${`M50 ${50 - RADIUS.needle}V${56 - RADIUS.ring}`} transform=${turnTo(asked.slot)} />` : nothing}
       </svg>
       ${names}
-      <p>${asked ? html`<code>${asked.key}</code><span>slot ${asked.slot}</span>` : html`<span>${SLOTS.toLocaleString("en")}</span><span>slots</span>`}</p>
+      <p>${asked ? html`<code>${asked.key}</code><span>${`slot ${asked.slot}`}</span>` : html`<span>${SLOTS.toLocaleString("en")}</span><span>slots</span>`}</p>
     </div>
     <p class="legend"><span>● key</span>${migrations.length > 0 ? html`<span><span class="moving">▼</span>moving slot</span>` : nothing}<span>slot 0 is at the top</span></p>
   </div>`;

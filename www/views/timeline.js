@@ -10,11 +10,27 @@ const MAX_EVENTS = 100;
 const STAGES = ["Suspected down", "Agreed down", "Election", "Promotion", "Reconfiguration"];
 
 /**
+ * Returns the stage that the latest failover has reached. Servers also reconfigure without one, which does not count.
+ * @param {Pick<ServerEvent, "stage">[]} events
+ */
+export function failoverStage(events) {
+  const promotion = STAGES.indexOf("Promotion");
+  let current = -1;
+  for (const { stage = "" } of events) {
+    const index = STAGES.indexOf(stage);
+    const isNext = current >= 0 && index > current && (index <= promotion || current === promotion);
+    const isNew = index === 0 && (current < 0 || current >= promotion);
+    if (isNext || isNew) current = index;
+  }
+  return STAGES[current];
+}
+
+/**
  * Shows how far the latest failover has come. The list has the same stages as text.
  * @param {ServerEvent[]} events
  */
 function progress(events) {
-  const stage = events.findLast((event) => event.stage)?.stage;
+  const stage = failoverStage(events);
   if (!stage) return nothing;
   const current = STAGES.indexOf(stage);
   return html`<p class="stages" aria-hidden="true">${STAGES.map((_, index) => html`<i class=${index <= current ? "reached" : ""}></i>`)}<span>Failover stage ${current + 1} of ${STAGES.length}: <b>${stage}</b></span></p>`;
