@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { startServer } from "../clients/_server.mjs";
 import { launch } from "../js/chromium.mjs";
 import { barriers } from "./accessibility.mjs";
-import { runCode, startCode } from "./editor.mjs";
+import { layoutFaults, runCode, startCode } from "./editor.mjs";
 import { lessonOf } from "./lessons/play.mjs";
 
 const [server, browser] = await Promise.all([startServer(), launch()]);
@@ -60,6 +60,7 @@ test("the header agrees with the Memory tab, and a reload selects a server that 
   const usage = async (selector) => /[\d.]+ .B used/.exec(await page.textContent(selector))[0];
   assert.equal(await usage("#figures"), await usage("#view"));
   await open("20-failover");
+  await press("More controls");
   await press("Kill M");
   await page.reload();
   await page.locator('#console-r1[aria-pressed="true"]').waitFor();
@@ -98,8 +99,11 @@ for (const [width, colorScheme] of [
     await open("18a-lock-challenge");
     const { starter, code } = lessonOf("18a-lock-challenge");
     assert.equal((await runCode(page, starter)).status, "Test 3 of 6 failed.");
-    assert.match(await page.textContent("request-flow ol"), /Redis → Client 2: \(nil\)/);
+    assert.match(await page.textContent(".failure .sequence ol"), /Client 2 to Redis: SET .* Reply: \(nil\)/);
+    assert.deepEqual(await page.evaluate(layoutFaults), []);
     await inspect("challenge");
+    assert.match((await runCode(page, `${code}\n}`)).status, /Unexpected \} \(line \d+, column 1\)/);
+    assert.equal(await page.textContent(".cm-errorLine"), "}");
     await runCode(page, code);
     await page.reload();
     await press("Finish");

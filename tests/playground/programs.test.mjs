@@ -71,7 +71,9 @@ test("errors and exceeded limits end a program with an explanation", async (t) =
     ["1;\nmissing()", /missing is not defined \(line 2\)/],
     ['1;\nawait redis.lpush("views", 1)', /WRONGTYPE.*line 2/],
     ['redis.lpush("views", 1); 1', /WRONGTYPE/],
-    ["const = 1", /SyntaxError/],
+    ['1;\nredis.lpush("views", 1).then(String); 1', /WRONGTYPE.*line 2/],
+    ['1;\nawait redis.multi().call("NOPE").exec()', /EXECABORT.*line 2/],
+    ["1;\nfor (const end = Date.now() + 5; Date.now() < end; );", /waits for the clock \(line 2\)/],
     ['import { open } from "cachelet"', /Remove import/],
     ['connect("Z").ping()', /one of: A, B/],
     ["for (;;) await redis.ping()", /2,000 commands/],
@@ -85,6 +87,23 @@ test("errors and exceeded limits end a program with an explanation", async (t) =
     await assert.rejects(run(open(t), source), message);
   const output = await run(open(t), 'for (let i = 0; i < 1e4; i++) console.log("x".repeat(1e4))');
   assert.deepEqual([output.length, output[0].length], [200, 2000]);
+});
+
+test("a syntax error has its line and column", async (t) => {
+  for (const [source, message] of [
+    ["1;\nconst = 1", "Unexpected token '=' (line 2, column 7)"],
+    ['1;\nredis.set("a" 1);\n2', "missing ) after argument list (line 2, column 15)"],
+    ["1;\nif (true) {\n  2;\n", "This { is never closed (line 2, column 11)"],
+    ["if (true) {\n}\n}\n3", "Unexpected } (line 3, column 1)"],
+    ['1;\nredis.get("a);\n2', "This string is never closed (line 2, column 11)"],
+    ["1;\nredis.get(`a);\n2", "This ` is never closed (line 2, column 11)"],
+    ["1;\nredis.get(“a”);", "Invalid or unexpected token (line 2, column 11)"],
+    ["1;\nconst a =", "Unexpected end of the code (line 2, column 10)"],
+    ["const ab = 1;\nconst ab = 2;\nab", "Identifier 'ab' has already been declared (line 2, column 7)"],
+    ["1;\nbreak;\n2", "Illegal break statement (line 2, column 1)"],
+    ["[1].forEach(() => {\n  await sleep(1);\n})", "await is only valid in an async function (line 2, column 3)"],
+  ])
+    await assert.rejects(run(open(t), source), { message: `SyntaxError: ${message}` });
 });
 
 test("a program can catch the failure of a server that is down", async (t) => {

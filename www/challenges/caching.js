@@ -1,60 +1,21 @@
 // @ts-check
 // The tests of the cache-aside and stampede challenges. The learner writes getPrice(id), which can call queryPrice(id).
-import { CONNECTIONS, QUERY_MS } from "../learn/application.js";
+import { QUERY_MS } from "../learn/application.js";
 import { seededRandom } from "../learn/random.js";
-import { expect } from "./simulation.js";
+import { acquisitionOf, explainOverlap } from "./exclusion.js";
+import { duration, expect, Failure } from "./failure.js";
+import { longLivedKeys, Shop } from "./shop.js";
 
+/** @import { Diagnosis } from "./failure.js" */
 /** @import { Challenge, Scenario } from "./judge.js" */
-/** @import { CallOptions, Simulation } from "./simulation.js" */
-
-/** @param {Simulation} simulation */
-function openShop(simulation, queryMs = QUERY_MS) {
-  const random = seededRandom(7);
-  // Product 3 is free, which catches code that takes a cached 0 for a miss.
-  const prices = Array.from({ length: 11 }, (_, id) => (id === 3 ? 0 : 10.5 + Math.floor(90 * random())));
-  simulation.provide({
-    name: "queryPrice",
-    node: "Database",
-    ms: queryMs,
-    capacity: CONNECTIONS,
-    respond: (id) => prices[Number(id)],
-  });
-  return {
-    reprice() {
-      simulation.note(`The price of product 1 changes to ${(prices[1] += 5)} in the database`);
-    },
-    /**
-     * Requests prices and checks them. Returns the number of queries and the longest duration.
-     * @param {(CallOptions & { id?: number })[]} requests
-     */
-    async read(requests, advice = "") {
-      const before = simulation.serviceCalls.length;
-      const calls = requests.map(({ id = 1, ...options }) => ({
-        id,
-        call: simulation.call("getPrice", [id], options),
-      }));
-      await simulation.settle();
-      for (const { id, call } of calls) {
-        const reason =
-          call.value === String(prices[id]) ? "Redis returns strings, so convert the value with Number()." : advice;
-        expect(
-          call.hasCrashed || call.value === prices[id],
-          `${call.name} returned ${JSON.stringify(call.value)}, but product ${id} costs ${prices[id]}. ${reason}`,
-        );
-      }
-      return {
-        queries: simulation.serviceCalls.length - before,
-        ms: Math.max(...calls.map(({ call }) => (call.end ?? 0) - call.start)),
-      };
-    },
-  };
-}
+/** @import { Call, Simulation } from "./simulation.js" */
+/** @import { Trace, TraceEvent } from "./trace.js" */
 
 /** @type {Scenario} */
 const hits = {
   name: "Cached prices need no query",
   async run(simulation) {
-    const shop = openShop(simulation);
+    const shop = new Shop(simulation);
     await shop.read([{ id: 1 }, { id: 2 }, { id: 3 }]);
     const random = seededRandom(1);
     const { queries } = await shop.read(
@@ -63,10 +24,11 @@ const hits = {
         after: 100 + 29_000 * Math.floor(index / 4) + Math.floor(3 * random()),
       })),
     );
-    expect(
-      queries === 0,
-      `${queries} of 12 requests queried the database for a price that had been loaded within the last minute. Store each price in Redis for 60 seconds, even a price of 0, and look there first.`,
-    );
+    if (queries.length > 0)
+      throw new Failure(
+        `${queries.length} of 12 requests queried the database for a price that had been loaded within the last minute.`,
+        shop.explainMiss(queries[0]),
+      );
   },
 };
 
@@ -74,11 +36,22 @@ const hits = {
 const expiry = {
   name: "A new price appears within 60 seconds",
   async run(simulation) {
-    const shop = openShop(simulation);
+    const shop = new Shop(simulation);
     await shop.read([{}]);
     shop.reprice();
     simulation.call("getPrice", [1], { after: 40_000 });
-    await shop.read([{ after: 61_000 }], "The cached price needs a TTL of 60 seconds, which a hit must not renew.");
+    await shop.read([{ after: 61_000 }]);
+  },
+};
+
+/** @type {Scenario} */
+const eviction = {
+  name: "A price can be evicted at any moment",
+  async run(simulation, point) {
+    const shop = new Shop(simulation);
+    shop.evictAt(point);
+    await shop.read([{}, { after: 20 }]);
+    await shop.read([{ after: 100 }]);
   },
 };
 
@@ -91,24 +64,107 @@ export const cacheAside = {
     {
       name: "Deleting the key invalidates the price",
       async run(simulation) {
-        const shop = openShop(simulation);
+        const shop = new Shop(simulation);
         await shop.read([{}, {}]);
         shop.reprice();
-        simulation.note(`The shop runs DEL product:1, which returns ${simulation.ask("DEL product:1")}`);
-        await shop.read([{ after: 10 }, { after: 10 }], "Cache it only in Redis, under the key product:1.");
+        simulation.intervene("DEL product:1", "The shop deletes product:1");
+        await shop.read([{ after: 10 }, { after: 10 }]);
       },
     },
     {
       name: "A crash leaves no price without a TTL",
       async run(simulation, point) {
-        const shop = openShop(simulation);
+        const shop = new Shop(simulation);
         await shop.read([{ crashAt: point }]);
         shop.reprice();
-        await shop.read([{ after: 61_000 }], "Set the value and its TTL in one command.");
+        await shop.read([{ after: 61_000 }]);
       },
     },
+    eviction,
   ],
 };
+
+/**
+ * Returns the command that stored the result of a query.
+ * @param {Trace} trace
+ * @param {TraceEvent} query
+ */
+const storeOf = (trace, query) =>
+  trace
+    .between(query)
+    .find(
+      ({ node, created, keys, at }) =>
+        node === query.node && longLivedKeys(keys, at).some((key) => created?.includes(key)),
+    );
+
+/**
+ * Expects one query. It tolerates another by a request that missed just before the price arrived, and acquired the lock
+ * with its next command. Only a second look at the cache would prevent that, which the challenge does not ask for.
+ * @param {Simulation} simulation
+ */
+function expectOneQuery({ trace, serviceCalls }) {
+  const queries = serviceCalls.filter(({ call }) => !call.hasCrashed).map(({ event }) => event);
+  const [first, ...others] = queries;
+  const store = first && storeOf(trace, first);
+  const isAfterStore = (/** @type {TraceEvent} */ event) => store && trace.between(store).includes(event);
+  for (const second of others) {
+    const taken = acquisitionOf(trace, second);
+    const miss = trace.commandsOf(second.node, taken).at(-1);
+    if (taken && miss && isAfterStore(taken) && !isAfterStore(miss) && taken.at - miss.at <= 1) continue;
+    const message = `The database ran ${queries.length} queries for one product instead of 1.`;
+    if (taken && isAfterStore(taken))
+      throw new Failure(message, {
+        cause: `${second.node} waited for the lock instead of the price. The price was cached by then, but the code did not look again.`,
+        moment: taken,
+        clients: [first.node],
+      });
+    const hasStored = trace
+      .between(first)
+      .some(({ node, effects }) => node === first.node && effects?.some((effect) => !/^(?:DEL|UNLINK) /i.test(effect)));
+    if (taken && !hasStored)
+      throw new Failure(message, {
+        cause: "The holder of the lock does not store the price, so each waiting request has to load it again.",
+        moment: second,
+        clients: [first.node],
+      });
+    const words = { task: "the query", needed: "A query can take 2 s.", early: "it stored the price" };
+    throw new Failure(message, explainOverlap(trace, first, second, words));
+  }
+}
+
+/**
+ * Explains why a request waits too long after the holder of the lock has crashed.
+ * @param {Trace} trace
+ * @param {Call} waiter
+ * @returns {Diagnosis}
+ */
+function explainStuckLock(trace, waiter) {
+  const crash = trace.last("crash");
+  const held = crash && acquisitionOf(trace, crash);
+  if (!crash || !held) return {};
+  const clients = [crash.node, waiter.name];
+  const key = held.created?.[0] ?? "";
+  const expiresAt = trace.commandsOf(crash.node).at(-1)?.keys?.get(key) ?? Infinity;
+  if (expiresAt === Infinity)
+    return {
+      clients,
+      moment: crash,
+      cause:
+        "The lock had no TTL when its holder crashed, so it is never released. It needs one from the moment it exists.",
+    };
+  if (expiresAt - held.at > 9000)
+    return {
+      clients,
+      moment: held,
+      cause: `The lock has a TTL of ${duration(expiresAt - Math.floor(held.at))}, so nobody can take over within 10 s of a crash.`,
+    };
+  return {
+    clients,
+    moment: trace.last("expiry"),
+    cause:
+      "The lock of the crashed client expired, but the waiting requests only watch the cache. They must try the lock again too.",
+  };
+}
 
 /** @type {Challenge} */
 export const stampede = {
@@ -117,38 +173,38 @@ export const stampede = {
     {
       name: "30 simultaneous misses share one query",
       async run(simulation) {
-        const { queries, ms } = await openShop(simulation).read(
-          Array(30).fill({}),
-          "A request that does not get the lock must wait for the price.",
-        );
-        expect(
-          queries === 1,
-          `The database ran ${queries} queries instead of 1. Let only the request that acquires a lock, in one atomic command, run the query.`,
-        );
-        expect(
-          ms <= 1000,
-          `A request took ${ms} ms, although the query took ${QUERY_MS} ms. Check the cache again sooner.`,
-        );
+        const { ms, slowest } = await new Shop(simulation).read(Array(30).fill({}));
+        expectOneQuery(simulation);
+        expect(ms <= 1000, `A request took ${duration(ms)}, although the query took ${QUERY_MS} ms.`, {
+          cause: "A waiting request pauses too long before it checks the cache again.",
+          moment: simulation.trace.commandsOf(slowest.name).at(-1),
+          clients: [simulation.serviceCalls[0]?.call.name],
+        });
       },
     },
     {
       name: "Requests keep waiting during a slow query",
       async run(simulation) {
-        const { queries } = await openShop(simulation, 2000).read(
-          [{}, { after: 10 }, { after: 1800 }],
-          "Keep checking until the price is there.",
-        );
-        expect(
-          queries === 1,
-          `The database ran ${queries} queries instead of 1. A query can take 2 seconds, so the lock and the wait must last longer.`,
-        );
+        await new Shop(simulation, 2000).read([{}, { after: 10 }, { after: 1800 }]);
+        expectOneQuery(simulation);
+      },
+    },
+    {
+      name: "A stall after the query causes no second query",
+      async run(simulation, point) {
+        await new Shop(simulation).read([{ stall: { at: point, ms: 300 } }, { after: 200 }]);
+        expectOneQuery(simulation);
       },
     },
     {
       name: "Different products do not wait for each other",
       async run(simulation) {
-        const { ms } = await openShop(simulation, 1000).read([{ id: 1 }, { id: 2 }, { id: 4 }]);
-        expect(ms < 2000, `A request took ${ms} ms, although its query took 1000 ms. Use one lock for each product.`);
+        const { ms, slowest } = await new Shop(simulation, 1000).read([{ id: 1 }, { id: 2 }, { id: 4 }]);
+        expect(ms < 2000, `A request took ${duration(ms)}, although its query took 1 s.`, {
+          cause: "All products share one lock, so a request waits for the queries of other products.",
+          moment: simulation.trace.commandsOf(slowest.name).find(({ text }) => /^(?:SET|EVAL)/.test(text)),
+          clients: ["Client 1", slowest.name],
+        });
       },
     },
     hits,
@@ -156,14 +212,12 @@ export const stampede = {
     {
       name: "Another request takes over after a crash",
       async run(simulation, point) {
-        const { queries, ms } = await openShop(simulation).read(
-          [{ crashAt: point }, { after: 20 }, { after: 20 }],
-          "Try to acquire the lock again while you wait.",
-        );
-        expect(ms <= 10_000, `A request took ${ms} ms. Give the lock a TTL of 5 seconds.`);
-        const own = simulation.serviceCalls.filter(({ call }) => call.hasCrashed).length;
-        expect(queries - own <= 1, "Both waiting requests queried the database. They must compete for the lock again.");
+        simulation.explainHang = (call) => explainStuckLock(simulation.trace, call);
+        const { ms, slowest } = await new Shop(simulation).read([{ crashAt: point }, { after: 20 }, { after: 20 }]);
+        expect(ms <= 10_000, `A request took ${duration(ms)}.`, explainStuckLock(simulation.trace, slowest));
+        expectOneQuery(simulation);
       },
     },
+    eviction,
   ],
 };

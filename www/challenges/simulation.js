@@ -1,12 +1,17 @@
 // @ts-check
 // Runs concurrent calls of a learner's function against a real engine, on a simulated clock. It decides when each
-// command arrives, can crash or stall a caller between any two commands, and records everything for the request view.
+// command arrives, can crash or stall a caller between any two commands, and records everything in a trace.
 import { MAX_REPLY_CHARACTERS } from "../code/protocol.js";
-import { createScene, HOP_MS, kindOf, shorten } from "../flow/scene.js";
+import { CodeError } from "../code/sandbox.js";
+import { syntaxError } from "../code/syntax.js";
+import { HOP_MS } from "../flow/scene.js";
 import { textOf } from "../learn/replies.js";
+import { duration, expect, Failure, show } from "./failure.js";
+import { describeCommand, shorten, Trace } from "./trace.js";
 
 /** @import { Input, Output } from "../code/protocol.js" */
 /** @import { Sandbox } from "../code/sandbox.js" */
+/** @import { TraceEvent } from "./trace.js" */
 /**
  * @typedef {object} CallOptions
  * @property {number} [after] Milliseconds from now until the call starts.
@@ -17,28 +22,22 @@ import { textOf } from "../learn/replies.js";
  * @property {boolean} [serviceFails] Its service calls throw.
  *
  * @typedef {CallOptions & { name: string, sandbox: Sandbox, start: number, end?: number, value?: unknown,
- *   operations: number, firstServiceAt?: number, hasCrashed?: boolean }} Call
+ *   operations: number, firstServiceAt?: number, hasCrashed?: boolean, lastCommand?: TraceEvent, streak: number }} Call
+ *   `streak` counts its commands since it last paused.
  * @typedef {{ call: Call, id: number, queue: (string | undefined)[] }} Connection Undefined in the queue closes it.
  * @typedef {{ name: string, node: string, ms: number, capacity?: number, respond: (argument: unknown) => unknown }} Service
  */
 
 const MAX_COMMANDS = 10_000;
+/** Catches a loop that never pauses long before it reaches MAX_COMMANDS, which takes seconds. */
+const MAX_STREAK = 150;
 const MAX_EVENTS = 100_000;
 const CALL_TIMEOUT_MS = 30_000;
 /** The longest step of the clock while a call is running, which is the precision of blocking commands' timeouts. */
 const TICK_MS = 100;
 const SERVICE_ERROR = "The service failed";
-
-/** The learner's code behaved incorrectly. */
-export class Failure extends Error {}
-
-/**
- * @param {unknown} condition
- * @param {string} message
- */
-export function expect(condition, message) {
-  if (!condition) throw new Failure(message);
-}
+/** Code may pass on the error of a service, or wrap it. These errors are its own. */
+const BUG = /^(?:Reference|Reply|Type)Error/;
 
 /** Workers outlive a simulation, so the IDs of their tasks must not repeat. */
 let lastTask = 0;
@@ -46,11 +45,16 @@ let lastTask = 0;
 export class Simulation {
   /** Milliseconds since the start. */
   time = 0;
-  scene = createScene([{ id: "Redis", column: 1 }]);
   /** Whether the point of a `crashAt` or `stall` was reached. */
   hasFaulted = false;
-  /** @type {{ call: Call, argument: unknown, end: number }[]} */
+  /** @type {{ call: Call, argument: unknown, end: number, event: TraceEvent }[]} */
   serviceCalls = [];
+  /** Lets a scenario act between any two commands. */
+  beforeCommand = () => {};
+  /** @type {(call: Call) => import("./failure.js").Diagnosis | undefined} Lets a scenario say why a call never ends. */
+  explainHang = () => undefined;
+  /** @type {{ name: string, event: TraceEvent } | undefined} The command that Redis is running, and its connection. */
+  #running;
   /** @type {Service | undefined} */
   #service;
   /** @type {{ at: number, run: () => unknown }[]} In order. */
@@ -71,6 +75,7 @@ export class Simulation {
    */
   constructor(world, sandboxes, source) {
     this.#world = world;
+    this.trace = new Trace(world);
     this.#sandboxes = sandboxes;
     this.#source = source;
     world.onProgramReply = (name, node) => {
@@ -79,7 +84,10 @@ export class Simulation {
       const { call, id } = connection;
       const text = textOf(node);
       this.#used.characters += text.length;
-      this.#record("Redis", call.name, this.time, text, kindOf(node));
+      const reply = shorten("items" in node ? `[${node.items.map(textOf).join(", ")}]` : text);
+      const isError = node.type === "error";
+      if (this.#running?.name === name) Object.assign(this.#running.event, { reply, isError });
+      else this.trace.add({ at: this.time, kind: "reply", node: call.name, peer: "Redis", text: reply, isError });
       this.schedule(
         HOP_MS,
         () => call.hasCrashed || this.#deliver(call.sandbox, { type: "reply", connection: id, node }),
@@ -90,7 +98,6 @@ export class Simulation {
   /** @param {Service} service A function for the learner's code to call, such as a database query. */
   provide(service) {
     this.#service = service;
-    this.scene.nodes.push({ id: service.node, column: 1, capacity: service.capacity });
   }
 
   /** @param {string} line A command of the test itself. */
@@ -98,9 +105,23 @@ export class Simulation {
     return textOf(this.#world.ask(line));
   }
 
-  /** @param {string} text */
-  note(text) {
-    this.scene.notes.push({ at: this.time, text });
+  /**
+   * @param {string} node
+   * @param {string} text
+   * @param {TraceEvent["kind"]} [kind]
+   */
+  note(node, text, kind = "note") {
+    return this.trace.add({ at: this.time, kind, node, text });
+  }
+
+  /**
+   * Changes the data with a command of the test itself, which the trace shows as a note.
+   * @param {string} line
+   * @param {string} text
+   * @param {TraceEvent["kind"]} [kind]
+   */
+  intervene(line, text, kind = "note") {
+    this.trace.observe({ at: this.time, kind, node: "Redis", text }, () => this.ask(line));
   }
 
   /**
@@ -124,11 +145,10 @@ export class Simulation {
     const { after = 0 } = options;
     const sandbox = this.#sandboxes[number % this.#sandboxes.length];
     /** @type {Call} */
-    const call = { ...options, name: `Client ${number}`, sandbox, start: this.time + after, operations: 0 };
+    const call = { ...options, name: `Client ${number}`, sandbox, start: this.time + after, operations: 0, streak: 0 };
     this.#calls.set(task, call);
     this.schedule(after, () => {
-      this.scene.nodes.push({ id: call.name, column: 0 });
-      this.#setStatus(call, "running", `calls ${entry}(${args.map((arg) => JSON.stringify(arg))})`);
+      this.note(call.name, `${entry}(${args.map(show)})`, "start");
       return this.#deliver(sandbox, {
         type: "run",
         task,
@@ -148,11 +168,21 @@ export class Simulation {
       const open = [...this.#calls.values()].filter(({ end }) => end === undefined);
       if (open.length === 0 && [...this.#connections.values()].every(({ queue }) => queue.length === 0)) return;
       const late = open.find(({ start }) => this.time - start > CALL_TIMEOUT_MS);
-      expect(!late, `${late?.name} was still waiting after ${CALL_TIMEOUT_MS / 1000} seconds.`);
+      if (late)
+        throw new Failure(`${late.name} was still waiting after ${CALL_TIMEOUT_MS / 1000} seconds.`, {
+          cause:
+            late.lastCommand && late.lastCommand.reply === undefined
+              ? "A blocking command waits for data that never arrives."
+              : "The code waits for something that never happens.",
+          moment: late.lastCommand,
+          clients: [late.name],
+          ...this.explainHang(late),
+        });
       const used = this.#used;
       expect(
         used.commands <= MAX_COMMANDS && ++used.events + this.#events.length <= MAX_EVENTS,
-        "The code sent too many commands or retried too often. Wait between attempts with await sleep(50), and make sure that the loop ends.",
+        "The code sent too many commands.",
+        { cause: "A loop retries too often, or never ends." },
       );
       expect(used.characters <= MAX_REPLY_CHARACTERS, "The code transferred too much data.");
       const next = this.#events[0]?.at ?? Infinity;
@@ -161,26 +191,20 @@ export class Simulation {
         const before = Math.floor(this.time);
         this.time = open.some(({ start }) => start <= this.time) ? Math.min(next, this.time + TICK_MS) : next;
         this.#world.pass(Math.floor(this.time) - before);
+        this.trace.expire();
       }
     }
   }
-
-  /** @type {(from: string, to: string, start: number, label: string, kind: import("../flow/scene.js").Kind) => void} */
-  #record = (from, to, start, label, kind) => {
-    this.scene.messages.push({ from, to, start, end: start + HOP_MS, label: shorten(label), kind });
-  };
-
-  /** @type {(call: Call, status: string, text: string) => void} */
-  #setStatus = ({ name, hasCrashed }, status, text) => {
-    this.scene.notes.push({ at: this.time, node: name, status, isDown: hasCrashed, text: `${name} ${text}` });
-  };
 
   /**
    * @param {Sandbox} sandbox
    * @param {Input} input
    */
   async #deliver(sandbox, input) {
-    for (const output of await sandbox.exchange([input], this.#world.now)) this.#apply(sandbox, output);
+    const outputs = await sandbox.exchange([input], this.#world.now).catch((error) => {
+      throw error instanceof CodeError ? new Failure(error.message) : error;
+    });
+    for (const output of outputs) this.#apply(sandbox, output);
   }
 
   /**
@@ -188,6 +212,7 @@ export class Simulation {
    * @param {Output} output
    */
   #apply(sandbox, output) {
+    if (output.type === "invalid") throw syntaxError(this.#source, output);
     // The worker ignores a timer that it has cancelled.
     if (output.type === "timer")
       return this.schedule(output.ms, () => this.#deliver(sandbox, { type: "return", id: output.id }));
@@ -202,12 +227,10 @@ export class Simulation {
     else if (output.type === "done") {
       const { value, error } = output;
       Object.assign(call, { end: this.time, value });
-      this.#setStatus(
-        call,
-        error ? "failed" : "done",
-        error ? "throws an error" : `returns ${shorten(JSON.stringify(value) ?? "nothing")}`,
-      );
-      expect(!error || call.serviceFails, `${call.name} threw ${error}`);
+      const outcome = value === undefined ? "returns" : `returns ${shorten(show(value))}`;
+      const end = this.note(call.name, error ? "throws an error" : outcome, "end");
+      const moment = call.lastCommand?.isError ? call.lastCommand : end;
+      expect(!error || (call.serviceFails && !BUG.test(error)), `${call.name} threw ${error}`, { moment });
     }
   }
 
@@ -231,20 +254,41 @@ export class Simulation {
     if (stall && queue[0] && call.operations + 1 - firstServiceAt === stall.at) {
       call.stall = undefined;
       this.hasFaulted = true;
-      this.#setStatus(call, "stalled", `stalls for ${stall.ms / 1000} seconds`);
+      this.note(call.name, `stalls for ${duration(stall.ms)}`, "stall");
       this.schedule(stall.ms, () => this.#arrive(name, connection));
       return;
     }
     const line = queue.shift();
     if (line === undefined) this.#world.interrupt(name);
-    else if (this.#survives(call)) {
-      this.#used.commands++;
-      this.#used.characters += line.length;
-      this.#record(call.name, "Redis", this.time - HOP_MS, line, "request");
-      this.#world.pipeline(name, [line]);
-      expect(!this.#world.isBusy, `${call.name} keeps Redis busy. Look for an endless loop in its Lua script.`);
-    }
+    else if (this.#survives(call)) this.#execute(name, call, line);
     if (queue.length > 0) this.schedule(0, () => this.#arrive(name, connection));
+  }
+
+  /**
+   * @param {string} name The connection.
+   * @param {Call} call
+   * @param {string} line
+   */
+  #execute(name, call, line) {
+    this.beforeCommand();
+    this.#used.commands++;
+    this.#used.characters += line.length;
+    /** @type {TraceEvent} */
+    const event = { at: this.time, kind: "command", node: call.name, peer: "Redis", text: describeCommand(line) };
+    const hasPaused = this.time - (call.lastCommand?.at ?? 0) > 2 * HOP_MS;
+    call.streak = hasPaused ? 1 : call.streak + 1;
+    call.lastCommand = event;
+    this.#running = { name, event };
+    this.trace.observe(event, () => this.#world.pipeline(name, [line]));
+    this.#running = undefined;
+    expect(!this.#world.isBusy, `${call.name} keeps Redis busy, so no other client gets a reply.`, {
+      cause: "Its Lua script has an endless loop.",
+      moment: event,
+    });
+    expect(call.streak < MAX_STREAK, `${call.name} sent ${MAX_STREAK} commands without a pause.`, {
+      cause: "A loop never ends, or retries without waiting between attempts, which floods Redis.",
+      moment: event,
+    });
   }
 
   /**
@@ -256,7 +300,7 @@ export class Simulation {
       call.hasCrashed = true;
       this.hasFaulted ||= !call.crashInService;
       call.end = this.time;
-      this.#setStatus(call, "crashed", "crashes");
+      this.note(call.name, "crashes", "crash");
       for (const [name, connection] of this.#connections) if (connection.call === call) this.#world.interrupt(name);
     }
     return !call.hasCrashed;
@@ -274,13 +318,22 @@ export class Simulation {
     call.firstServiceAt ??= call.operations;
     const freeAt = this.serviceCalls.at(-capacity)?.end ?? 0;
     const end = Math.max(this.time + HOP_MS, freeAt) + (call.serviceMs ?? ms);
-    this.serviceCalls.push({ call, argument, end });
+    const text = shorten(`${name}(${argument === undefined ? "" : show(argument)})`);
+    const event = this.trace.add({ at: this.time, kind: "service", node: call.name, peer: node, text });
+    this.serviceCalls.push({ call, argument, end, event });
     this.#used.commands++;
-    this.#record(call.name, node, this.time, `${name}(${JSON.stringify(argument) ?? ""})`, "query");
     this.schedule(end - this.time, () => {
       const error = call.serviceFails ? SERVICE_ERROR : undefined;
       const value = error ? undefined : respond(argument);
-      this.#record(node, call.name, this.time, error ?? String(value ?? "done"), error ? "error" : "reply");
+      const reply = error ? "error" : String(value ?? "done");
+      this.trace.add({
+        at: this.time,
+        kind: "reply",
+        node: call.name,
+        peer: node,
+        text: reply,
+        isError: Boolean(error),
+      });
       this.schedule(HOP_MS, () => call.hasCrashed || this.#deliver(call.sandbox, { type: "return", id, value, error }));
     });
   }

@@ -90,17 +90,19 @@ export class PageBackend {
 
   /** @type {(args: readonly Arg[], binary: boolean) => Promise<Reply>} */
   run = async (args, binary) => {
+    const { stack } = new Error();
     const [reply] = await this.#send([args], binary);
-    // The stack of a new error includes the learner's line.
-    if (reply instanceof ReplyError) throw new ReplyError(reply.message);
+    // Only the stack from before the reply is sure to include the learner's line.
+    if (reply instanceof ReplyError) throw Object.assign(reply, { stack });
     return reply;
   };
 
   /** @type {(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean) => Promise<Reply[] | null>} */
   batch = async (commands, atomic, binary) => {
     if (!atomic) return this.#send(commands, binary);
+    const { stack } = new Error();
     const result = (await this.#send([["MULTI"], ...commands, ["EXEC"]], binary)).at(-1);
-    if (result instanceof ReplyError) throw result;
+    if (result instanceof ReplyError) throw Object.assign(result, { stack });
     return /** @type {Reply[] | null} */ (result);
   };
 

@@ -10,8 +10,8 @@ import {
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { javascriptLanguage, localCompletionSource } from "@codemirror/lang-javascript";
 import { bracketMatching, indentOnInput, syntaxHighlighting } from "@codemirror/language";
-import { EditorState } from "@codemirror/state";
-import { EditorView, keymap, lineNumbers, tooltips } from "@codemirror/view";
+import { EditorState, StateEffect, StateField } from "@codemirror/state";
+import { Decoration, EditorView, keymap, lineNumbers, tooltips } from "@codemirror/view";
 import { classHighlighter } from "@lezer/highlight";
 
 /** @import { Completion, CompletionSource } from "@codemirror/autocomplete" */
@@ -58,10 +58,16 @@ const completeClient = (methods, services) => (context) => {
 };
 
 const theme = EditorView.theme({
-  "&": { border: "1px solid var(--line)", borderRadius: "6px" },
-  "&.cm-focused": { outline: "2px solid var(--accent)", outlineOffset: "-1px" },
-  ".cm-scroller": { fontFamily: "var(--mono)", borderRadius: "6px" },
+  "&": { border: "1px solid var(--line)", borderRadius: "var(--radius)" },
+  "&.cm-focused": { outline: "2px solid var(--accent)", outlineOffset: "-2px" },
+  ".cm-scroller": { flexGrow: 1, fontFamily: "var(--mono)", borderRadius: "var(--radius)" },
+  ".cm-errorLine": {
+    background: "color-mix(in oklab, var(--error) 10%, transparent)",
+    boxShadow: "inset 3px 0 var(--error)",
+  },
   ".cm-content": { caretColor: "var(--text)", minHeight: "7rem" },
+  // A wrapped line continues with an indent.
+  ".cm-line": { paddingLeft: "calc(6px + 6ch)", textIndent: "-6ch" },
   ".cm-gutters": { background: "var(--raised)", color: "var(--quiet)", border: "0" },
   ".cm-tooltip": { background: "var(--raised)", border: "1px solid var(--line)" },
   ".cm-tooltip-autocomplete ul li[aria-selected]": { background: "var(--accent)", color: "var(--ground)" },
@@ -70,6 +76,42 @@ const theme = EditorView.theme({
   ".tok-number, .tok-bool": { color: "var(--warm)" },
   ".tok-comment": { color: "var(--quiet)" },
 });
+
+/** @type {import("@codemirror/state").StateEffectType<number | undefined>} */
+const setErrorLine = StateEffect.define();
+/** The mark on the line of an error, which the next edit removes. */
+const errorLine = StateField.define({
+  create: () => Decoration.none,
+  update(marks, { docChanged, effects, state }) {
+    const effect = effects.find((one) => one.is(setErrorLine));
+    if (!effect) return docChanged ? Decoration.none : marks;
+    if (!effect.value) return Decoration.none;
+    return Decoration.set(Decoration.line({ class: "cm-errorLine" }).range(state.doc.line(effect.value).from));
+  },
+  provide: (field) => EditorView.decorations.from(field),
+});
+
+/** @type {(editor: EditorView, line: number) => number} */
+const existingLine = ({ state }, line) => Math.min(Math.max(line, 1), state.doc.lines);
+
+/**
+ * @param {EditorView} editor
+ * @param {number} [line] Without it, the mark is removed.
+ */
+export function markError(editor, line) {
+  editor.dispatch({ effects: setErrorLine.of(line && existingLine(editor, line)) });
+}
+
+/**
+ * @param {EditorView} editor
+ * @param {{ line: number, column: number }} position
+ */
+export function moveCursor(editor, { line, column }) {
+  const { from, to } = editor.state.doc.line(existingLine(editor, line));
+  const anchor = Math.min(from + Math.max(column - 1, 0), to);
+  editor.dispatch({ selection: { anchor }, effects: EditorView.scrollIntoView(anchor, { y: "center" }) });
+  editor.focus();
+}
 
 /**
  * Tab only accepts a completion, so that it can always move the focus out of the editor.
@@ -98,6 +140,7 @@ export function createEditor(source, { methods, services, onRun, onChange }) {
     }),
     tooltips({ position: "fixed" }),
     lineNumbers(),
+    errorLine,
     history(),
     closeBrackets(),
     bracketMatching(),

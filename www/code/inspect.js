@@ -31,8 +31,14 @@ export function inspect(value, parents = []) {
   return isList ? `[${parts.join(", ")}]` : `{${parts.join(", ")}}`;
 }
 
-/** @param {unknown} error */
-export function describeError(error) {
+/**
+ * Returns " (line 3)" if the error's stack passes through the learner's code, and otherwise an empty string.
+ * @param {unknown} error
+ */
+export function lineOf(error) {
   const line = error instanceof Error && /learner-code:(\d+)/.exec(error.stack ?? "")?.[1];
-  return `${inspect(error)}${line ? ` (line ${Number(line) - WRAPPER_LINES})` : ""}`;
+  return line ? ` (line ${Number(line) - WRAPPER_LINES})` : "";
 }
+
+/** @param {unknown} error */
+export const describeError = (error) => `${inspect(error)}${lineOf(error)}`;

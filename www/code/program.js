@@ -3,6 +3,7 @@
 // and share links replay its effects without running any JavaScript.
 import { textOf } from "../learn/replies.js";
 import { MAX_COMMAND_CHARACTERS, MAX_REPLY_CHARACTERS } from "./protocol.js";
+import { syntaxError } from "./syntax.js";
 
 /** @import { Entry, Play } from "../learn/play.js" */
 /** @import { Input, Output } from "./protocol.js" */
@@ -92,6 +93,7 @@ export async function runProgram(sandbox, source, { play, console, perform, onBl
       spend.timers(1);
       timers.set(output.id, world.now + output.ms);
     } else if (output.type === "cancel") timers.delete(output.id);
+    else if (output.type === "invalid") throw syntaxError(source, output);
     else if (output.type === "done") {
       if (output.error) throw new Error(output.error);
       isDone = true;

@@ -25,6 +25,7 @@
  *   | { type: "timer", id: number, ms: number }
  *   | { type: "cancel", id: number }
  *   | { type: "done", task: number, value?: unknown, error?: string }
+ *   | { type: "invalid", message: string, offset: number }
  *   | { type: "log" | "fail", text: string }
  *   | { type: "idle", isWaiting: boolean }} Output
  */

@@ -6,19 +6,21 @@ import { AsyncClient } from "../../dist/client/portable.js";
 import { typedJson } from "../../dist/client/typed.js";
 import { seededRandom } from "../learn/random.js";
 import { PageBackend, waitingConnections } from "./backend.js";
-import { describeError, inspect } from "./inspect.js";
+import { describeError, inspect, lineOf } from "./inspect.js";
 import { MAX_COMMAND_CHARACTERS, MAX_LOG_LENGTH, MAX_LOG_LINES, MAX_TURN_MESSAGES } from "./protocol.js";
 
 /** @import { Input, Output, Task } from "./protocol.js" */
 
 const AsyncFunction = /** @type {FunctionConstructor} */ (async function () {}.constructor);
+/** The clock stands still during a turn, so a loop that reads it this often would never end. */
+const MAX_CLOCK_READS = 5_000_000;
 
 /** @type {(output: Output) => void} */
 let postToPage;
 let now = 0;
 let lastId = 0;
 let logLines = 0;
-let turn = { messages: 0, characters: 0 };
+let turn = { messages: 0, characters: 0, clockReads: 0 };
 /** @type {Map<number, (value: unknown, error?: string) => void>} The callbacks of timers and service calls. */
 const callbacks = new Map();
 
@@ -28,9 +30,21 @@ function post(output) {
   if (isOverLimit()) return;
   turn.messages++;
   if (output.type === "send") turn.characters += output.lines.join().length;
-  postToPage(
-    isOverLimit() ? { type: "fail", text: "Stopped: too many commands or timers, or too much data, at once." } : output,
-  );
+  if (!isOverLimit()) return postToPage(output);
+  const text =
+    turn.messages > MAX_TURN_MESSAGES
+      ? `Stopped: too many commands or timers at once${lineOf(new Error())}. Look for a loop without await.`
+      : "Stopped: too much data at once.";
+  postToPage({ type: "fail", text });
+}
+
+function readClock() {
+  if (++turn.clockReads === MAX_CLOCK_READS)
+    post({
+      type: "fail",
+      text: `Stopped: a loop waits for the clock${lineOf(new Error())}, which advances only while the code awaits something.`,
+    });
+  return now;
 }
 
 /** @param {unknown} error */
@@ -63,11 +77,13 @@ const timerFunction =
   };
 
 function replaceGlobals() {
+  // V8's default of 10 frames can end inside the client, before the learner's line.
+  Object.assign(Error, { stackTraceLimit: 30 });
   const cancel = (/** @type {number} */ id) => void (callbacks.delete(id) && post({ type: "cancel", id }));
-  Date.now = performance.now = () => now;
+  Date.now = performance.now = readClock;
   Object.assign(globalThis, {
     Date: new Proxy(Date, {
-      construct: (target, args, self) => Reflect.construct(target, args.length > 0 ? args : [now], self),
+      construct: (target, args, self) => Reflect.construct(target, args.length > 0 ? args : [readClock()], self),
     }),
     setTimeout: timerFunction(false),
     setInterval: timerFunction(true),
@@ -79,29 +95,60 @@ function replaceGlobals() {
   Object.assign(crypto, { randomUUID: () => "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replace(/x/g, digit) });
 }
 
+/** @type {(body: string, names?: string[]) => Function} */
+const createFunction = (body, names = []) =>
+  new AsyncFunction(...names, `"use strict"; {${body}\n}\n//# sourceURL=learner-code`);
+
+/** @param {string} source */
+function syntaxMessage(source) {
+  try {
+    createFunction(source);
+    return undefined;
+  } catch (error) {
+    return /** @type {Error} */ (error).message;
+  }
+}
+
+/**
+ * Returns the source's syntax error, if it has one. Engines do not report its position, so the offset is the end of the
+ * shortest prefix with the same error. syntax.js knows better if the grammar is violated.
+ * @param {string} source
+ */
+function findSyntaxError(source) {
+  const message = syntaxMessage(source);
+  if (message === undefined) return undefined;
+  const module = /^([ \t]*)(?:import\s+[\w{*"']|export\s)/m.exec(source);
+  if (module)
+    return {
+      message: "Modules are not available here. Remove import and export: redis is already connected",
+      offset: module.index + module[1].length,
+    };
+  let end = source.length;
+  for (const step of [256, 16, 1])
+    while (end >= step && syntaxMessage(source.slice(0, end - step)) === message) end -= step;
+  return { message, offset: Math.max(end - 1, 0) };
+}
+
 /**
  * @param {Task} task
  * @param {string[]} names The variables that the source can use, or redeclare.
  */
 function compile({ source, entry }, names) {
-  const create = (/** @type {string} */ body) =>
-    new AsyncFunction(...names, `"use strict"; {${body}\n}\n//# sourceURL=learner-code`);
-  if (/^\s*(?:import\s+[\w{*"']|export\s)/m.test(source))
-    throw new SyntaxError("Modules are not available here. Remove import and export: redis is already connected");
-  // Compiled on its own first, so that a syntax error describes the learner's code and not the wrapper.
-  const statements = create(source);
+  const create = (/** @type {string} */ body) => createFunction(body, names);
   if (entry) return create(`${source}\n;return typeof ${entry} === "function" ? ${entry} : undefined`);
   try {
     // As in a browser's console, a single expression shows its value.
     return create(`return (${source.trimEnd().replace(/;$/, "")}\n)`);
   } catch {
-    return statements;
+    return create(source);
   }
 }
 
 /** @param {Task} input */
 async function run(input) {
   const { task, entry, args = [], services = [], seed } = input;
+  const invalid = findSyntaxError(input.source);
+  if (invalid) return post({ type: "invalid", ...invalid });
   Math.random = seededRandom(seed);
   const connect = (/** @type {string | undefined} */ server) =>
     new AsyncClient(new PageBackend(post, { task, server }));
@@ -159,7 +206,7 @@ export function serve(port) {
   port1.onmessage = () => postToPage({ type: "idle", isWaiting: waitingConnections.size > 0 });
   port.onmessage = ({ data }) => {
     now = data.now;
-    turn = { messages: 0, characters: 0 };
+    turn = { messages: 0, characters: 0, clockReads: 0 };
     try {
       for (const input of data.inputs) handle(input);
     } catch (error) {

@@ -8,6 +8,12 @@ import { MAX_LOG_LENGTH, MAX_LOG_LINES, MAX_TURN_MESSAGES } from "./protocol.js"
 /** How long code may compute without awaiting anything, in real time. */
 const TURN_TIMEOUT_MS = 20_000;
 
+/** The message when the user stops a run. */
+export const STOPPED = "Stopped.";
+
+/** The code exceeded a limit or left an error uncaught, which ended its worker. */
+export class CodeError extends Error {}
+
 export class Sandbox {
   /** Whether the code waits for a reply or has a subscription. */
   isWaiting = false;
@@ -59,10 +65,13 @@ export class Sandbox {
     }
   }
 
-  /** Terminates the worker. The current exchange and all later ones fail with this message. */
-  stop(reason = "Stopped.") {
+  /**
+   * Terminates the worker. The current exchange and all later ones fail.
+   * @param {string} [reason] The fault of the code, if it was not the user who stopped it.
+   */
+  stop(reason) {
     if (this.#stopReason) return;
-    this.#stopReason = new Error(reason);
+    this.#stopReason = reason === undefined ? new Error(STOPPED) : new CodeError(reason);
     this.#thread.port.onmessage = null;
     this.#thread.port.close();
     this.#thread.terminate();

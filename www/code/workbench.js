@@ -2,11 +2,14 @@
 // The Code tab of one lesson: the editor, Run and Stop, the output, and a challenge's test results.
 import { html, nothing, render } from "lit-html";
 import { CHALLENGES, judge } from "../challenges/judge.js";
-import { createEditor } from "./editor.js";
+import { testResults } from "../challenges/results.js";
+import { createEditor, markError, moveCursor } from "./editor.js";
 import { startIsolatedWorker } from "./frame.js";
 import { runProgram } from "./program.js";
 import { MAX_SOURCE_LENGTH } from "./protocol.js";
-import { Sandbox } from "./sandbox.js";
+import { Sandbox, STOPPED } from "./sandbox.js";
+import { reveal } from "./scroll.js";
+import { positionIn } from "./syntax.js";
 
 /** @import { Entry, Play } from "../learn/play.js" */
 /** @import { Verdict } from "../challenges/judge.js" */
@@ -21,10 +24,6 @@ import { Sandbox } from "./sandbox.js";
 
 const MAX_REPLACED_DRAFTS = 20;
 
-/** @param {Verdict} verdict */
-const verdictItem = ({ name, failure }) =>
-  html`<li class=${failure ? "failed" : "passed"}><b>${failure ? "Failed" : "Passed"}:</b> ${name}${failure ? html`<p>${failure}</p>` : nothing}</li>`;
-
 export class Workbench {
   element = Object.assign(document.createElement("div"), { className: "workbench" });
   /** @type {Sandbox[]} The workers of the current run. */
@@ -34,7 +33,10 @@ export class Workbench {
   /** @type {Verdict[]} */
   #verdicts = [];
   #status = "";
-  #isError = false;
+  /** @type {"" | "passed" | "failed" | "error"} */
+  #outcome = "";
+  /** @type {{ line: number, column: number } | undefined} The position that the latest error or failure names. */
+  #position;
   #host;
   #worker;
   #editor;
@@ -56,6 +58,7 @@ export class Workbench {
     this.#replaced = replaced;
     const { challenge } = host.play().lesson;
     this.#challenge = challenge ? CHALLENGES[challenge] : undefined;
+    this.element.classList.toggle("challenge", Boolean(challenge));
     this.#editor = createEditor(source, {
       methods,
       services: this.#challenge?.services ?? [],
@@ -116,28 +119,15 @@ export class Workbench {
     const perform = (/** @type {Entry} */ entry) => void (this.#host.play() === play && this.#host.perform(entry));
     this.#output = [];
     this.#verdicts = [];
+    this.#point("");
     try {
       if (source.length > MAX_SOURCE_LENGTH)
         throw new RangeError(`The code is longer than ${MAX_SOURCE_LENGTH.toLocaleString("en")} characters.`);
       // A reload can leave the connections of an earlier run open.
       if (play.isProgramRunning) perform(["end"]);
       if (this.#challenge && program === undefined) {
-        for await (const verdict of judge(
-          this.#challenge,
-          source,
-          () => this.#startSandbox(),
-          this.#host.createWorld,
-        )) {
-          this.#verdicts.push(verdict);
-          this.#draw();
-        }
-        const passed = this.#verdicts.filter(({ failure }) => !failure).length;
-        const total = this.#challenge.scenarios.length;
-        this.#report(
-          passed === total ? `All ${total} tests passed.` : `Test ${passed + 1} of ${total} failed.`,
-          passed < total,
-        );
-        if (passed === total && play.step && !play.isDone) perform(["passed"]);
+        const hasPassed = await this.#test(this.#challenge, source);
+        if (hasPassed && play.step && !play.isDone) perform(["passed"]);
       } else {
         const onBlocked = (/** @type {boolean} */ isBlocked) =>
           this.#report(isBlocked ? "Waiting for Redis. Use a console, advance the clock or press Stop." : "Running…");
@@ -150,18 +140,59 @@ export class Workbench {
         this.#report("Finished.");
       }
     } catch (error) {
-      this.#report(/** @type {Error} */ (error).message, true);
+      const { message } = /** @type {Error} */ (error);
+      if (program === undefined) this.#point(message);
+      this.#report(message, message === STOPPED ? "" : "error");
     }
     this.stop();
     this.#sandboxes = [];
     this.#draw();
-    (this.element.querySelector(".failed") ?? this.element.querySelector(".output, .verdicts"))?.scrollIntoView({
-      block: "nearest",
-    });
+    this.#showResult();
   }
 
-  #startSandbox() {
+  /**
+   * Returns whether all tests pass.
+   * @param {import("../challenges/judge.js").Challenge} challenge
+   * @param {string} source
+   */
+  async #test(challenge, source) {
+    for await (const verdict of judge(
+      challenge,
+      source,
+      (isQuiet) => this.#startSandbox(isQuiet),
+      this.#host.createWorld,
+    )) {
+      this.#verdicts.push(verdict);
+      this.#draw();
+    }
+    const total = challenge.scenarios.length;
+    const failure = this.#verdicts.at(-1)?.failure;
+    if (!failure) this.#report(`All ${total} tests passed.`, "passed");
+    else {
+      this.#point(`${failure.cause} ${failure.message}`);
+      this.#report(`Test ${this.#verdicts.length} of ${total} failed.`, "failed");
+    }
+    return !failure;
+  }
+
+  /** @param {string} message Its line is marked in the editor, if it names one. */
+  #point(message) {
+    this.#position = positionIn(message);
+    markError(this.#editor, this.#position?.line);
+  }
+
+  /** Scrolls to the result of a run. An error is in the toolbar, which is always visible. */
+  #showResult() {
+    const results = /** @type {HTMLElement} */ (this.element.querySelector(".results"));
+    const isBelowEditor = results.offsetTop > this.#editor.dom.offsetTop;
+    results.scrollTop = 0;
+    if (this.#outcome === "failed" && isBelowEditor) reveal(results, "start");
+    else if (this.#outcome !== "error") reveal(results.querySelector(".output"), "nearest");
+  }
+
+  #startSandbox(isQuiet = false) {
     const sandbox = new Sandbox(startIsolatedWorker(this.#worker), (text) => {
+      if (isQuiet) return;
       this.#output.push(text);
       this.#draw();
     });
@@ -170,28 +201,36 @@ export class Workbench {
     return sandbox;
   }
 
-  /** @param {string} status */
-  #report(status, isError = false) {
+  /**
+   * @param {string} status
+   * @param {"" | "passed" | "failed" | "error"} [outcome]
+   */
+  #report(status, outcome = "") {
     this.#status = status;
-    this.#isError = isError;
+    this.#outcome = outcome;
     this.#draw();
   }
 
   #draw() {
-    const shown = this.isRunning ? undefined : (this.#verdicts.find(({ failure }) => failure) ?? this.#verdicts[0]);
+    const position = this.#position;
+    const lineButton = position
+      ? html`<button @click=${() => moveCursor(this.#editor, position)}>Go to line ${position.line}</button>`
+      : nothing;
     render(
       html`<div class="toolbar">
           <button class="main" title="Ctrl+Enter" @click=${() => (this.isRunning ? this.stop() : this.run())}>${this.isRunning ? "Stop" : this.#challenge ? "Run tests" : "Run"}</button>
-          <button @click=${() => this.setSource(this.#starter)}>Reset code</button>
-          ${this.#replaced.length > 0 ? html`<button @click=${() => this.#showEarlier()}>Earlier code</button>` : nothing}
-          <span role="status" class=${this.#isError ? "stale" : ""}>${this.#status}</span>
+          <button class="quiet" @click=${() => this.setSource(this.#starter)}>Reset code</button>
+          ${this.#replaced.length > 0 ? html`<button class="quiet" @click=${() => this.#showEarlier()}>Earlier code</button>` : nothing}
+          <span role="status" data-outcome=${this.#outcome}>${this.#status}</span>
+          ${this.#outcome === "error" ? lineButton : nothing}
         </div>
         ${this.#editor.dom}
-        ${this.#output.length > 0 ? html`<pre class="output" role="log" aria-label="Output" tabindex="0">${this.#output.join("\n")}</pre>` : nothing}
-        ${this.#verdicts.length > 0 ? html`<ol class="verdicts">${this.#verdicts.map(verdictItem)}</ol>` : nothing}
-        ${shown?.scene.messages.length ? html`<request-flow ?expanded=${Boolean(shown.failure)} .recording=${shown}></request-flow>` : nothing}
-        <p class="about">${this.#challenge ? "Each test starts an empty Redis. Each call of your function has its own variables, as on separate servers." : html`<code>redis</code> is an async client of this database, and its commands appear in the console.`}
-          <code>await sleep(ms)</code> waits on the simulated clock. Ctrl+Enter runs the code, and Ctrl+Space completes.</p>`,
+        <div class="results" role="group" aria-label="Results" tabindex=${this.#challenge ? 0 : nothing}>
+          ${this.#output.length > 0 ? html`<pre class="output" role="log" aria-label="Output" tabindex="0">${this.#output.join("\n")}</pre>` : nothing}
+          ${this.#challenge ? testResults(this.#challenge, this.#verdicts, { isRunning: this.isRunning, lineButton }) : nothing}
+          <p class="about">${this.#challenge ? "Each test starts an empty Redis. Each call of your function has its own variables, as on separate servers." : html`<code>redis</code> is an async client of this database, and its commands appear in the console.`}
+            <code>await sleep(ms)</code> waits on the simulated clock. Ctrl+Enter runs the code, and Ctrl+Space completes.</p>
+        </div>`,
       this.element,
     );
   }
