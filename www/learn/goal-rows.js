@@ -28,6 +28,8 @@ import { textOf } from "./replies.js";
 const JSON_TYPE = "ReJSON-RL";
 export const NO_KEY = "no key";
 export const MISSING = "missing";
+/** The value is right, but has yet to survive a crash. */
+export const NOT_TESTED = "not tested yet";
 
 /** @type {Record<string, string>} */
 const TYPE_NAMES = { zset: "sorted set", [JSON_TYPE]: "JSON" };
@@ -48,6 +50,9 @@ const QUANTITIES = {
   waited: ["Requests that waited"],
   average: ["Average latency", " ms"],
   p99: ["p99 latency", " ms"],
+  busiest: ["Commands on the busiest node"],
+  commands: ["Redis commands"],
+  age: ["Oldest stale copy", " s"],
   failures: ["Unmet requirements"],
   passed: ["Tests passed"],
 };
@@ -371,7 +376,8 @@ export function rowsOf(test) {
       read(checker) {
         const reading = row.read(checker);
         const isMet = checker.passes(test);
-        return { ...reading, isMet, now: isMet && !reading.isMet ? "reached earlier" : reading.now };
+        if (isMet === reading.isMet) return reading;
+        return { ...reading, isMet, now: isMet ? "reached earlier" : NOT_TESTED };
       },
     }));
   }

@@ -2,7 +2,7 @@
 // Explains an attempt that is almost right, if the lesson has no hint for it. Replays in a hidden copy decide what is a
 // mistake: a word is a typo only if the solution fails with it, and a state is wrong only if no solution passes through it.
 import { splitLine } from "../../dist/resp/split.js";
-import { MISSING, NO_KEY, rowsOf, typeName, typeOf } from "./goal-rows.js";
+import { MISSING, NO_KEY, NOT_TESTED, rowsOf, typeName, typeOf } from "./goal-rows.js";
 import { NAMED } from "./machine.js";
 import { code, describeJoinedWords, describeTypo } from "./typos.js";
 
@@ -107,7 +107,7 @@ const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
  * @param {Reading} initial
  */
 function isUnfinished({ kind, goal, isLowerBound }, { now, isAbsent }, initial) {
-  if (kind === "state" || kind === "member") return true;
+  if (kind === "state" || kind === "member" || now === NOT_TESTED) return true;
   if (isAbsent) return !initial.isMet;
   if (kind === "ttl") return now === "no TTL";
   if (kind === "count") return parseFloat(`${now}`.replaceAll(",", "")) < parseFloat(`${goal}`) || !!isLowerBound;

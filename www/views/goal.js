@@ -42,7 +42,7 @@ function row({ label, now, goal, isMet }) {
 /** @param {Section} section */
 function group({ key, server, type, isContested, lines }) {
   const notes = [type, key && server && `on ${server}`, isContested && "another client also writes it"].filter(Boolean);
-  const name = key ? html`<code>${key}</code>` : `Server ${server}`;
+  const name = key ? html`<code>${key}</code>` : html`<b>Server ${server}</b>`;
   return html`<tbody>
     ${key || server ? html`<tr class="goal-key"><th scope="rowgroup" colspan="4">${name} <small>${notes.join(" · ")}</small></th></tr>` : nothing}
     ${lines.map(row)}
@@ -57,7 +57,7 @@ export function goal(play) {
   const { sections = [], isMet, remainder } = play.goal?.compare() ?? {};
   if (sections.length === 0) return nothing;
   const lines = sections.flatMap((section) => section.lines);
-  return html`<div class=${isMet ? "goal goal-reached" : "goal"}>
+  return html`<div class=${isMet && !remainder ? "goal goal-reached" : "goal"}>
     <table aria-label="The goal of this step">
       <thead>
         <tr>
