@@ -148,10 +148,19 @@ export class Slots {
     this.#ask((engine) => engine.set_forwarder(forward));
   }
 
-  /** Delivers messages that another node has forwarded to the subscribers of their channels. */
-  deliver(messages: Iterable<readonly [channel: Uint8Array, message: Uint8Array]>): void {
-    this.#ask((engine) => {
-      for (const [channel, message] of messages) engine.deliver_forwarded(channel, message);
+  /**
+   * Delivers messages that another node has forwarded to the subscribers of their channels, until their copies exceed
+   * `maxBytes`. Returns whether `messages` is exhausted. If the copies of one do not fit, it throws, and nobody gets that one.
+   */
+  deliver(messages: Iterator<readonly [channel: Uint8Array, message: Uint8Array]>, maxBytes: number): boolean {
+    return this.#ask((engine) => {
+      for (let bytes = 0; bytes <= maxBytes;) {
+        const next = messages.next();
+        if (next.done) return true;
+        const [channel, message] = next.value;
+        bytes += engine.deliver_forwarded(channel, message) * (channel.length + message.length);
+      }
+      return false;
     });
   }
 

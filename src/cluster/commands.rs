@@ -242,16 +242,24 @@ impl Cluster {
         self.update_state();
     }
 
-    /// Forwards a Pub/Sub message to all other nodes, or only within this shard for a shard channel.
+    /// The links that a Pub/Sub message takes: to all other nodes, or only within this shard for a shard channel.
+    pub fn links_for_message(&self, is_sharded: bool) -> impl Iterator<Item = super::Link> + '_ {
+        let master = self.my_master().key;
+        let receives = move |node: &&super::Node| match is_sharded {
+            true => node.key != ME && (node.key == master || node.master == master),
+            false => !node.is(flag::HANDSHAKE),
+        };
+        self.nodes.iter().filter(receives).filter_map(|node| node.link)
+    }
+
+    /// Forwards a Pub/Sub message. That takes memory for one copy more than it has links.
     pub fn publish(&mut self, is_sharded: bool, channel: &[u8], message: &[u8]) {
+        let links: Vec<super::Link> = self.links_for_message(is_sharded).collect();
+        if links.is_empty() {
+            return;
+        }
         let kind = if is_sharded { Kind::PublishShard } else { Kind::Publish };
         let packet = self.message(kind, &super::message::publication(channel, message));
-        if !is_sharded {
-            return self.broadcast(kind, packet);
-        }
-        let master = self.my_master().key;
-        let siblings = self.nodes.iter().filter(|node| node.key != ME && (node.key == master || node.master == master));
-        let links: Vec<super::Link> = siblings.filter_map(|node| node.link).collect();
         links.into_iter().for_each(|link| self.send(link, kind, packet.clone()));
     }
 }

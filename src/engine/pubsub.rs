@@ -8,13 +8,14 @@ mod delivery;
 #[cfg(feature = "subkey-events")]
 mod subkeys;
 
+use super::memory::OutputGrowth;
 use super::session::registration_bytes;
 use super::{Call, Engine, EngineHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Event};
-use crate::memory::{Need, Usage};
-use crate::resp::{Args, Fault, Reply};
+use crate::memory::Need;
+use crate::resp::{Fault, Reply};
 use crate::structures::paged_map::{PagedMap, PagedSet};
 
 crate::commands! {
@@ -204,11 +205,11 @@ impl Subscriptions {
         }
     }
 
-    /// The number of subscriptions that a message on `channel` goes to.
-    fn receivers(&self, kind: Kind, channel: &[u8]) -> usize {
-        let patterns = self.patterns.iter().filter(|_| kind == Kind::Channel);
-        let matching = patterns.filter(|(pattern, _)| glob::matches(pattern, channel, false));
-        self.of(kind).get(channel).map_or(0, PagedSet::len) + matching.map(|(_, ids)| ids.len()).sum::<usize>()
+    /// The session of each subscription that a message on `channel` goes to.
+    fn receivers<'a>(&'a self, kind: Kind, channel: &'a [u8]) -> impl Iterator<Item = SessionId> + 'a {
+        let patterns = self.patterns.iter().filter(move |_| kind == Kind::Channel);
+        let matching = patterns.filter(|(pattern, _)| glob::matches(pattern, channel, false)).map(|(_, ids)| ids);
+        self.of(kind).get(channel).into_iter().chain(matching).flat_map(|ids| ids.iter().copied())
     }
 
     /// Removes a subscriber, and the channel or pattern too if that was its last one.
@@ -377,9 +378,8 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
 }
 
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.make_room_for_message(Kind::Channel, call.args)?;
+    engine.make_room_for_message(Kind::Channel, call.args.at(1), call.args.at(2))?;
     engine.cluster.forward_through_host(&engine.config, call.args.at(1), call.args.at(2))?;
-    let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // The cluster bus carries the message to all nodes, including replicas.
         true => {
@@ -388,14 +388,14 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
         }
         false => engine.replication.send_to_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
     }
+    let receivers = engine.publish(call.args.at(1), call.args.at(2));
     call.reply().count(receivers);
     Ok(Outcome::Done)
 }
 
 fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.make_room_for_message(Kind::Shard, call.args)?;
     let (channel, message) = (call.args.at(1), call.args.at(2));
-    let receivers = engine.publish_to_shard(channel, message);
+    engine.make_room_for_message(Kind::Shard, channel, message)?;
     match engine.cluster.is_enabled() {
         true => {
             engine.cluster.publish(true, channel, message);
@@ -403,6 +403,7 @@ fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
         }
         false => engine.replication.send_to_followers(&[b"SPUBLISH", channel, message]),
     }
+    let receivers = engine.publish_to_shard(channel, message);
     call.reply().count(receivers);
     Ok(Outcome::Done)
 }
@@ -481,14 +482,22 @@ pub(crate) const NOTIFY_KEYEVENT: u32 = 1 << 1;
 mod tests;
 
 impl Engine {
-    /// Frees memory for the subscribers' copies of a message, if they could exhaust it.
-    fn make_room_for_message(&mut self, kind: Kind, args: Args) -> Result<(), Fault> {
-        let may_lack = |usage: Usage| {
-            usage.is_close() || args.size().saturating_mul(self.sessions.open_count()) > usage.ungrown() / 2
-        };
-        if self.subscriptions.is_empty() || !self.memory.usage().is_some_and(may_lack) {
+    /// Frees memory for the copies of a message that subscribers and other nodes get, if they could exhaust it.
+    fn make_room_for_message(&mut self, kind: Kind, channel: &[u8], message: &[u8]) -> Result<(), Fault> {
+        let Some(usage) = self.memory.usage() else { return Ok(()) };
+        let bytes = channel.len() + message.len();
+        let bus_copies = self.cluster.copies_of_message(kind == Kind::Shard);
+        // A buffer at most doubles, besides the message itself.
+        let copies = self.sessions.open_count() + bus_copies;
+        let most = bytes.saturating_mul(copies).saturating_add(self.sessions.buffer_bytes());
+        let has_receivers = bus_copies > 0 || !self.subscriptions.is_empty();
+        if !has_receivers || !usage.is_close() && most <= usage.ungrown() / 2 {
             return Ok(());
         }
-        self.make_room_for_copies(self.subscriptions.receivers(kind, args.at(1)), args.size())
+        let mut outputs = OutputGrowth::default();
+        for session in self.subscriptions.receivers(kind, channel).filter_map(|id| self.sessions.get(id)) {
+            outputs.add(&session.out, bytes);
+        }
+        self.make_room_for_copies(outputs, bus_copies, bytes)
     }
 }

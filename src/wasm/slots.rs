@@ -45,15 +45,15 @@ impl Door {
 #[cfg(feature = "cluster")]
 #[wasm_bindgen]
 impl Door {
-    /// Delivers a message that another node has forwarded.
-    pub fn deliver_forwarded(&mut self, channel: &Uint8Array, message: &Uint8Array) -> Result<(), JsError> {
+    /// Delivers a message that another node has forwarded, and returns the number of receivers.
+    pub fn deliver_forwarded(&mut self, channel: &Uint8Array, message: &Uint8Array) -> Result<usize, JsError> {
         let channel = self.copy_in(channel)?;
         let message = self.copy_in(message)?;
         let engine = &mut self.inner.engine;
         engine.memory.input_in_use = channel.len() + message.len();
-        engine.deliver_forwarded(&channel, &message);
+        let receivers = engine.deliver_forwarded(&channel, &message);
         engine.memory.input_in_use = 0;
-        Ok(())
+        receivers.map_err(to_js_error)
     }
 
     /// Starts an export of the keys in some slots, and returns its ID.

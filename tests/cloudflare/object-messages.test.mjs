@@ -114,6 +114,28 @@ const scenarios = {
     await cache.close();
   },
 
+  async largeMessages(env) {
+    const cache = open(env, "large");
+    const publish = (key) => cache.call("EVAL", "return redis.call('PUBLISH', 'news', string.rep('x', 7e6))", 1, key);
+    for (const key of ["a", "{news}"]) same(await publish(key), 0);
+    const fill = "for n = 1, 1e9 do if redis.pcall('SET', KEYS[1] .. n, string.rep('v', n % 9 == 0 and 3e5 or 20)).err then return end end";
+    await cache.call("EVAL", "#!lua\\n" + fill, 1, "{news}");
+    const channel = await cache.subscribe("news");
+    await cache.publish("news", "x".repeat(2e6));
+    await cache.call("EVAL", REPEAT, 1, "a", "news", 1, 2e6);
+    same((await received(cache, channel)).map(({ length }) => length), [2e6, 2e6 + 1]);
+    await cache.close();
+  },
+
+  async burst(env) {
+    const cache = open(env, "burst");
+    const counts = Array(50).fill(0);
+    for (const at of counts.keys()) await cache.subscribe("news", () => counts[at]++);
+    await cache.call("EVAL", REPEAT, 1, "a", "news", 8, 100_000);
+    await until(() => counts.every((count) => count === 8));
+    await cache.close();
+  },
+
   async movedChannel(env) {
     const cache = open(env, "moved");
     await cache.mset(Object.fromEntries(KEYS.map((key) => [key, 0])));
@@ -174,6 +196,8 @@ const SCENARIOS = {
   orderAndCost: "a script's messages stay in order and take one call, and local ones take none",
   bothDirections: "shards that publish to each other do not nest their calls",
   fullBacklog: "PUBLISH fails when too many messages are waiting, and works again afterwards",
+  largeMessages: "large messages are published on an empty shard and on a full one",
+  burst: "a burst whose copies exceed the memory limit reaches every subscriber",
   movedChannel: "messages follow a channel that has moved, also from a shard with an old table",
   crashes: "a message is not sent if the writes before it are rolled back",
   failedDelivery: "a failed delivery is logged, and neither fails the script nor the next delivery",

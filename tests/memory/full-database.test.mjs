@@ -129,6 +129,31 @@ test("a message whose copies cannot fit is refused, and its subscribers stay con
   assertKept(full, 0.9);
 });
 
+test("a burst that subscribers had no chance to read is refused, instead of disconnecting them", async (t) => {
+  for (const size of [300, 10_000, 100_000]) {
+    const db = await new Simulation(t).open({ memoryLimit: 8 * MB });
+    const subscribers = range(40, () => sendRaw(db, "SUBSCRIBE news\r\n"));
+    const script = `local text, sent = string.rep("x", ARGV[1]), 0
+      while type(redis.pcall("PUBLISH", "news", text)) == "number" do sent = sent + 1 end
+      return sent`;
+    const sent = db.call("EVAL", script, 0, size);
+    assert.ok(sent * size * subscribers.length > 2 * MB, `only ${sent} messages of ${size} bytes were accepted`);
+    for (const { output, isClosed } of subscribers) {
+      assert.equal(isClosed, false);
+      assert.equal(output.split("message").length - 1, sent);
+    }
+  }
+});
+
+test("a subscriber that does not read is disconnected, instead of blocking all publishers", async (t) => {
+  const db = await new Simulation(t).open({ memoryLimit: 8 * MB });
+  let isClosed = false;
+  const stalled = db.instance.connect({ write: () => false, close: () => (isClosed = true) });
+  stalled.receive(Buffer.from("SUBSCRIBE news\r\n"));
+  range(200, () => db.publish("news", "x".repeat(100_000)));
+  assert.equal(isClosed, true);
+});
+
 test("a large message needs no memory for copies that nobody gets", async (t) => {
   const { db } = await openFull(t);
   assert.equal(db.publish("news", "x".repeat(2.4 * MB)), 0);

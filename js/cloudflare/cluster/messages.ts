@@ -6,7 +6,8 @@
 import { keySlot } from "../../client/scatter.js";
 import type { Instance } from "../../database/instance.js";
 import { Slots } from "../../database/slots.js";
-import { soon } from "../../engine/timers.js";
+import { later, soon } from "../../engine/timers.js";
+import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
@@ -18,6 +19,9 @@ type Message = readonly [channel: Uint8Array, message: Uint8Array];
 
 /** The memory that a queued message takes besides its channel and text. */
 const MESSAGE_OVERHEAD_BYTES = 160;
+
+/** The copies for subscribers that one turn makes, beyond those of its last message. */
+const MAX_COPIES_BYTES = 1 << 20;
 
 const BACKLOG_FULL = `too many messages for channels on other shards: at most ${MAX_BUFFERED_BYTES >> 20} MB can wait for delivery`;
 
@@ -46,6 +50,8 @@ export class MessageRouter {
   #round = 0;
   /** The memory of their messages. */
   #backlogBytes = 0;
+  /** Received messages are delivered in order, even if that takes several turns. */
+  #delivering: Promise<void> = Promise.resolve();
 
   constructor(instance: Instance, shard: Shard, cluster: ClusterName, stubOf: (shard: number) => MemberStub) {
     this.#slots = new Slots(instance);
@@ -82,9 +88,27 @@ export class MessageRouter {
       if (!hasMoved) own.push(message);
       else if (!this.#enqueue(message)) isComplete = false;
     }
-    this.#slots.deliver(own);
-    await this.deliveredSince(round);
+    const passedOn = this.deliveredSince(round);
+    const delivered = this.#delivering.then(() => this.#deliver(own));
+    this.#delivering = delivered.catch(() => {});
+    await Promise.all([delivered, passedOn]);
     if (!isComplete) throw new Error(BACKLOG_FULL);
+  }
+
+  /** Each subscriber gets a copy, so a burst may fit in memory only if the runtime sends some before more are made. */
+  async #deliver(messages: readonly Message[]): Promise<void> {
+    const remaining = messages.values();
+    let refusal: ReplyError | undefined;
+    for (;;) {
+      try {
+        if (this.#slots.deliver(remaining, MAX_COPIES_BYTES)) break;
+      } catch (error) {
+        if (!(error instanceof ReplyError)) throw error;
+        refusal = error;
+      }
+      await new Promise<void>((resume) => later(resume, 0));
+    }
+    if (refusal) throw refusal;
   }
 
   /** Returns false if the backlog has no room for the message. */

@@ -10,6 +10,7 @@ use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::session::{Link, Purpose};
 use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId, Sessions};
 use crate::keyspace::{Entry, Keyspace};
+use crate::memory::{grow_buffer, UNCHECKED};
 
 /// An address without its port.
 pub(super) fn host(address: &str) -> &str {
@@ -106,7 +107,21 @@ impl ClusterNode {
             self.overflowed_links += 1;
             return sessions.disconnect(id);
         }
+        let is_large = packet.len() > UNCHECKED;
+        if is_large && sessions.get_mut(id).is_some_and(|session| !grow_buffer(&mut session.out, packet.len())) {
+            config.warn("Closing a cluster link whose send buffer does not fit in memory");
+            return sessions.disconnect(id);
+        }
         sessions.send_bytes(id, packet);
+    }
+
+    /// The copies that [`ClusterNode::publish`] makes of a message: the packet, and for each link a clone and its output.
+    pub(in crate::engine) fn copies_of_message(&self, is_sharded: bool) -> usize {
+        let cluster = self.state.as_deref().filter(|_| super::IS_SUPPORTED);
+        match cluster.map_or(0, |cluster| cluster.links_for_message(is_sharded).count()) {
+            0 => 0,
+            links => 1 + 2 * links,
+        }
     }
 
     /// Queues a message for the subscribers of other nodes. [`Engine::settle_cluster`] sends it.
@@ -227,6 +242,13 @@ impl Engine {
                     break;
                 }
             };
+            // The input after the packet is copied, and so is a published message.
+            let copied = session.pending.len();
+            if copied > UNCHECKED && !self.make_piece(copied) {
+                self.config.warn("Closing a cluster link whose input does not fit in memory");
+                return self.kill(id);
+            }
+            let Some(session) = self.sessions.get_mut(id).filter(|session| !session.killed) else { break };
             let rest = session.pending.split_off(length);
             let packet = std::mem::replace(&mut session.pending, rest);
             let (there, here) = (session.address.clone(), session.local_address.clone());

@@ -3,7 +3,7 @@
 use super::shortage::Eviction;
 use super::state::{Memory, SHORT_REPLY};
 use crate::engine::{Engine, Sessions};
-use crate::memory::{can_allocate_block, Need, Usage, RESERVE, UNCHECKED};
+use crate::memory::{buffer_growth, can_allocate_block, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::Fault;
 
 /// In a full cache, the state of clients may take this part of the memory limit. More would leave no working space for writes.
@@ -89,22 +89,53 @@ impl Engine {
         }
     }
 
-    /// Makes room for a message of `bytes` in the outputs of `count` clients.
+    /// Makes room for a message of `bytes` in the outputs of some clients, and for `other_copies` that are made first.
     ///
-    /// If the copies cannot fit, the message is refused, so that its subscribers stay connected. But if earlier output
-    /// is what fills the memory, it goes ahead and closes the clients that do not read.
+    /// If the copies cannot fit, the message is refused, so that its subscribers stay connected. But if output that
+    /// clients have left unread is what fills the memory, it goes ahead and closes the clients that do not read.
     #[cold]
-    pub(in crate::engine) fn make_room_for_copies(&mut self, count: usize, bytes: usize) -> Result<(), Fault> {
-        let (mut need, each) = (Need::default(), bytes.saturating_add(SHORT_REPLY));
-        need.blocks(each.saturating_mul(count), each);
+    pub(in crate::engine) fn make_room_for_copies(
+        &mut self,
+        outputs: OutputGrowth,
+        other_copies: usize,
+        bytes: usize,
+    ) -> Result<(), Fault> {
+        let each = bytes.saturating_add(SHORT_REPLY);
+        let mut required = Need::default();
+        required.blocks(each.saturating_mul(other_copies), each);
+        let mut need = required.clone();
+        // A buffer that grows may have to move, and then exists twice.
+        need.blocks(outputs.added.saturating_add(outputs.largest_moved), outputs.largest);
         if need.total() <= UNCHECKED || need.piece(RESERVE / 2).fits() {
             return Ok(());
         }
-        let buffered = self.sessions.buffer_bytes();
+        let is_due_to_slow_clients = self.sessions.unread_bytes() > bytes.saturating_mul(outputs.count);
         // Another engine has already accepted a replayed message.
-        let goes_ahead = self.provide(&need, Eviction::TEMPORARY)
-            || buffered > bytes.saturating_mul(count)
-            || self.keyspace.is_repeated();
+        let may_close_clients = is_due_to_slow_clients || self.keyspace.is_repeated();
+        let goes_ahead = self.provide(&need, Eviction::TEMPORARY) || may_close_clients && required.fits();
         goes_ahead.then_some(()).ok_or(Fault::Text("OOM no memory to copy the message for all subscribers"))
+    }
+}
+
+/// How the output buffers of a message's receivers grow.
+#[derive(Default)]
+pub(in crate::engine) struct OutputGrowth {
+    count: usize,
+    added: usize,
+    largest: usize,
+    /// The largest present capacity of a buffer that grows.
+    largest_moved: usize,
+}
+
+impl OutputGrowth {
+    /// Counts a buffer that receives a message of `bytes`.
+    pub(in crate::engine) fn add(&mut self, output: &Vec<u8>, bytes: usize) {
+        self.count += 1;
+        let capacity = buffer_growth(output, bytes.saturating_add(SHORT_REPLY));
+        if capacity > 0 {
+            self.added = self.added.saturating_add(capacity - output.capacity());
+            self.largest = self.largest.max(capacity);
+            self.largest_moved = self.largest_moved.max(output.capacity());
+        }
     }
 }

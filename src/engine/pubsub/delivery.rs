@@ -6,6 +6,7 @@ use super::Kind;
 use crate::bytes::glob;
 use crate::engine::session::registration_bytes;
 use crate::engine::{Engine, SessionId};
+use crate::resp::Fault;
 
 impl Engine {
     /// Sends a message to the subscribers of `channel` and of the patterns that match it. Returns the number of
@@ -30,9 +31,10 @@ impl Engine {
     }
 
     /// Sends a message that another node's host has forwarded to the subscribers of `channel`. Patterns are subscribed
-    /// on every node, so their subscribers already have it.
-    pub fn deliver_forwarded(&mut self, channel: &[u8], message: &[u8]) {
-        self.deliver(Kind::Channel, channel, &[b"message", channel, message]);
+    /// on every node, so their subscribers already have it. Returns the number of receivers.
+    pub fn deliver_forwarded(&mut self, channel: &[u8], message: &[u8]) -> Result<usize, Fault> {
+        self.make_room_for_message(Kind::Channel, channel, message)?;
+        Ok(self.deliver(Kind::Channel, channel, &[b"message", channel, message]))
     }
 
     /// Sends a message to the subscribers of a shard channel. Returns the number of receivers.

@@ -29,6 +29,8 @@ pub struct Sessions {
     listed: VecDeque<SessionId>,
     /// The sum of every session's `noted_buffer_bytes`.
     buffer_bytes: usize,
+    /// That sum when the host last had nothing left to write.
+    unread_bytes: usize,
     /// When the next sweep is due, in milliseconds since 1970. `i64::MAX` if none is needed.
     next_sweep: i64,
     /// The sum of every session's `counted_bytes`, and the value of `maxmemory-clients` at the last full count.
@@ -51,6 +53,7 @@ impl Sessions {
             yielded: VecDeque::new(),
             listed: VecDeque::new(),
             buffer_bytes: 0,
+            unread_bytes: 0,
             next_sweep: i64::MAX,
             counted_bytes: 0,
             counted_for: usize::MAX,
@@ -193,9 +196,17 @@ impl Sessions {
         self.buffer_bytes
     }
 
+    /// The part of that memory which remained after the host had offered all output to the clients.
+    pub(in crate::engine) fn unread_bytes(&self) -> usize {
+        self.unread_bytes.min(self.buffer_bytes)
+    }
+
     /// Takes the next session that the host must attend to.
     pub(in crate::engine) fn next_listed(&mut self) -> Option<SessionId> {
-        let id = self.listed.pop_front()?;
+        let Some(id) = self.listed.pop_front() else {
+            self.unread_bytes = self.buffer_bytes;
+            return None;
+        };
         if let Some(session) = self.get_mut(id) {
             session.listed = false;
         }
