@@ -27,6 +27,8 @@ const MARGIN = 2;
 export const PADDING = 8;
 /** The space for a route between two nodes of the last column. */
 const LOOP_SPACE = 56;
+/** The largest part of the width that one of two columns takes. */
+const MAX_BOX_SHARE = 0.31;
 const MIN_BOX_WIDTH = 50;
 /** A scene with a convoy of more messages than this gets smaller marks. */
 const LARGE_CONVOY = 12;
@@ -143,7 +145,7 @@ const reachOf = (columns, index) =>
  * @param {Space} space
  */
 function leftToRight(columns, { width, height, pitch, style, isBusy, tail, gaps }) {
-  const maxWidth = (width - tail) * (columns.length > 2 ? 0.6 / columns.length : 0.3);
+  const maxWidth = (width - tail) * (columns.length > 2 ? 0.6 / columns.length : MAX_BOX_SHARE);
   /** @param {Node} node */
   const widthOf = (node) => {
     const texts = [textWidth(node.id, style.title), ...node.statuses.map((text) => textWidth(text, style.status))];
@@ -272,7 +274,7 @@ export function layOut(playback, width, height) {
   const directions = !fitsInRows ? [false] : isNarrow ? [true] : [false, true];
   const options = directions.flatMap((isVertical) => {
     // A box has space for at least ten marks side by side.
-    const maxPitch = isVertical ? width / 21 : (0.3 * (width - tail) - 2 * PADDING) / 10;
+    const maxPitch = isVertical ? width / 21 : (MAX_BOX_SHARE * (width - tail) - 2 * PADDING) / 10;
     const arrange = isVertical ? topToBottom : leftToRight;
     return PITCHES.filter((pitch, index) => pitch <= maxPitch || index === PITCHES.length - 1).map((pitch) => ({
       isVertical,

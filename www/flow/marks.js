@@ -15,7 +15,7 @@ export const MARKS = {
   hit: { name: "hit", path: disc(8) },
   miss: { name: "miss or nil", path: disc(8.5) + disc(5.2) },
   stale: { name: "stale", path: `${disc(8.5)}M0-6a6 6 0 0 1 0 12z` },
-  waiting: { name: "waiting", path: "M-6-8H6L1 0 6 8H-6L-1 0z" },
+  waiting: { name: "waiting", path: "M-6-7H6L1 0 6 7H-6L-1 0z" },
   waited: { name: "hit after a miss", path: disc(8.5) + disc(6.2) + disc(3.8) },
   query: { name: "query", path: "M-7-7H7V7H-7z" },
   queued: { name: "queued", path: "M-7-7H7V7H-7zM-3.5-3.5H3.5V3.5H-3.5z" },

@@ -66,6 +66,6 @@ export function slotRing(servers, asked, migrations) {
       ${names}
       <p>${asked ? html`<code>${asked.key}</code><span>${`slot ${asked.slot}`}</span>` : html`<span>${SLOTS.toLocaleString("en")}</span><span>slots</span>`}</p>
     </div>
-    <p class="legend"><span>● key</span>${migrations.length > 0 ? html`<span><span class="moving">▼</span>moving slot</span>` : nothing}<span>slot 0 is at the top</span></p>
+    <p class="legend"><span>● key</span>${migrations.length > 0 ? html`<span><span class="moving">▼</span>moving slot</span>` : nothing}<span>slot 0 on top</span></p>
   </div>`;
 }
