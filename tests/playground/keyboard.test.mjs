@@ -31,10 +31,11 @@ after(async () => {
   await server?.stop();
 });
 
-/** Runs in the page. A step that is taller than the panel must start at its top. */
+/** Runs in the page. A step whose text is taller than the panel must start at its top. */
 function isStepInView() {
   const [panel, step] = ["#task", ".steps .now"].map((one) => document.querySelector(one).getBoundingClientRect());
-  return step.top >= panel.top && (step.bottom <= panel.bottom || step.top < panel.top + 10);
+  const { bottom } = [...document.querySelectorAll(".now :is(.ask, .tell)")].at(-1).getBoundingClientRect();
+  return step.top >= panel.top && (bottom <= panel.bottom || step.top < panel.top + 10);
 }
 
 /** A user who has only a keyboard. */

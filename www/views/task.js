@@ -137,8 +137,9 @@ export function revealStep(panel) {
   if (notes) panel.scrollTop = top(notes);
   else if (feedback) panel.scrollTop = Math.min(top(feedback), end(feedback));
   else if (step) {
-    // In the first step, the introduction matters more than the buttons.
-    const last = (step.previousElementSibling && panel.querySelector(".help")) ?? step;
+    // In the first step, the introduction matters more than the goal and the buttons.
+    const text = [...step.querySelectorAll(".ask, .tell")].at(-1) ?? step;
+    const last = (step.previousElementSibling && panel.querySelector(".help")) ?? text;
     panel.scrollTop = Math.min(top(step), end(last));
   }
 }
