@@ -4,6 +4,7 @@ import { html, nothing } from "lit-html";
 import { drawMark, markIcon } from "../flow/marks.js";
 import { CACHE_MS, CONNECTIONS, QUERY_MS, summarize, WINDOW_SECONDS } from "../learn/application.js";
 import { textOf } from "../learn/replies.js";
+import { bloomFilter } from "./bloom-filter.js";
 
 /** @import { Application, Metrics } from "../learn/application.js" */
 
@@ -68,6 +69,7 @@ export function application(world, app) {
     return html`<tr><th scope="row">product:${id}</th><td>${price}</td><td class=${isStale ? "stale" : ""}>${cached ?? "not cached"}${isStale ? " (stale)" : ""}</td></tr>`;
   });
   return html`
+    ${app.controls.includes("build") ? bloomFilter(world) : nothing}
     ${burst ? metricList("Last burst", burst) : nothing}
     ${traffic ? html`${metricList("Recent traffic", traffic)}${chart(app)}` : nothing}
     ${burst || traffic ? nothing : html`<p class="empty">No requests yet. Send some with the buttons below.</p>`}
