@@ -55,7 +55,7 @@ export function legend({ messages, crowds }, { boxes }) {
   const used = new Set(messages.map(markOf));
   for (const { outcome } of crowds.flatMap(({ members }) => members)) used.add(outcome).add("waiting");
   if (boxes.some(({ queue }) => queue > 0)) used.add("queued");
-  if (boxes.some(({ capacity }) => capacity)) used.add("query");
+  if (boxes.some(({ id, capacity }) => capacity && messages.some(({ to }) => to === id))) used.add("query");
   const marks = /** @type {Mark[]} */ (Object.keys(MARKS)).filter((mark) => used.has(mark));
   // A hit is a reply, and looks like one.
   const isMerged = used.has("hit") && used.has("reply");

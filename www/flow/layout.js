@@ -73,6 +73,8 @@ function columnsOf(playback) {
         return { ...node, queue, statuses: [...new Set(statuses)] };
       }),
   ];
+  // Before the first request, an empty box shows where the clients will be.
+  if (!drawn.some(({ column }) => column === 0)) drawn.push({ id: "Clients", column: 0, queue: 0, statuses: [] });
   const indexes = [...new Set(drawn.map(({ column }) => column))].sort((a, b) => a - b);
   return indexes.map((index) => drawn.filter(({ column }) => column === index));
 }
@@ -186,10 +188,10 @@ function leftToRight(columns, { width, height, pitch, style, isBusy, tail, gaps 
 function shareWidth(columns, column, width) {
   const nodes = columns[column];
   const spacing = spacingOf(columns, column);
-  const weights = nodes.map((node) => (hasGrid(node) ? 2.2 : 1));
+  const weights = nodes.map((node) => (node.members || node.queue > 0 ? 2.2 : 1));
   const unit = (width - 2 * MARGIN - spacing * (nodes.length - 1)) / sum(weights);
   return nodes.map((node, index) =>
-    Math.min(unit * weights[index], hasGrid(node) ? Infinity : 140 * reachOf(columns, column)),
+    Math.min(unit * weights[index], nodes.some(hasGrid) ? Infinity : 140 * reachOf(columns, column)),
   );
 }
 
@@ -232,8 +234,11 @@ function topToBottom(columns, { width, height, pitch, style, isBusy, tail, gaps 
  * @param {Node[][]} columns
  */
 function gapsOf({ messages }, columns) {
-  const weights = columns.slice(1).map((nodes) => {
-    const times = messages.filter(({ to }) => nodes.some(({ id }) => id === to)).map(({ start, end }) => end - start);
+  const weights = columns.slice(1).map((nodes, index) => {
+    const [senders, receivers] = [columns[index], nodes].map((column) => new Set(column.map(({ id }) => id)));
+    const times = messages
+      .filter(({ from, to }) => senders.has(from) && receivers.has(to))
+      .map(({ start, end }) => end - start);
     return Math.sqrt(clamp(Math.max(...times) / NEARBY_MS, 1, 3));
   });
   return weights.map((weight) => weight / sum(weights));
@@ -274,7 +279,7 @@ export function layOut(playback, width, height) {
   const directions = !fitsInRows ? [false] : isNarrow ? [true] : [false, true];
   const options = directions.flatMap((isVertical) => {
     // A box has space for at least ten marks side by side.
-    const maxPitch = isVertical ? width / 21 : (MAX_BOX_SHARE * (width - tail) - 2 * PADDING) / 10;
+    const maxPitch = isVertical ? (width / 2 - 3 * PADDING) / 10 : (MAX_BOX_SHARE * (width - tail) - 2 * PADDING) / 10;
     const arrange = isVertical ? topToBottom : leftToRight;
     return PITCHES.filter((pitch, index) => pitch <= maxPitch || index === PITCHES.length - 1).map((pitch) => ({
       isVertical,
