@@ -152,8 +152,7 @@ export class NearMisses {
     const latest = lines.slice(-MAX_LINES);
     const typo = this.explainTypo(latest);
     // Queued commands have had no effect yet.
-    if (typo || world.consoles.some((console) => /** @type {{ tx?: boolean }} */ (world.stateOf(console)).tx))
-      return typo;
+    if (typo || world.replies.at(-1)?.text === "QUEUED") return typo;
     return this.#explainState(latest) ?? this.#explainMethod(latest, world);
   }
 
