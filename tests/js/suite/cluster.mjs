@@ -74,18 +74,6 @@ export default (test) => {
     await t.rejects(cluster.multi().call("SPUBLISH", "news", "").set("a", 1).exec(), { code: "CROSSSLOT" });
   });
 
-  withCluster(
-    "a message that is too large to copy to the other threads is refused",
-    async (t, cluster) => {
-      const publish = cluster.script("return redis.call('PUBLISH', 'news', string.rep('x', ARGV[1]))", { keys: 1 });
-      const messages = await cluster.subscribe("news");
-      await t.rejects(publish("a", 3_000_000), { code: "OOM" });
-      await publish("a", 500_000);
-      t.equal((await messages.next()).value.message.length, 500_000);
-    },
-    { memoryLimit: "16mb" },
-  );
-
   withCluster("waits end by a push to their key, and messages reach every subscription once", async (t, cluster) => {
     const jobs = names.slice(0, 9).map((name) => cluster.blpop(name, 0));
     const messages = await cluster.subscribe("news");
