@@ -5,6 +5,11 @@ export interface Transport {
   /** Sends bytes. Returns false to pause the output until {@link Connection.drained} is called. */
   write(bytes: Uint8Array): boolean;
   /**
+   * Sends as many bytes as it can at once, and returns their number. A copy of the rest goes to {@link write}. The bytes are in
+   * the engine's memory, so it must neither retain them nor call the engine.
+   */
+  tryWrite?(bytes: Uint8Array): number;
+  /**
    * Whether the transport is batching output, and will call {@link Connection.drained} soon by itself. Messages that
    * other clients cause for this one, such as a replica's or a subscriber's, are then sent together.
    */

@@ -409,13 +409,15 @@ class Session implements Connection {
         this.instance.later(() => this.drained(), 0);
         break;
       }
-      const bytes = door.output(this.id, BLOCK);
-      if (bytes.length === 0) break;
+      const view = door.viewOutput(this.id, BLOCK);
+      const { length } = view;
+      if (length === 0) break;
       // A piece of a replica's snapshot is short, and a millisecond's work.
-      written += Math.max(bytes.length, TURN / 8);
-      const hasResumed = door.sent(this.id, bytes.length);
+      written += Math.max(length, TURN / 8);
+      const rest = door.copyOutput(view, this.transport.tryWrite?.(view) ?? 0);
+      const hasResumed = door.sent(this.id, length);
       if (hasResumed) this.instance.hasUnsettledInput = true;
-      this.#full = !this.transport.write(bytes);
+      this.#full = rest.length > 0 && !this.transport.write(rest);
       // The commands that have just run must reach the log before their replies leave.
       if (hasResumed && this.instance.holdsReplies() && !this.#full) {
         this.#full = true;

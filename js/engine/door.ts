@@ -535,15 +535,25 @@ export class Door {
     return this.guard((exports) => exports.door_next(this.address));
   }
 
-  /** A copy of at most `limit` bytes of a session's unsent output. Small copies share a buffer, and are never changed. */
+  /** A copy of at most `limit` bytes of a session's unsent output. */
   output(session: number, limit: number): Uint8Array {
+    return this.copyOutput(this.viewOutput(session, limit), 0);
+  }
+
+  /** Like {@link output}, but returns a view of the engine's memory, which is valid until the next call of the engine. */
+  viewOutput(session: number, limit: number): Uint8Array {
     return this.guard((exports) => {
       const length = Math.min(exports.door_output(this.address, session) >>> 0, limit);
       if (length === 0) return EMPTY;
       this.view();
       const at = exports.door_output_at(this.address, session) >>> 0;
-      return this.slab.copy(this.bytes, at, length);
+      return this.bytes.subarray(at, at + length);
     });
+  }
+
+  /** A copy of such a view, from the offset `first` on. Small copies share a buffer, and are never changed. */
+  copyOutput(view: Uint8Array, first: number): Uint8Array {
+    return first === view.length ? EMPTY : this.slab.copy(view, first, view.length - first);
   }
 
   /** Records that `count` bytes of a session's output were taken. Returns true if that resumed its stalled commands. */

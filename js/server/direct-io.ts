@@ -33,16 +33,15 @@ export function withSharedInput(accepted: Socket): Socket {
   return socket.once("close", () => accepted.destroy());
 }
 
-/** Like `socket.write()`, but first offers the bytes to the operating system directly. Not for TLS. */
-export function writeDirectly(socket: Socket, bytes: Uint8Array): boolean {
+/** Offers bytes to the operating system, unless earlier ones are waiting, and returns how many it took. Not for TLS. */
+export function writeDirectly(socket: Socket, bytes: Uint8Array): number {
   // Sockets have no descriptor on Windows.
   const descriptor = (socket as unknown as WithHandle)["_handle"]?.fd ?? -1;
-  if (descriptor < 0 || socket.writableLength > 0 || socket.writableEnded) return socket.write(bytes);
-  let written = 0;
+  if (descriptor < 0 || socket.destroyed || socket.writableLength > 0 || socket.writableEnded) return 0;
   try {
-    written = writeSync(descriptor, bytes, 0, bytes.length);
+    return writeSync(descriptor, bytes, 0, bytes.length);
   } catch {
     // The stream waits if the socket is full, and reports any other error.
+    return 0;
   }
-  return written === bytes.length || socket.write(bytes.subarray(written));
 }

@@ -247,6 +247,10 @@ export class SocketTransport implements Transport {
     }
   }
 
+  tryWrite(bytes: Uint8Array): number {
+    return this.isDirect ? writeDirectly(this.socket, bytes) : 0;
+  }
+
   write(bytes: Uint8Array): boolean {
     if (this.socket.destroyed) return true;
     this.#blocked = !this.send(bytes);
@@ -280,7 +284,7 @@ export class SocketTransport implements Transport {
 
   /** Sends the engine's bytes; false when the socket wants no more for now. */
   protected send(bytes: Uint8Array): boolean {
-    return this.isDirect ? writeDirectly(this.socket, bytes) : this.socket.write(bytes);
+    return this.socket.write(bytes);
   }
 
   /**
