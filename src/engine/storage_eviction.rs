@@ -42,8 +42,8 @@ impl Engine {
         if stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes) {
             self.load_stored_candidates();
         }
-        // A page is a random sample, which lasts for several evictions. Its draws are more even than those in memory, so
-        // one less is as accurate.
+        // A page is a random sample, which lasts for several evictions. With one draw less than in memory, the hit ratio
+        // of a loop over too many keys matches that of keys in memory (`npm run bench -- paged-hits`).
         let wanted = self.keyspace.samples_per_eviction().saturating_sub(1).max(1);
         while self.loading.paged_candidates < wanted && self.sample_page(&mut Victim::Best(victims)).is_some() {}
         self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(wanted);
