@@ -282,6 +282,33 @@ for (const policy of ["allkeys-lru", "allkeys-lfu", "allkeys-auto"]) {
   });
 }
 
+for (const size of [100_000, 300_000]) {
+  test(`eviction among pages of ${size} bytes reads a sample, and spares the pages in use`, async () => {
+    const config = { maxmemory: 100 * size, "maxmemory-policy": "allkeys-lru" };
+    const place = new Place({ config });
+    const page = POOL.repeat(100).slice(0, size);
+    const hot = Array.from({ length: 12 }, (_, index) => `hot:${index}`);
+    place.wake();
+    for (const key of [...Array.from({ length: 100 }, (_, index) => `cold:${index}`), ...hot]) {
+      place.db.set(key, page);
+      await place.pass(2000);
+    }
+    const rounds = 20;
+    let sampled = 0;
+    for (let round = 0; round < rounds; round++) {
+      place.wake().set(`first:${round}`, page);
+      sampled += place.bytes;
+      await place.pass(2000);
+      // The pages that have just been read must not be the only candidates.
+      place.wake();
+      for (const key of hot) assert.equal(place.db.get(key)?.length, size, `${key} in round ${round}`);
+      for (const name of ["second", "third"]) place.db.set(`${name}:${round}`, page);
+      await place.pass(9000);
+    }
+    assert.ok(sampled / rounds < 20 * size, `read ${sampled / rounds / size} pages for each SET`);
+  });
+}
+
 for (const policy of ["allkeys-lru", "allkeys-auto"]) {
   test(`${policy}: history that waits for the log does not divide the heap`, async () => {
     const config = { appendfsync: "everysec", "maxmemory-policy": policy };

@@ -48,6 +48,8 @@ pub struct Loading {
     pub(super) history: history::History,
     /// Whether eviction has already loaded a random chunk, as a sample of the keyspace.
     has_sample: bool,
+    /// The keys for which commands have loaded a chunk. They are in use, so they are no sample of the keyspace.
+    requested_keys: u64,
     /// The keys with stored values that eviction has loaded as candidates, and has not used up.
     stored_candidates: u64,
     /// Expiration loads no chunk before this time, because one failed to load.

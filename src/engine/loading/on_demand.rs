@@ -17,7 +17,7 @@ use crate::memory::{Need, Usage};
 use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
 use crate::resp::{Args, Fault, Reply};
 
-/// Eviction chooses among at least this many loaded keys.
+/// Eviction chooses among at least this many loaded keys, unless a chunk has fewer.
 const MIN_CANDIDATES: u64 = 256;
 
 /// Eviction removes at most this fraction of the loaded keys, so that it still finds the least used ones.
@@ -141,11 +141,11 @@ impl Loading {
         persist: &Persistence,
         bytes: usize,
     ) -> Option<usize> {
-        if !persist.on_demand.is_some() || memory.unloaded == 0 {
-            return None;
-        }
+        let state = persist.on_demand.as_ref().filter(|_| memory.unloaded > 0)?;
         let mean_size = (memory.unloaded as u64 / keyspace.unloaded_totals().keys.max(1)).max(1);
-        let wanted = MIN_CANDIDATES + EVICTED_SHARE * (keyspace.stats.evicted + bytes as u64 / mean_size);
+        let least = MIN_CANDIDATES.min(state.chunk_size as u64 / mean_size);
+        let victims = keyspace.stats.evicted + (bytes as u64).div_ceil(mean_size);
+        let wanted = least + self.requested_keys + EVICTED_SHARE * victims;
         if std::mem::replace(&mut self.has_sample, true) && keyspace.eviction_candidates() as u64 >= wanted {
             return None;
         }
@@ -380,7 +380,9 @@ impl Engine {
         spec.visit_keys(args, &mut |index, flags| {
             for (db, key) in databases.clone().filter_map(|db| Some((db, args.get(index)?))) {
                 if result.is_ok() && flags != "not_key" {
-                    result = self.load_segment(position_of(db, key));
+                    let position = position_of(db, key);
+                    self.loading.requested_keys += u64::from(self.keyspace.tracker.is_unloaded(position));
+                    result = self.load_segment(position);
                 }
             }
         });
