@@ -10,8 +10,8 @@ import { basename, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { root } from "../../scripts/shell.mjs";
-import { withWorkerd } from "./cloudflare/runtime.mjs";
-import { median, ratio, table } from "./measure.mjs";
+import { medians, withWorkerd } from "./cloudflare/runtime.mjs";
+import { ratio, table } from "./measure.mjs";
 
 const WAKE_SIZES = (process.env.CACHELET_BENCH_SIZES ?? "10000,100000,200000").split(",").map(Number);
 
@@ -41,23 +41,6 @@ async function metered({ call }, work, idleMs = 50) {
   await work();
   await call("idle", idleMs);
   return call("counts");
-}
-
-/**
- * Runs the functions in turns, after `warmUp` unrecorded rounds. Each returns the CPU time of one request.
- * Returns their medians, less the median of a request that does nothing.
- */
-async function medians({ time }, samplers, { rounds, warmUp }) {
-  const all = [() => time("nothing"), ...samplers];
-  const samples = all.map(() => []);
-  for (let round = -warmUp; round < rounds; round++) {
-    for (const [index, sample] of all.entries()) {
-      const ms = await sample();
-      if (round >= 0) samples[index].push(ms);
-    }
-  }
-  const [overhead, ...results] = samples.map(median);
-  return results.map((ms) => ms - overhead);
 }
 
 async function wake(workerd) {

@@ -1,5 +1,5 @@
 // `npm run bench [-- section ...] [--json file] [--against DIR]`: what Cachelet costs, beside its peers in the same run.
-// With --against, in-process, cache-work, resp, tcp, clients and first-value measure another build too, in turns with this one: DIR is its dist directory.
+// With --against, in-process, cache-work, resp, tcp, values, clients and first-value measure another build too, in turns with this one: DIR is its dist directory.
 //
 // Machines drift, so nothing here is a bare number: every row is measured in turn with what it is compared to,
 // several rounds of each, and the ratio of the medians is what counts. Timings are never test assertions.
@@ -14,6 +14,7 @@ const sections = {
   json: () => import("./json.mjs"),
   tcp: () => import("./tcp.mjs"),
   commands: () => import("./commands.mjs"),
+  values: () => import("./values.mjs"),
   workers: () => import("./workers.mjs"),
   limiter: () => import("./limiter.mjs"),
   "rate-limit": () => import("./rate-limit.mjs"),
@@ -37,6 +38,7 @@ const sections = {
   replication: () => import("./replication.mjs"),
   sentinel: () => import("./sentinel.mjs"),
   cloudflare: () => import("./cloudflare.mjs"),
+  edge: () => import("./edge.mjs"),
   "read-cache": () => import("./read-cache.mjs"),
   live: () => import("./live.mjs"),
   maxstorage: () => import("./maxstorage.mjs"),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { root } from "../../../scripts/shell.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
+import { median } from "../measure.mjs";
 
 /** The process ID of the workerd that this process started. */
 export function findWorkerd() {
@@ -66,4 +67,21 @@ export async function withWorkerd(work, { directory = import.meta.dirname, ...op
   } finally {
     await miniflare.dispose();
   }
+}
+
+/**
+ * Runs the functions in turns, after `warmUp` unrecorded rounds. Each returns the CPU time of one request.
+ * Returns their medians, less the median of a request that does nothing.
+ */
+export async function medians({ time }, samplers, { rounds, warmUp }) {
+  const all = [() => time("nothing"), ...samplers];
+  const samples = all.map(() => []);
+  for (let round = -warmUp; round < rounds; round++) {
+    for (const [index, sample] of all.entries()) {
+      const ms = await sample();
+      if (round >= 0) samples[index].push(ms);
+    }
+  }
+  const [overhead, ...results] = samples.map(median);
+  return results.map((ms) => ms - overhead);
 }
