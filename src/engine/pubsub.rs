@@ -8,7 +8,6 @@ mod delivery;
 #[cfg(feature = "subkey-events")]
 mod subkeys;
 
-use super::memory::OutputGrowth;
 use super::session::registration_bytes;
 use super::{Call, Engine, EngineHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
@@ -482,6 +481,13 @@ pub(crate) const NOTIFY_KEYEVENT: u32 = 1 << 1;
 mod tests;
 
 impl Engine {
+    /// Sends a message that another node's host has forwarded to the subscribers of `channel`. Patterns are subscribed
+    /// on every node, so their subscribers already have it. Returns the number of receivers.
+    pub fn deliver_forwarded(&mut self, channel: &[u8], message: &[u8]) -> Result<usize, Fault> {
+        self.make_room_for_message(Kind::Channel, channel, message)?;
+        Ok(self.deliver(Kind::Channel, channel, &[b"message", channel, message]))
+    }
+
     /// Frees memory for the copies of a message that subscribers and other nodes get, if they could exhaust it.
     fn make_room_for_message(&mut self, kind: Kind, channel: &[u8], message: &[u8]) -> Result<(), Fault> {
         let Some(usage) = self.memory.usage() else { return Ok(()) };
@@ -494,10 +500,7 @@ impl Engine {
         if !has_receivers || !usage.is_close() && most <= usage.ungrown() / 2 {
             return Ok(());
         }
-        let mut outputs = OutputGrowth::default();
-        for session in self.subscriptions.receivers(kind, channel).filter_map(|id| self.sessions.get(id)) {
-            outputs.add(&session.out, bytes);
-        }
-        self.make_room_for_copies(outputs, bus_copies, bytes)
+        let receivers: Vec<SessionId> = self.subscriptions.receivers(kind, channel).collect();
+        self.make_room_for_copies(&receivers, bus_copies, bytes)
     }
 }

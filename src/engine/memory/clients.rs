@@ -2,7 +2,7 @@
 
 use super::shortage::Eviction;
 use super::state::{Memory, SHORT_REPLY};
-use crate::engine::{Engine, Sessions};
+use crate::engine::{Engine, SessionId, Sessions};
 use crate::memory::{buffer_growth, can_allocate_block, Need, Usage, RESERVE, UNCHECKED};
 use crate::resp::Fault;
 
@@ -89,27 +89,31 @@ impl Engine {
         }
     }
 
-    /// Makes room for a message of `bytes` in the outputs of some clients, and for `other_copies` that are made first.
+    /// Makes room for a message of `bytes` in the outputs of `receivers`, and for `other_copies` that are made first.
     ///
     /// If the copies cannot fit, the message is refused, so that its subscribers stay connected. But if output that
     /// clients have left unread is what fills the memory, it goes ahead and closes the clients that do not read.
     #[cold]
     pub(in crate::engine) fn make_room_for_copies(
         &mut self,
-        outputs: OutputGrowth,
+        receivers: &[SessionId],
         other_copies: usize,
         bytes: usize,
     ) -> Result<(), Fault> {
         let each = bytes.saturating_add(SHORT_REPLY);
         let mut required = Need::default();
         required.blocks(each.saturating_mul(other_copies), each);
+        let mut outputs = OutputGrowth::default();
+        for session in receivers.iter().filter_map(|&id| self.sessions.get(id)) {
+            outputs.add(&session.out, each);
+        }
         let mut need = required.clone();
         // A buffer that grows may have to move, and then exists twice.
         need.blocks(outputs.added.saturating_add(outputs.largest_moved), outputs.largest);
         if need.total() <= UNCHECKED || need.piece(RESERVE / 2).fits() {
             return Ok(());
         }
-        let is_due_to_slow_clients = self.sessions.unread_bytes() > bytes.saturating_mul(outputs.count);
+        let is_due_to_slow_clients = self.sessions.unread_bytes() > bytes.saturating_mul(receivers.len());
         // Another engine has already accepted a replayed message.
         let may_close_clients = is_due_to_slow_clients || self.keyspace.is_repeated();
         let goes_ahead = self.provide(&need, Eviction::TEMPORARY) || may_close_clients && required.fits();
@@ -119,8 +123,7 @@ impl Engine {
 
 /// How the output buffers of a message's receivers grow.
 #[derive(Default)]
-pub(in crate::engine) struct OutputGrowth {
-    count: usize,
+struct OutputGrowth {
     added: usize,
     largest: usize,
     /// The largest present capacity of a buffer that grows.
@@ -128,10 +131,9 @@ pub(in crate::engine) struct OutputGrowth {
 }
 
 impl OutputGrowth {
-    /// Counts a buffer that receives a message of `bytes`.
-    pub(in crate::engine) fn add(&mut self, output: &Vec<u8>, bytes: usize) {
-        self.count += 1;
-        let capacity = buffer_growth(output, bytes.saturating_add(SHORT_REPLY));
+    /// Counts a buffer that receives `bytes`.
+    fn add(&mut self, output: &Vec<u8>, bytes: usize) {
+        let capacity = buffer_growth(output, bytes);
         if capacity > 0 {
             self.added = self.added.saturating_add(capacity - output.capacity());
             self.largest = self.largest.max(capacity);

@@ -31,7 +31,7 @@ mod supply;
 mod working_set;
 
 pub(super) use buffers::has_room_for_reply;
-pub(super) use clients::{OutputGrowth, MIN_CLIENTS};
+pub(super) use clients::MIN_CLIENTS;
 pub(super) use eviction::{Choice, MAX_BULK};
 pub(super) use figures::info;
 pub(super) use offload::Search;

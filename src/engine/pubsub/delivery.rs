@@ -6,7 +6,6 @@ use super::Kind;
 use crate::bytes::glob;
 use crate::engine::session::registration_bytes;
 use crate::engine::{Engine, SessionId};
-use crate::resp::Fault;
 
 impl Engine {
     /// Sends a message to the subscribers of `channel` and of the patterns that match it. Returns the number of
@@ -28,13 +27,6 @@ impl Engine {
             receivers += self.deliver(Kind::Pattern, &pattern, &[b"pmessage", &pattern, channel, message]);
             previous = Some(pattern);
         }
-    }
-
-    /// Sends a message that another node's host has forwarded to the subscribers of `channel`. Patterns are subscribed
-    /// on every node, so their subscribers already have it. Returns the number of receivers.
-    pub fn deliver_forwarded(&mut self, channel: &[u8], message: &[u8]) -> Result<usize, Fault> {
-        self.make_room_for_message(Kind::Channel, channel, message)?;
-        Ok(self.deliver(Kind::Channel, channel, &[b"message", channel, message]))
     }
 
     /// Sends a message to the subscribers of a shard channel. Returns the number of receivers.
@@ -67,7 +59,7 @@ impl Engine {
     }
 
     /// Writes a push to each subscriber of `name` that may receive it. Returns their number.
-    fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
+    pub(super) fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
         let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
         let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
         let may_receive =
