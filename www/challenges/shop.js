@@ -9,7 +9,7 @@ import { duration, Failure, show } from "./failure.js";
 /** @import { Call, CallOptions, Simulation } from "./simulation.js" */
 /** @import { TraceEvent } from "./trace.js" */
 
-export const TTL_MS = 60_000;
+const TTL_MS = 60_000;
 const encoder = new TextEncoder();
 
 /**

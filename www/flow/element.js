@@ -85,7 +85,6 @@ export class RequestFlow extends HTMLElement {
     this.#layOut();
     this.#start = playback.latest;
     if (!isSame) {
-      this.#isListOpen ||= this.hasAttribute("expanded");
       this.#isHeld = false;
       this.#position = playback.latest;
     } else if (!this.#isHeld) this.#position = Math.max(this.#position, playback.latest);

@@ -10,8 +10,6 @@ import { Batch, REQUESTS_PER_SECOND, summarize, valueOf, WINDOW_SECONDS } from "
 
 /** @import { Request, Result } from "./requests.js" */
 
-export { summarize, WINDOW_SECONDS };
-
 export const CACHE_MS = 2 * HOP_MS;
 export const QUERY_MS = 50;
 /** How many queries the database runs at once. The others wait in a queue. */

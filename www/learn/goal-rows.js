@@ -3,7 +3,7 @@
 // so the goal cannot contradict the check. A test that has no plain description gets no row.
 import { compare, subjectOf } from "./check.js";
 import { NAMED } from "./machine.js";
-import { textOf } from "./replies.js";
+import { itemsOf, textOf } from "./replies.js";
 
 /** @import { Checker } from "./check.js" */
 /** @import { Comparison, ReplyTest, Test } from "./lesson.js" */
@@ -72,9 +72,6 @@ function describeRange({ operator, expected }, unit = "") {
   if (operator === "<=") return `at most ${min}${unit}`;
   return min === max ? `${min}${unit}` : `${min} to ${max}${unit}`;
 }
-
-/** @param {Node} node */
-const itemsOf = (node) => (node && "items" in node ? node.items : []);
 
 /**
  * @param {Checker} checker

@@ -9,3 +9,9 @@ export function textOf(node) {
   if ("value" in node) return node.value;
   return ("pairs" in node ? node.pairs.flat() : node.items).map(textOf).join(" ");
 }
+
+/**
+ * Returns the elements of an array or set, and none for any other reply.
+ * @param {import("../../dist/resp/nodes.js").Node | undefined} node
+ */
+export const itemsOf = (node) => (node && "items" in node ? node.items : []);

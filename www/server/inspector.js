@@ -20,9 +20,6 @@ export function asValue(error) {
   throw error;
 }
 
-/** @param {Reply} reply @returns {Reply[]} */
-export const itemsOf = (reply) => ("items" in reply ? reply.items : []);
-
 /** @param {Reply} reply */
 export const bytesOf = (reply) => ("text" in reply ? reply.text : new Uint8Array());
 

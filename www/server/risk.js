@@ -4,8 +4,7 @@
 import { isRepeatable } from "../../dist/client/core/traits.js";
 import { word } from "../../dist/client/names.js";
 import { splitLine } from "../../dist/resp/split.js";
-import { textOf } from "../learn/replies.js";
-import { itemsOf } from "./inspector.js";
+import { itemsOf, textOf } from "../learn/replies.js";
 
 /** @typedef {import("./inspector.js").Reply} Reply */
 /** @typedef {{ flags: string[], categories: string[], keys: string[][] }} Declaration `keys` has the flags of each key specification. */

@@ -1,9 +1,9 @@
 // @ts-check
 // Finds the keys that match a pattern in small SCAN steps, so that other clients are served in between.
 import { splitLine } from "../../dist/resp/split.js";
-import { textOf } from "../learn/replies.js";
+import { itemsOf, textOf } from "../learn/replies.js";
 import { escaped, readable } from "./bytes.js";
-import { asValue, bytesOf, CommandError, itemsOf } from "./inspector.js";
+import { asValue, bytesOf, CommandError } from "./inspector.js";
 
 export const PAGE_KEYS = 50;
 export const SCAN_COUNT = 1000;

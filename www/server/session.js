@@ -1,8 +1,7 @@
 // @ts-check
 // Follows the selected database and the transaction of a console's connection, for its prompt and its questions.
 import { word } from "../../dist/client/names.js";
-import { textOf } from "../learn/replies.js";
-import { itemsOf } from "./inspector.js";
+import { itemsOf, textOf } from "../learn/replies.js";
 
 /** @typedef {import("./inspector.js").Reply} Reply */
 

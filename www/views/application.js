@@ -2,9 +2,11 @@
 // The application of the caching lessons: its hit ratio and latency, and the database beside the cache.
 import { html, nothing } from "lit-html";
 import { drawMark, markIcon } from "../flow/marks.js";
-import { CACHE_MS, CONNECTIONS, QUERY_MS, summarize, WINDOW_SECONDS } from "../learn/application.js";
+import { CACHE_MS, CONNECTIONS, QUERY_MS } from "../learn/application.js";
 import { textOf } from "../learn/replies.js";
+import { summarize, WINDOW_SECONDS } from "../learn/requests.js";
 import { bloomFilter } from "./bloom-filter.js";
+import { metricList } from "./metrics.js";
 
 /** @import { Application, Metrics } from "../learn/application.js" */
 
@@ -18,15 +20,17 @@ export const summaryLine = ({ hitRatio, average, queries, stale }) =>
  * @param {string} title
  * @param {Metrics} metrics
  */
-const metricList = (title, metrics) => html`<h3>${title}: ${metrics.requests} requests</h3>
-  <dl class="metrics">
-    <div><dt>Hit ratio</dt><dd>${metrics.hitRatio}%</dd></div>
-    <div><dt>Avg latency</dt><dd>${metrics.average} ms</dd></div>
-    <div><dt>p99 latency</dt><dd>${metrics.p99} ms</dd></div>
-    <div><dt>DB queries</dt><dd>${metrics.queries}</dd></div>
-    <div><dt>Stale reads</dt><dd>${metrics.stale}</dd></div>
-    <div><dt>Lock waits</dt><dd>${metrics.waited}</dd></div>
-  </dl>`;
+function report(title, { requests, hitRatio, average, p99, queries, stale, waited }) {
+  const figures = {
+    "Hit ratio": `${hitRatio}%`,
+    "Avg latency": `${average} ms`,
+    "p99 latency": `${p99} ms`,
+    "DB queries": queries,
+    "Stale reads": stale,
+    "Lock waits": waited,
+  };
+  return html`<h3>${title}: ${requests} requests</h3>${metricList(figures)}`;
+}
 
 /** @param {Application["seconds"][number][number]} result */
 const outcomeOf = ({ isStale, isHit }) => (isStale ? "stale" : isHit ? "hit" : "miss");
@@ -70,8 +74,8 @@ export function application(world, app) {
   });
   return html`
     ${app.controls.includes("build") ? bloomFilter(world) : nothing}
-    ${burst ? metricList("Last burst", burst) : nothing}
-    ${traffic ? html`${metricList("Recent traffic", traffic)}${chart(app)}` : nothing}
+    ${burst ? report("Last burst", burst) : nothing}
+    ${traffic ? html`${report("Recent traffic", traffic)}${chart(app)}` : nothing}
     ${burst || traffic ? nothing : html`<p class="empty">No requests yet. Send some with the buttons below.</p>`}
     ${error ? html`<p class="about stale">The application got an error from Redis: ${error}</p>` : nothing}
     <table class="prices">

@@ -5,16 +5,13 @@ import { Edge, EDGES, KEYS, NEARBY_MS, ORIGIN } from "../learn/edge.js";
 import { ARRIVAL_MS, COMMAND_MS } from "../learn/hot-key.js";
 import { valueOf } from "../learn/requests.js";
 import { truncate } from "./format.js";
+import { metricList } from "./metrics.js";
 
 /** @import { Group } from "../learn/group.js" */
 /** @import { HotKey } from "../learn/hot-key.js" */
 
 const MAX_VALUE_LENGTH = 6;
 const NO_REQUESTS = html`<p class="empty">No requests yet.</p>`;
-
-/** @param {Record<string, string | number>} metrics By label. */
-const metricList = (metrics) =>
-  html`<dl class="metrics">${Object.entries(metrics).map(([label, value]) => html`<div><dt>${label}</dt><dd>${value}</dd></div>`)}</dl>`;
 
 /** @param {number} failed */
 const failures = (failed) =>
