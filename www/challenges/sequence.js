@@ -2,6 +2,7 @@
 // Draws the events of a test as a sequence diagram. It is an ordered list with one event in each row, so that labels wrap
 // instead of overlapping, and a screen reader gets the same events as sentences.
 import { html, nothing } from "lit-html";
+import { plural } from "../views/format.js";
 import { duration } from "./failure.js";
 import { isClient, outline } from "./outline.js";
 
@@ -11,9 +12,6 @@ import { isClient, outline } from "./outline.js";
 /** A longer pause than a few round trips gets the time written beside it. */
 const MIN_PAUSE_MS = 10;
 const MAX_LISTED_EVENTS = 300;
-
-/** @type {(count: number, noun: string) => string} */
-const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 
 /** @param {TraceEvent} event */
 function sentenceOf({ kind, node, peer, text, reply }) {
@@ -52,7 +50,7 @@ function drawEvent(event, lanes) {
 /** @param {TraceEvent[]} events */
 const allEvents = (events) =>
   html`<details class="sequence-text">
-    <summary>${events.length > MAX_LISTED_EVENTS ? `The last ${MAX_LISTED_EVENTS} of` : "All"} ${counted(events.length, "event")} as text</summary>
+    <summary>${events.length > MAX_LISTED_EVENTS ? `The last ${MAX_LISTED_EVENTS} of` : "All"} ${plural(events.length, "event")} as text</summary>
     <ol>${events.slice(-MAX_LISTED_EVENTS).map((event) => html`<li>${duration(event.at)}: ${sentenceOf(event)}</li>`)}</ol>
   </details>`;
 
@@ -63,7 +61,7 @@ export function sequenceDiagram(verdict) {
   let time = 0;
   const items = rows.map(({ event, omitted = 0, isRepeat }) => {
     if (!event)
-      return html`<li class="sequence-gap"><span>${counted(omitted, isRepeat ? "repeated command" : "more event")}</span></li>`;
+      return html`<li class="sequence-gap"><span>${plural(omitted, isRepeat ? "repeated command" : "more event")}</span></li>`;
     const hasPaused = event.at - time >= MIN_PAUSE_MS;
     time = event.at;
     const isDecisive = event === verdict.failure?.moment;
@@ -77,7 +75,7 @@ export function sequenceDiagram(verdict) {
       ${lanes.map((name, index) => html`<b style=${isClient(name) ? `--color: var(--series-${index + 1})` : nothing}>${name}</b>`)}
     </div>
     <ol class="sequence-rows" aria-label="Sequence of events">${items}</ol>
-    ${hiddenClients > 0 ? html`<figcaption>Not shown: ${counted(hiddenClients, "other client")}.</figcaption>` : nothing}
+    ${hiddenClients > 0 ? html`<figcaption>Not shown: ${plural(hiddenClients, "other client")}.</figcaption>` : nothing}
   </figure>
   ${allEvents(verdict.events)}`;
 }
