@@ -32,6 +32,11 @@ impl Vector {
             Self(unsafe { v128_load(bytes.as_ptr().cast()) }),
             Self(u128::from_le_bytes(*bytes))
         }
+        /// A vector of two `u64`.
+        fn from_u64s(lanes: [u64; 2]) -> Self {
+            Self(u64x2(lanes[0], lanes[1])),
+            Self(u128::from(lanes[1]) << 64 | u128::from(lanes[0]))
+        }
         /// Writes its bytes.
         fn write(self, bytes: &mut [u8; 16]) -> () {
             // SAFETY: the array has 16 bytes, and the store needs no alignment.
@@ -55,6 +60,13 @@ impl Vector {
             u8x16_bitmask(u8x16_eq(self.0, u8x16_splat(byte))),
             self.0.to_be_bytes().iter().fold(0, |mask, &each| mask << 1 | u16::from(each == byte))
         }
+        /// A bit for each byte that is below `byte`.
+        fn positions_below(self, byte: u8) -> u16 {
+            u8x16_bitmask(u8x16_lt(self.0, u8x16_splat(byte))),
+            self.0.to_be_bytes().iter().fold(0, |mask, &each| mask << 1 | u16::from(each < byte))
+        }
+        /// A bit for each byte that is not ASCII.
+        fn positions_beyond_ascii(self) -> u16 { u8x16_bitmask(self.0), !self.positions_below(0x80) }
         /// The greater of each pair of bytes.
         fn max_u8(self, other: Self) -> Self { Self(u8x16_max(self.0, other.0)), self.lanes(other, 8, u128::max) }
         /// The bytes at these positions, which must be below 16.

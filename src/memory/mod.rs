@@ -145,7 +145,8 @@ pub fn can_reserve(bytes: usize) -> bool {
 pub fn sparing<R>(work: impl FnOnce() -> R) -> R {
     let before = SPARING.replace(true);
     let result = work();
-    SPARING.set(before);
+    // `LocalKey::set` is not inlined in a build for size, and each value of a JSON document gets here.
+    SPARING.replace(before);
     result
 }
 

@@ -95,3 +95,26 @@ test("DIGEST of long strings equals that of Redis 8.8", () => {
     assert.equal(db.call("DIGEST", "text"), digest);
   }
 });
+
+test("JSON strings keep a special character at any position", () => {
+  for (const special of ['"', "\\", "\n", "\u001f", " ", "\u007f", "é", "😀"]) {
+    for (let length = 0; length < 35; length++) {
+      for (let at = 0; at <= length; at++) {
+        const text = "x".repeat(at) + special + "y".repeat(length - at);
+        const document = JSON.stringify({ [text]: [text, "after"] });
+        db.call("JSON.SET", "document", "$", document);
+        assert.equal(db.call("JSON.GET", "document"), document);
+      }
+    }
+  }
+});
+
+test("JSON strings with a control character or invalid UTF-8 at any position are refused", () => {
+  for (const byte of [0x00, 0x1f, 0x80, 0xff]) {
+    for (let at = 2; at < 42; at++) {
+      const document = Buffer.from(JSON.stringify(["x".repeat(40)]));
+      document[at] = byte;
+      assert.throws(() => db.call("JSON.SET", "document", "$", document), /line 1 column/);
+    }
+  }
+});

@@ -7,7 +7,7 @@ use super::{parse_index, parse_value, parse_with, seed, write_document, wrong_va
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{bulk_size, Args, Fault};
-use crate::structures::json::{grow, Builder, Node};
+use crate::structures::json::{grow, Node, Parser};
 
 const NOT_AN_ARRAY: &str = " or not an array";
 
@@ -34,10 +34,10 @@ pub(super) fn insert(ctx: &mut Context, args: Args) -> Handled {
 
 /// Inserts the arguments from `first` on before an index, or at the end.
 fn insert_values(ctx: &mut Context, args: Args, first: usize, index: Option<i64>) -> Result<Vec<Option<Node>>, Fault> {
-    let (mut builder, mut values) = (Builder::new(seed(ctx)), Vec::new());
+    let (mut parser, mut values) = (Parser::new(seed(ctx)), Vec::new());
     grow(&mut values, args.len() - first)?;
     for text in args.iter_from(first) {
-        values.push(parse_with(&mut builder, text, "")?);
+        values.push(parse_with(&mut parser, text, "")?);
     }
     let (count, mut values) = (values.len() as i64, Node::array(values)?);
     update(ctx, args.at(1), PathArg(args.at(2)), &mut |editor, location, is_last| {

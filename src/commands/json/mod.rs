@@ -14,7 +14,7 @@ use crate::bytes::number::parse_i64;
 use crate::keyspace::Keys;
 use crate::memory::note_progress;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::json::{path, Builder, Document, Error, Node, Printer, Style};
+use crate::structures::json::{path, Document, Error, Node, Parser, Printer, Style};
 
 crate::commands! {
     /// The commands of JSON documents.
@@ -317,11 +317,11 @@ fn seed(ctx: &mut Context) -> u64 {
 
 /// Parses a JSON argument. RedisJSON puts `ERR` before the parser's message in some commands only.
 fn parse_value(text: &[u8], seed: u64, prefix: &str) -> Result<Node, Fault> {
-    parse_with(&mut Builder::new(seed), text, prefix)
+    parse_with(&mut Parser::new(seed), text, prefix)
 }
 
-fn parse_with(builder: &mut Builder, text: &[u8], prefix: &str) -> Result<Node, Fault> {
-    let (parsed, done) = builder.read(text);
+fn parse_with(parser: &mut Parser, text: &[u8], prefix: &str) -> Result<Node, Fault> {
+    let (parsed, done) = parser.read(text);
     parsed.map_err(|error| match error {
         Error::Syntax(message) => Fault::naming(prefix, message.as_bytes(), ""),
         error => {

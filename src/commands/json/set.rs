@@ -7,7 +7,7 @@ use crate::keyspace::{Class, Effect};
 use crate::memory::{can_allocate_block, missed, note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
-use crate::structures::json::{grow, push, Builder, Document, Editor, Error, Journal, Node, Printer, Style};
+use crate::structures::json::{grow, push, Document, Editor, Error, Journal, Node, Parser, Printer, Style};
 
 const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
 
@@ -108,7 +108,7 @@ fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
     let exists = write_document(&mut ctx.keys, key)?.is_some();
     let mut is_stored = mode != if exists { Mode::OnlyAdd } else { Mode::OnlyReplace };
     let mut value = parse_value(args.at(3), seed(ctx), "").map_err(|fault| {
-        match fault.is_out_of_memory().then(|| Builder::check_syntax(args.at(3))) {
+        match fault.is_out_of_memory().then(|| Parser::check_syntax(args.at(3))) {
             Some(Ok(())) if is_stored && is_root(path) => crate::memory::note_validated(),
             Some(Err(Error::Syntax(message))) => return Fault::naming("", message.as_bytes(), ""),
             _ => {}

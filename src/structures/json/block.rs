@@ -4,7 +4,8 @@
 //! length u32 | capacity u32 | extra | items
 //! ```
 
-use super::{attempt, Error, Result};
+use super::{attempt_inlined, Error, Result};
+use crate::bytes::copy_bytes;
 use crate::memory::{allocated, note_element, Mover};
 use std::alloc::{alloc, dealloc, realloc, Layout};
 use std::marker::PhantomData;
@@ -36,7 +37,7 @@ fn layout(bytes: usize) -> Option<Layout> {
 unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> {
     let (old, new) = layout(old).zip(layout(new)).ok_or(Error::NoMemory)?;
     let mut moved = ptr::null_mut();
-    attempt(false, &mut || {
+    attempt_inlined(false, || {
         // SAFETY: guaranteed by the caller.
         moved = unsafe {
             if block.is_null() {
@@ -53,6 +54,7 @@ unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> 
 }
 
 impl<T, H> Block<T, H> {
+    #[inline(always)]
     fn bytes_for(capacity: usize) -> usize {
         const { assert!(align_of::<T>() == 1 && align_of::<H>() == 1) };
         capacity.saturating_mul(size_of::<T>()).saturating_add(size_of::<Header<H>>())
@@ -86,6 +88,12 @@ impl<T, H> Block<T, H> {
         self.header().map_or(0, |header| header.capacity as usize)
     }
 
+    /// How many more items fit.
+    #[inline(always)]
+    pub fn room(&self) -> usize {
+        self.header().map_or(0, |header| (header.capacity - header.len) as usize)
+    }
+
     pub fn extra(&self) -> Option<&H> {
         self.header().map(|header| &header.extra)
     }
@@ -96,13 +104,17 @@ impl<T, H> Block<T, H> {
 
     /// The heap bytes of the block itself, excluding memory that its items own.
     pub fn heap_bytes(&self) -> usize {
-        self.header().map_or(0, |_| allocated(Self::bytes_for(self.capacity())))
+        match self.header() {
+            Some(header) => allocated(Self::bytes_for(header.capacity as usize)),
+            None => 0,
+        }
     }
 
     /// Appends an item. There must be room for it.
+    #[inline(always)]
     pub fn push(&mut self, item: T) {
         let len = self.len();
-        assert!(len < self.capacity());
+        assert!(self.room() > 0);
         // SAFETY: the slot is within the capacity.
         unsafe {
             self.items().add(len).write(item);
@@ -155,12 +167,29 @@ impl<T, H: Default> Block<T, H> {
 
     /// Reserves capacity for `more` items. Growing adds `more + spare` items or an eighth of the length, whichever is
     /// larger.
+    #[inline(always)]
     pub fn reserve(&mut self, more: usize, spare: usize) -> Result<()> {
-        let len = self.len();
-        if more <= self.capacity() - len {
+        if more <= self.room() {
             return Ok(());
         }
+        let len = self.len();
         self.set_capacity(len.saturating_add((more + spare).max(len / 8)))
+    }
+
+    /// Moves the items to a new block without spare capacity, whose `H` is the default. On failure nothing changes.
+    pub fn take_exact(&mut self) -> Result<Self> {
+        let len = self.len();
+        let mut exact = Self::default();
+        if len > 0 {
+            exact.set_capacity(len)?;
+            // SAFETY: the new block has room for the items, and the old one no longer counts them.
+            unsafe {
+                copy_bytes(self.items().cast(), exact.items().cast(), len * size_of::<T>());
+                self.set_len(0);
+                exact.set_len(len);
+            }
+        }
+        Ok(exact)
     }
 
     /// Frees all spare capacity.
@@ -178,12 +207,13 @@ impl<T: Copy, H> Block<T, H> {
     }
 
     /// Appends items. There must be room for them.
+    #[inline(always)]
     pub fn extend(&mut self, items: &[T]) {
         let len = self.len();
-        assert!(items.len() <= self.capacity() - len);
+        assert!(items.len() <= self.room());
         // SAFETY: the range is within the capacity, and `items` cannot borrow from this block.
         unsafe {
-            ptr::copy_nonoverlapping(items.as_ptr(), self.items().add(len), items.len());
+            copy_bytes(items.as_ptr().cast(), self.items().add(len).cast(), size_of_val(items));
             self.set_len(len + items.len());
         }
     }

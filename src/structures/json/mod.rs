@@ -7,6 +7,7 @@
 //! allocation whose size depends on the input can fail, and is reported as [`Error::NoMemory`].
 
 mod block;
+mod builder;
 mod edit;
 mod names;
 mod node;
@@ -23,7 +24,7 @@ mod tests;
 pub use edit::{Editor, Journal};
 pub use node::{Node, Number, Size};
 pub use object::Object;
-pub use parse::{parse, Builder};
+pub use parse::{parse, Parser};
 pub use print::{Cursor, Printer, Style};
 pub use split::Splitter;
 
@@ -61,11 +62,16 @@ pub type Result<T> = std::result::Result<T, Error>;
 const SMALL_BUFFER: usize = 4 << 10;
 
 /// Makes room for `more` items in a temporary buffer.
-#[inline]
+#[inline(always)]
 pub fn grow<T>(items: &mut Vec<T>, more: usize) -> Result<()> {
     if items.capacity() - items.len() >= more {
         return Ok(());
     }
+    enlarge(items, more)
+}
+
+#[inline(never)]
+fn enlarge<T>(items: &mut Vec<T>, more: usize) -> Result<()> {
     let is_small = items.len().saturating_add(more) <= SMALL_BUFFER / size_of::<T>();
     attempt(is_small, &mut || items.try_reserve(more).is_ok())
 }
@@ -92,6 +98,12 @@ fn urgently<R>(work: impl FnOnce() -> R) -> R {
 /// Runs an allocation that reports whether it succeeded.
 #[inline(never)]
 fn attempt(may_use_reserve: bool, allocate: &mut dyn FnMut() -> bool) -> Result<()> {
+    attempt_inlined(may_use_reserve, allocate)
+}
+
+/// The inlined version of [`attempt`], for the allocation of nodes.
+#[inline(always)]
+fn attempt_inlined(may_use_reserve: bool, allocate: impl FnOnce() -> bool) -> Result<()> {
     #[cfg(test)]
     tests::count_allocation()?;
     let is_done = if may_use_reserve || IS_URGENT.get() { allocate() } else { sparing(allocate) };
@@ -130,9 +142,10 @@ impl Document {
         self.size.heap / 64
     }
 
-    /// Frees about `budget` values of a document that is being discarded. Returns true when nothing is left.
+    /// Frees about `budget` values of a document that is being discarded. Returns true when the rest can be dropped.
     pub fn free_some(&mut self, mut budget: usize) -> bool {
-        self.root.free_some(&mut budget)
+        // Dropping is several times faster than removing the values one by one.
+        self.weight() <= budget || self.root.free_some(&mut budget)
     }
 }
 

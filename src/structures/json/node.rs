@@ -94,6 +94,15 @@ impl Node {
         Ok(Node::Array(items))
     }
 
+    /// Assigns a value. Unlike `=`, it calls no destructor for null, which is what a new slot has.
+    #[inline(always)]
+    pub(super) fn set(&mut self, value: Node) {
+        match std::mem::replace(self, value) {
+            null @ Node::Null => std::mem::forget(null),
+            old => drop(old),
+        }
+    }
+
     /// Its value, if it is a number.
     pub fn as_number(&self) -> Option<Number> {
         match *self {
@@ -188,21 +197,33 @@ impl Node {
         (size, depth)
     }
 
+    #[inline(always)]
     fn measure_into(&self, size: &mut Size) -> usize {
+        let heap = match self {
+            Node::Array(_) | Node::Object(_) => return self.measure_container(size),
+            Node::Text(text) => text.heap_bytes(),
+            Node::Long(pages) => pages.heap_bytes(),
+            _ => 0,
+        };
+        size.add(Size { heap, text: scalar_length(self) });
+        0
+    }
+
+    #[inline(never)]
+    fn measure_container(&self, size: &mut Size) -> usize {
         size.add(self.frame());
-        if !self.is_container() {
-            size.add(Size { heap: 0, text: scalar_length(self) });
-            return 0;
-        }
         let mut depth = 0;
         for position in 0..self.child_count() {
-            if let Node::Object(object) = self {
-                size.add(name_size(object.name(position)));
-            }
-            match self.child(position) {
-                child @ (Node::Int(_) | Node::Short(..)) => size.add(Size { heap: 0, text: scalar_length(child) }),
-                child => depth = depth.max(child.measure_into(size)),
-            }
+            let child = match self {
+                Node::Object(object) => {
+                    let (name, value) = object.member(position);
+                    size.add(name_size(name));
+                    value
+                }
+                Node::Array(items) => items.at(position),
+                _ => break,
+            };
+            depth = depth.max(child.measure_into(size));
         }
         depth + 1
     }
@@ -240,23 +261,6 @@ impl Node {
             if let Some(child) = copy.child_mut(position) {
                 self.child(position).copy_into(child)?;
             }
-        }
-        Ok(())
-    }
-
-    /// Replaces `target` with a container of the exact size for its children, and moves them there. It keeps its
-    /// capacity. On failure nothing changes.
-    pub(super) fn move_children(&mut self, target: &mut Node) -> Result<()> {
-        self.copy_frame(target)?;
-        for position in 0..self.child_count() {
-            if let Some((child, null)) = self.child_mut(position).zip(target.child_mut(position)) {
-                std::mem::swap(child, null);
-            }
-        }
-        match self {
-            Node::Array(items) => while items.pop().is_some() {},
-            Node::Object(object) => object.clear(),
-            _ => {}
         }
         Ok(())
     }

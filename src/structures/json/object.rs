@@ -45,6 +45,13 @@ struct Tables {
     unused: Word,
 }
 
+impl Tables {
+    /// The page of names, if a copy needs nothing else and all of it.
+    fn compact_page(&self) -> Option<&[u8]> {
+        self.names.only_page().filter(|_| self.index.is_empty() && read(self.unused) == 0)
+    }
+}
+
 /// The members of a JSON object.
 #[derive(Default)]
 pub struct Object(Paged<Member, Tables>);
@@ -83,13 +90,21 @@ impl Object {
         self.name_of_id(u32::from_le_bytes(self.0.at(position).name))
     }
 
+    /// The name and the value of the member at a position, inlined for a loop over all members.
+    #[inline(always)]
+    pub(super) fn member(&self, position: usize) -> (&[u8], &Node) {
+        let Member { value, name } = self.0.at(position);
+        (self.name_of_id(u32::from_le_bytes(*name)), value)
+    }
+
     /// The value of the member at a position.
     pub fn value(&self, position: usize) -> &Node {
         &self.0[position].value
     }
 
+    #[inline(always)]
     pub(super) fn value_mut(&mut self, position: usize) -> &mut Node {
-        &mut self.0[position].value
+        &mut self.0.at_mut(position).value
     }
 
     /// Identifies a member while removals change the positions. It is valid until [`Object::tidy`].
@@ -191,10 +206,14 @@ impl Object {
     pub(super) fn add(&mut self, name: &[u8], spare: usize, seed: u64) -> Result<()> {
         let position = self.len();
         self.0.reserve(1, spare)?;
-        self.reserve_index(position + 1, seed)?;
+        if position >= MAX_UNINDEXED {
+            self.reserve_index(position + 1, seed)?;
+        }
         let name = self.tables().names.add(name, 8 * spare)?.to_le_bytes();
         self.0.push(Member { value: Node::Null, name });
-        self.index_new(position);
+        if self.index().is_some() {
+            self.index_new(position);
+        }
         Ok(())
     }
 
@@ -228,13 +247,15 @@ impl Object {
         self.0.pop();
     }
 
-    /// Removes all members, and keeps the capacity for them.
-    pub(super) fn clear(&mut self) {
-        while self.0.pop().is_some() {}
-        if let Some(tables) = self.0.extra_mut() {
-            tables.names.clear();
-            (tables.index, tables.unused) = Default::default();
-        }
+    /// Moves the members of a small object to a new one without spare capacity, if there is memory for it. This one keeps
+    /// its capacity.
+    pub(super) fn take_exact(&mut self) -> Option<Object> {
+        let Some(tables) = self.0.extra().filter(|_| !self.is_empty()) else { return Some(Object::default()) };
+        let names = Names::from_page(tables.compact_page()?).ok()?;
+        let mut exact = Object(self.0.take_exact()?);
+        exact.tables().names = names;
+        self.tables().names.clear();
+        Some(exact)
     }
 
     /// Frees spare capacity.
@@ -265,7 +286,7 @@ impl Object {
         let (mut copy, seed) = (Object::default(), self.index().map_or(0, seed_of));
         let Some(tables) = self.0.extra().filter(|_| !self.is_empty()) else { return Ok(copy) };
         copy.0.reserve(self.len(), 0)?;
-        if let Some(page) = tables.names.only_page().filter(|_| tables.index.is_empty() && read(tables.unused) == 0) {
+        if let Some(page) = tables.compact_page() {
             copy.tables().names = Names::from_page(page)?;
             self.0.first_page().iter().for_each(|&Member { name, .. }| copy.0.push(Member { value: Node::Null, name }));
         } else {

@@ -63,6 +63,15 @@ impl<T, H> Paged<T, H> {
         }
     }
 
+    /// Like [`Paged::at`], for writing.
+    #[inline(always)]
+    pub(super) fn at_mut(&mut self, index: usize) -> &mut T {
+        match index {
+            ..PAGE => &mut self.0[index],
+            _ => &mut self.rest_mut()[index / PAGE - 1][index % PAGE],
+        }
+    }
+
     /// The items of the first page.
     pub(super) fn first_page(&self) -> &[T] {
         &self.0
@@ -83,11 +92,18 @@ impl<T, H> Paged<T, H> {
     }
 
     /// Appends an item. There must be room for it.
+    #[inline(always)]
     pub(super) fn push(&mut self, item: T) {
-        match self.len() {
-            ..PAGE => self.0.push(item),
-            len => self.page_for_change(len, len + 1).push(item),
+        if self.0.room() == 0 {
+            return self.push_to_later_page(item);
         }
+        self.0.push(item);
+    }
+
+    #[inline(never)]
+    fn push_to_later_page(&mut self, item: T) {
+        let len = self.len();
+        self.page_for_change(len, len + 1).push(item);
     }
 
     pub(super) fn pop(&mut self) -> Option<T> {
@@ -136,7 +152,16 @@ impl<T, H> Paged<T, H> {
 
 impl<T: Default, H: Default> Paged<T, H> {
     /// Reserves capacity for `more` items. If the first page has to grow, it gets `spare` extra slots.
+    #[inline(always)]
     pub(super) fn reserve(&mut self, more: usize, spare: usize) -> Result<()> {
+        if more <= self.0.room() {
+            return Ok(());
+        }
+        self.grow(more, spare)
+    }
+
+    #[inline(never)]
+    fn grow(&mut self, more: usize, spare: usize) -> Result<()> {
         let (len, needed) = (self.len(), self.len() + more);
         if needed > self.0.capacity() {
             self.0.set_capacity((needed + spare).max(len + len / 8).min(PAGE))?;
@@ -148,6 +173,11 @@ impl<T: Default, H: Default> Paged<T, H> {
             rest.push(page);
         }
         Ok(())
+    }
+
+    /// Moves the items to a new vector without spare capacity, if they are in one page and there is memory for it.
+    pub(super) fn take_exact(&mut self) -> Option<Self> {
+        self.rest().is_empty().then(|| self.0.take_exact().ok().map(Paged))?
     }
 
     /// Frees unused pages, and the spare capacity of the first page if it is the only one.
@@ -233,9 +263,6 @@ impl<T, H> Index<usize> for Paged<T, H> {
 
 impl<T, H> IndexMut<usize> for Paged<T, H> {
     fn index_mut(&mut self, index: usize) -> &mut T {
-        match index {
-            ..PAGE => &mut self.0[index],
-            _ => &mut self.rest_mut()[index / PAGE - 1][index % PAGE],
-        }
+        self.at_mut(index)
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{grow, Node};
 use crate::bytes::number::format_i64;
+use crate::bytes::vector::Vector;
 use crate::bytes::{append_array, append_inlined};
 
 /// A long string is written in parts of this size, between which a piece can end.
@@ -50,15 +51,49 @@ fn escape(byte: u8) -> u8 {
 
 /// The position of the next byte from `at` on that needs an escape, or the length.
 #[inline(always)]
-fn next_escape(bytes: &[u8], mut at: usize) -> usize {
+pub(super) fn next_escape(bytes: &[u8], mut at: usize) -> usize {
+    while let Some(chunk) = bytes.get(at..).and_then(<[u8]>::first_chunk) {
+        match escapes_in(Vector::new(chunk)) {
+            0 => at += chunk.len(),
+            found => return at + found.trailing_zeros() as usize,
+        }
+    }
     while at < bytes.len() && !matches!(bytes[at], ..0x20 | b'"' | b'\\') {
         at += 1;
     }
     at
 }
 
+/// A bit for each byte that needs an escape.
+#[inline(always)]
+pub(super) fn escapes_in(bytes: Vector) -> u16 {
+    bytes.positions_below(0x20) | bytes.positions_of(b'"') | bytes.positions_of(b'\\')
+}
+
+/// Whether a string has at most 16 bytes, and none of them needs an escape. Most names and values do.
+#[inline(always)]
+fn is_short_and_plain(bytes: &[u8]) -> bool {
+    let halves = if let Some((&first, &last)) = bytes.first_chunk().zip(bytes.last_chunk()) {
+        [u64::from_le_bytes(first), u64::from_le_bytes(last)]
+    } else if let Some((&first, &last)) = bytes.first_chunk().zip(bytes.last_chunk()) {
+        [u64::from(u32::from_le_bytes(first)) << 32 | u64::from(u32::from_le_bytes(last)); 2]
+    } else {
+        return next_escape(bytes, 0) == bytes.len();
+    };
+    bytes.len() <= 16 && escapes_in(Vector::from_u64s(halves)) == 0
+}
+
 /// The length of a string with its quotes and escapes.
+#[inline(always)]
 pub(super) fn quoted_length(bytes: &[u8]) -> usize {
+    if is_short_and_plain(bytes) {
+        return bytes.len() + 2;
+    }
+    escaped_length(bytes)
+}
+
+#[inline(never)]
+fn escaped_length(bytes: &[u8]) -> usize {
     let (mut length, mut at) = (bytes.len() + 2, next_escape(bytes, 0));
     while at < bytes.len() {
         length = length.saturating_add(if escape(bytes[at]) == b'u' { 5 } else { 1 });
@@ -70,6 +105,14 @@ pub(super) fn quoted_length(bytes: &[u8]) -> usize {
 /// The length of the text of a value that is not a container.
 #[inline(never)]
 pub(super) fn scalar_length(node: &Node) -> usize {
+    let contiguous = match node {
+        Node::Short(bytes, length) => Some(&bytes[..*length as usize]),
+        Node::Text(text) => Some(&**text),
+        _ => None,
+    };
+    if let Some(bytes) = contiguous {
+        return quoted_length(bytes);
+    }
     if let Node::Int(bytes) = *node {
         let number = i64::from_le_bytes(bytes);
         let (mut length, mut limit) = (1, 10);
@@ -82,7 +125,7 @@ pub(super) fn scalar_length(node: &Node) -> usize {
         return literal(node, &mut Digits::default()).len();
     }
     let mut length = 2usize;
-    node.visit_runs(0, &mut |run| length = length.saturating_add(quoted_length(run) - 2));
+    node.visit_runs(0, &mut |run| length = length.saturating_add(escaped_length(run) - 2));
     length
 }
 

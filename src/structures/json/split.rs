@@ -1,10 +1,14 @@
 //! Builds a value from JSON text that arrives in pieces, without holding all of the text.
 //!
-//! serde_json cannot pause, so this file follows the brackets, commas and colons itself and gives it one name, number
-//! or string at a time. A long string is cut into parts that are valid strings of their own.
+//! serde_json cannot pause, so this file follows the brackets, commas and colons itself. It also reads the tokens that
+//! need no decoding, which is several times faster, and gives serde_json each float and each string with an escape. A
+//! long string is cut into parts that are valid strings of their own.
 
-use super::parse::{parse, Builder};
+use super::builder::Builder;
+use super::print::{escapes_in, next_escape};
 use super::{grow, Error, Node, Result};
+use crate::bytes::number::parse_i64;
+use crate::bytes::vector::Vector;
 use crate::memory::is_room_for;
 
 /// A string is cut after about this many bytes of text.
@@ -31,8 +35,28 @@ pub struct Splitter {
     scanned: usize,
 }
 
-fn invalid() -> Error {
+pub(super) fn invalid() -> Error {
     Error::Syntax("invalid JSON".into())
+}
+
+/// The contents of the string that `text` starts with, if it is complete, valid and without escapes.
+#[inline(always)]
+fn plain_string(text: &[u8]) -> Option<&[u8]> {
+    let mut end = 1;
+    let mut beyond_ascii = 0;
+    while let Some(chunk) = text.get(end..).and_then(<[u8]>::first_chunk) {
+        let bytes = Vector::new(chunk);
+        let escapes = escapes_in(bytes);
+        let before_first = !escapes & escapes.wrapping_sub(1);
+        beyond_ascii |= bytes.positions_beyond_ascii() & before_first;
+        end += escapes.trailing_zeros() as usize;
+        if escapes != 0 {
+            let contents = text.get(1..end).filter(|_| text.get(end) == Some(&b'"'))?;
+            return (beyond_ascii == 0 || std::str::from_utf8(contents).is_ok()).then_some(contents);
+        }
+    }
+    let end = next_escape(text, end);
+    text.get(1..end).filter(|contents| text.get(end) == Some(&b'"') && std::str::from_utf8(contents).is_ok())
 }
 
 impl Splitter {
@@ -53,50 +77,97 @@ impl Splitter {
         Ok(())
     }
 
-    /// The value, if it is complete.
+    /// The value, if it is complete. The splitter is then ready for another one.
     pub fn finish(&mut self) -> Option<Node> {
         let is_complete = self.expect == Expect::CommaOrEnd && self.builder.container().is_none();
-        is_complete.then(|| std::mem::take(&mut self.builder.root))
+        if !is_complete {
+            return None;
+        }
+        self.expect = Expect::Value;
+        Some(std::mem::take(&mut self.builder.root))
     }
 
     /// Reads the first token of `text` and returns its length, or 0 if it is incomplete.
+    #[inline(always)]
     fn token(&mut self, text: &[u8], is_last: bool) -> Result<usize> {
         use Expect::*;
-        let in_object = self.builder.container().map(|container| container.as_object().is_some());
-        self.expect = match (self.expect, text[0], in_object) {
-            (Rest, ..) => return self.string(text, 0),
-            (_, b' ' | b'\t' | b'\n' | b'\r', _) => self.expect,
-            (Value | ValueOrEnd | Name | NameOrEnd, b'"', _) => return self.string(text, 1),
-            (Colon, b':', _) | (CommaOrEnd, b',', Some(false)) => Value,
-            (CommaOrEnd, b',', Some(true)) => Name,
-            (CommaOrEnd | ValueOrEnd, b']', Some(false)) | (CommaOrEnd | NameOrEnd, b'}', Some(true)) => {
+        let in_object = || self.builder.container().map(|container| container.as_object().is_some());
+        self.expect = match (text[0], self.expect) {
+            (_, Rest) => return self.string(text, 0),
+            (b' ' | b'\t' | b'\n' | b'\r', _) => self.expect,
+            (b'"', Value | ValueOrEnd | Name | NameOrEnd) => return self.whole_string(text),
+            (b':', Colon) => Value,
+            (b',', CommaOrEnd) => match in_object().ok_or_else(invalid)? {
+                true => Name,
+                false => Value,
+            },
+            (b']', CommaOrEnd | ValueOrEnd) | (b'}', CommaOrEnd | NameOrEnd)
+                if in_object() == Some(text[0] == b'}') =>
+            {
                 self.builder.end();
                 CommaOrEnd
             }
-            (Value | ValueOrEnd, b'[', _) => self.builder.begin(false).map(|()| ValueOrEnd)?,
-            (Value | ValueOrEnd, b'{', _) => self.builder.begin(true).map(|()| NameOrEnd)?,
-            (Value | ValueOrEnd, ..) => {
-                let is_end = |&byte: &u8| !byte.is_ascii_alphanumeric() && !b"+-.".contains(&byte);
-                let length = match text.iter().take(PART).position(is_end) {
-                    Some(length) => length,
-                    None if text.len() > PART => return Err(invalid()),
-                    None if is_last => text.len(),
-                    None => return Ok(0),
-                };
-                self.builder.parse(&text[..length], false)?;
-                self.expect = CommaOrEnd;
-                return Ok(length);
-            }
+            (b'[', Value | ValueOrEnd) => self.builder.begin(false).map(|()| ValueOrEnd)?,
+            (b'{', Value | ValueOrEnd) => self.builder.begin(true).map(|()| NameOrEnd)?,
+            (_, Value | ValueOrEnd) => return self.literal(text, is_last),
             _ => return Err(invalid()),
         };
         Ok(1)
     }
 
+    /// Reads the string or the name that `text` starts with.
+    #[inline(always)]
+    fn whole_string(&mut self, text: &[u8]) -> Result<usize> {
+        // Searching an incomplete name from its start after each piece would take quadratic time.
+        let plain = if self.scanned == 0 { plain_string(text) } else { None };
+        let Some(contents) = plain else { return self.string(text, 1) };
+        let is_name = matches!(self.expect, Expect::Name | Expect::NameOrEnd);
+        self.builder.string(contents, is_name)?;
+        let length = contents.len() + 2;
+        // Taking the colon along saves a turn of the loop for each member.
+        if is_name && text.get(length) == Some(&b':') {
+            self.expect = Expect::Value;
+            return Ok(length + 1);
+        }
+        self.expect = if is_name { Expect::Colon } else { Expect::CommaOrEnd };
+        Ok(length)
+    }
+
+    /// Reads a number, a boolean or null.
+    #[inline(never)]
+    fn literal(&mut self, text: &[u8], is_last: bool) -> Result<usize> {
+        let mut length = 0;
+        while let Some(b'0'..=b'9' | b'a'..=b'z' | b'E' | b'+' | b'-' | b'.') = text.get(length) {
+            length += 1;
+            if length > PART {
+                return Err(invalid());
+            }
+        }
+        if length == text.len() && !is_last {
+            return Ok(0);
+        }
+        match &text[..length] {
+            b"null" => self.builder.scalar(Node::Null),
+            b"true" => self.builder.scalar(Node::Bool(true)),
+            b"false" => self.builder.scalar(Node::Bool(false)),
+            number => match parse_i64(number) {
+                Some(integer) => self.builder.scalar(Node::int(integer)),
+                None => self.builder.parse(number, false),
+            },
+        }?;
+        self.expect = Expect::CommaOrEnd;
+        Ok(length)
+    }
+
     /// Reads a string, or a part of it, whose contents begin at `start`.
+    #[inline(never)]
     fn string(&mut self, text: &[u8], start: usize) -> Result<usize> {
         let is_name = matches!(self.expect, Expect::Name | Expect::NameOrEnd);
         let mut end = self.scanned.max(start);
         let is_closed = loop {
+            // Ordinary bytes need no inspection until the string is long enough to be cut.
+            let last_skipped = if is_name { text.len() } else { text.len().min(PART) };
+            end = next_escape(&text[..last_skipped], end);
             self.scanned = end;
             let (length, is_boundary) = match text.get(end..).unwrap_or_default() {
                 [b'"', ..] => break true,
@@ -133,7 +204,9 @@ impl Splitter {
         let mut quoted = Vec::new();
         grow(&mut quoted, contents.len() + 2)?;
         [b"\"", contents, b"\""].iter().for_each(|bytes| quoted.extend_from_slice(bytes));
-        let part = parse(&quoted, 0)?;
+        let mut decoder = Builder::new(0);
+        decoder.parse(&quoted, false)?;
+        let part = decoder.root;
         if self.expect != Expect::Rest {
             return self.builder.scalar(part);
         }

@@ -3,6 +3,7 @@
 use super::block::Block;
 use super::paged::Paged;
 use super::{grow, Node, Result};
+use crate::bytes::short::copy_inlined;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
@@ -19,7 +20,8 @@ impl Node {
             return Node::joined(&[], bytes);
         }
         let mut short = [0; SHORT];
-        short[..bytes.len()].copy_from_slice(bytes);
+        // SAFETY: the string is no longer than the array. `copy_from_slice` would call out of the wasm module.
+        unsafe { copy_inlined(bytes.as_ptr(), short.as_mut_ptr(), bytes.len()) };
         Ok(Node::Short(short, bytes.len() as u8))
     }
 

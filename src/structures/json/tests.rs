@@ -169,6 +169,31 @@ fn parsing_in_pieces_gives_the_same_value() {
 }
 
 #[test]
+fn the_splitter_accepts_the_same_texts_as_serde_json() {
+    let sample = r#"{"a":[0,-0,10,-7,1.5E+3,9223372036854775808,true,false,null], "":{},"a":"é😀 and some more bytes",
+        "b\u0063":{"bc":"x\n\ud83d\ude00","ac":[[]],"ca":"0123456789abcdef","bc":"0123456789abcde"}}"#;
+    let alphabet = b"\"\\{}[],: \n\x1f\x7f\x80\xc3\xff01-+.eEunN";
+    let mut rng = Rng::new(3);
+    let mut accepted = 0;
+    for _ in 0..20_000 {
+        let mut text = sample.as_bytes().to_vec();
+        for _ in 0..=rng.below(2) {
+            let at = rng.below(text.len());
+            let replacement = (rng.below(3) > 0).then(|| alphabet[rng.below(alphabet.len())]);
+            text.splice(at..at + rng.below(2), replacement);
+        }
+        let mut builder = builder::Builder::new(7);
+        let expected = builder.parse(&text, false).map(|()| format!("{:?}", builder.root));
+        let shown = String::from_utf8_lossy(&text);
+        assert_eq!(parse(&text, 7).map(|root| checked(&Document::new(root).unwrap())), expected, "{shown}");
+        let in_pieces = split(&text, 1 + rng.below(text.len()));
+        assert_eq!(in_pieces.map(|root| format!("{root:?}")), expected.clone().ok(), "{shown}");
+        accepted += usize::from(expected.is_ok());
+    }
+    assert!(accepted > 2000, "{accepted}");
+}
+
+#[test]
 fn parsing_and_selecting_report_a_lack_of_memory() {
     let text = format!("[{},\"a long string\"]", wide(70));
     let select = || {
