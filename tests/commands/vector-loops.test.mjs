@@ -118,3 +118,19 @@ test("JSON strings with a control character or invalid UTF-8 at any position are
     }
   }
 });
+
+test("DUMP ends with the CRC64 of a payload of any length", () => {
+  const model = (bytes) => {
+    let crc = 0n;
+    for (const byte of bytes) {
+      crc ^= BigInt(byte);
+      for (let bit = 0; bit < 8; bit++) crc = (crc >> 1n) ^ (crc & 1n ? 0x95ac9329ac4bc9b5n : 0n);
+    }
+    return crc;
+  };
+  for (const length of [...LENGTHS, 1430, 1440, 1447, 2768, 2790, 20_001]) {
+    db.call("SET", "dumped", noise(length, length));
+    const payload = Buffer.from(db.binary().dump("dumped"));
+    assert.equal(payload.readBigUInt64LE(payload.length - 8), model(payload.subarray(0, -8)), `${length}`);
+  }
+});
