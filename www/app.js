@@ -11,7 +11,7 @@ import { fillPicker, markDone } from "./home/picker.js";
 import { readLesson } from "./learn/lesson.js";
 import { NAMED } from "./learn/machine.js";
 import { isAction, MAX_SAVED_ENTRIES, Play, TICK_MS } from "./learn/play.js";
-import { journalOf, keep, keepLastLesson, keepProgress, progress } from "./learn/kept.js";
+import { historyOf, keep, keepLastLesson, keepProgress, progress } from "./learn/kept.js";
 import { readLink, writeLink } from "./learn/link.js";
 import { World } from "./learn/world.js";
 import { fetchLessons, importCode, importGroup } from "./loading.js";
@@ -154,7 +154,8 @@ class App {
       const { entries, at, futures, view } = this;
       this.#visited.set(this.lesson.id, { entries, at, futures, view, console: this.console.active });
     }
-    const state = this.#visited.get(lesson.id) ?? { entries: framed ? given : journalOf(lesson.id) };
+    const state =
+      this.#visited.get(lesson.id) ?? (framed ? { entries: given, at: given.length } : historyOf(lesson.id));
     this.code.close();
     this.lesson = lesson;
     this.entries = state.entries;
@@ -169,7 +170,7 @@ class App {
     document.body.classList.toggle("beside", isBeside);
     document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === SANDBOX));
     this.view = "keys";
-    this.seek(state.at ?? this.entries.length, state.console ?? "");
+    this.#replay(state.at, state.console ?? "");
     for (const button of $("consoles").children) button.classList.remove("news");
     this.#hold.reset();
     this.#showStepView(state.view);
@@ -199,7 +200,7 @@ class App {
 
   #save() {
     if (framed) return;
-    const isSaved = this.entries.length < MAX_SAVED_ENTRIES && keep(this.lesson.id, this.entries);
+    const isSaved = this.entries.length < MAX_SAVED_ENTRIES && keep(this.lesson.id, this.entries, this.at);
     if (this.#isSaved && !isSaved)
       showNotice(
         "This session is too large to save, or the browser's storage is unavailable. A reload will lose your latest work.",
@@ -212,7 +213,6 @@ class App {
     if (isBranch) this.futures.push(this.entries);
     this.entries = entries;
     this.seek(entries.length);
-    this.#save();
     $("changes").textContent = "";
     this.#focusStep();
   }
@@ -234,8 +234,14 @@ class App {
     revealStep($("task"));
   }
 
+  /** Moves to a position in the journal, which a reload returns to. */
+  seek(at) {
+    this.#replay(at);
+    this.#save();
+  }
+
   /** Restores the state after the first `at` entries of the journal. */
-  seek(at, console = this.console.active) {
+  #replay(at, console = this.console.active) {
     const previous = this.play;
     this.code.workbench?.stop();
     previous?.close();
@@ -328,6 +334,7 @@ class App {
       if (this.play.isClockRunning && this.at < this.entries.length) {
         this.futures.push(this.entries);
         this.entries = this.entries.slice(0, this.at);
+        this.#save();
       }
       this.refresh();
     },

@@ -48,6 +48,26 @@ test("keys survive a reload, and writes can be undone", async () => {
   await end();
 });
 
+test("a reload keeps the undo position, the undone commands and the chosen branch", async () => {
+  const { page, type, end } = await visit();
+  const press = (name) => page.getByRole("button", { name }).click();
+  const reloadShows = async (value) => {
+    await page.reload();
+    await page.locator(".key", { hasText: "a" }).getByText(value, { exact: true }).waitFor();
+  };
+  // The line with a password is not saved, which must not shift the position.
+  for (const line of ["AUTH hunter2", "SET a 1", "SET a 2"]) await type(line);
+  await press("Undo");
+  await reloadShows("1");
+  await press("Back to now");
+  await reloadShows("2");
+  await press("Undo");
+  await type("SET a 3");
+  await press("Other branch");
+  await reloadShows("2");
+  await end();
+});
+
 test("unsaved data is lost with the process, and synced data survives a power cut", async () => {
   const { page, type, end } = await visit();
   await type("CONFIG SET appendfsync always");

@@ -11,6 +11,8 @@ const LAST = "cachelet-last-lesson";
 const SINGLE_JOURNAL = "cachelet-play";
 const DONE = "cachelet-lessons";
 const KNOWN = "cachelet-cards";
+/** In a saved journal, the entries after this one are undone. */
+const UNDONE = "undone";
 /** The maximum length of a saved value. Browsers allow only a few megabytes in total. */
 const MAX_SAVED_LENGTH = 1_000_000;
 
@@ -61,14 +63,25 @@ export const sound = (entries) =>
 export const linesOf = ([kind, , text]) => (kind === "code" ? text.split("\n") : text === undefined ? [] : [text]);
 
 /**
+ * Returns a lesson's saved journal, of which the first `at` entries are applied and the rest are undone.
  * @param {string} lesson
- * @returns {import("./play.js").Entry[]}
+ * @returns {{ entries: import("./play.js").Entry[], at: number }}
+ */
+export function historyOf(lesson) {
+  const single = read(SINGLE_JOURNAL);
+  const saved = read(JOURNAL + lesson) ?? (single?.lesson === lesson ? single.entries : []);
+  const entries = sound(saved);
+  const marker = Array.isArray(saved) ? saved.indexOf(UNDONE) : -1;
+  return { entries, at: marker < 0 ? entries.length : sound(saved.slice(0, marker)).length };
+}
+
+/**
+ * Returns the applied entries of a lesson's saved journal.
+ * @param {string} lesson
  */
 export function journalOf(lesson) {
-  const entries = read(JOURNAL + lesson);
-  if (entries) return sound(entries);
-  const single = read(SINGLE_JOURNAL);
-  return single?.lesson === lesson ? sound(single.entries) : [];
+  const { entries, at } = historyOf(lesson);
+  return entries.slice(0, at);
 }
 
 /** The ID of the lesson that was opened last. */
@@ -79,7 +92,17 @@ export const keepLastLesson = (id) => write(LAST, id);
 /** Drops entries that contain a password, before a journal is saved or shared. */
 export const withoutSecrets = (entries) => entries.filter((entry) => !linesOf(entry).some(isSecret));
 
-export const keep = (lesson, entries) => write(JOURNAL + lesson, withoutSecrets(entries));
+/**
+ * Saves a journal, and returns whether that succeeded.
+ * @param {string} lesson
+ * @param {import("./play.js").Entry[]} entries
+ * @param {number} at The number of applied entries.
+ */
+export function keep(lesson, entries, at) {
+  const applied = withoutSecrets(entries.slice(0, at));
+  const undone = withoutSecrets(entries.slice(at));
+  return write(JOURNAL + lesson, undone.length > 0 ? [...applied, UNDONE, ...undone] : applied);
+}
 
 /** Returns the code in a lesson's editor, if any was saved. */
 export function draftOf(lesson) {
