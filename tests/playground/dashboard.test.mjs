@@ -72,6 +72,7 @@ test("a search finds a part of a name, a glob pattern or one quoted key", async 
   const { db, inspector } = await setUp(t);
   for (const key of ["user:ada:cart", "ada", "Ada", "a:ada", "cart[1]", "a\\b", "", Uint8Array.of(0xff)])
     db.call("SET", key, 1);
+  for (const key of ["Cart[7]", "Cart7", "/find?q=1"]) db.call("SET", key, 1);
   for (const [query, ...expected] of [
     ["ada", "ada", "a:ada", "user:ada:cart"],
     [" ada:c ", "user:ada:cart"],
@@ -79,6 +80,10 @@ test("a search finds a part of a name, a glob pattern or one quoted key", async 
     ["user:*", "user:ada:cart"],
     ["?da", "Ada", "ada"],
     ["[A]da", "Ada"],
+    ["Cart[7]", "Cart[7]", "Cart7"],
+    ["t[7", "Cart[7]"],
+    ["[", "Cart[7]", "cart[1]"],
+    ["find?q", "/find?q=1"],
     ['"ada"', "ada"],
     ['"user"'],
     ["'cart[1]'", "cart[1]"],

@@ -12,17 +12,18 @@ const MAX_ROUNDS = 100;
 const MAX_MATCHES = 10_000;
 
 /**
- * Reads a search: a quoted name is one exact key, text with `*`, `?` or `[` is a glob pattern, and any other text is
- * a part of a name, which may also be the whole name.
+ * Reads a search: a quoted name is one exact key, text with `*` is a glob pattern, and any other text is a part of a
+ * name, which may also be the whole name. Names often contain `?` or `[`, so text with those is tried in both ways.
  * @param {string} query
- * @returns {{ pattern?: string, key?: Uint8Array }}
+ * @returns {{ patterns: string[], key?: Uint8Array }}
  */
 function parseQuery(query) {
   const text = query.trim();
   const words = /^["']/.test(text) ? splitLine(text) : undefined;
-  if (words?.length === 1) return { key: words[0] };
-  if (text === "" || /[*?[]/.test(text)) return { pattern: text || "*" };
-  return { pattern: `*${text.replaceAll("\\", "\\\\")}*`, key: new TextEncoder().encode(text) };
+  if (words?.length === 1) return { patterns: [], key: words[0] };
+  if (text === "" || text.includes("*")) return { patterns: [text || "*"] };
+  const part = `*${text.replace(/[\\?[]/g, "\\$&")}*`;
+  return { patterns: /[?[]/.test(text) ? [part, text] : [part], key: new TextEncoder().encode(text) };
 }
 
 export class KeySearch {
@@ -32,6 +33,9 @@ export class KeySearch {
   /** The number of keys in the database, unless DBSIZE is denied. @type {number | undefined} */
   total;
   startedAt = Date.now();
+  /** The patterns for SCAN, each of which takes a pass over the keys. A search for an exact key has none. */
+  #patterns;
+  #pass = 0;
   #cursor = "0";
   /** SCAN can return a key more than once. @type {Set<string>} */
   #seen = new Set();
@@ -39,9 +43,8 @@ export class KeySearch {
 
   /** @param {string} query */
   constructor(query) {
-    const { pattern, key } = parseQuery(query);
-    /** The pattern for SCAN, unless the search is for an exact key. */
-    this.pattern = pattern;
+    const { patterns, key } = parseQuery(query);
+    this.#patterns = patterns;
     this.#key = key;
   }
 
@@ -52,7 +55,7 @@ export class KeySearch {
     const type = await inspector.lookup("TYPE", key).catch(asValue);
     if (type instanceof CommandError) {
       // The user may still have access to longer names.
-      if (this.pattern === undefined) throw type;
+      if (this.#patterns.length === 0) throw type;
     } else if (textOf(type) !== "none") {
       this.#seen.add(escaped(key));
       this.matches = [{ name: readable(key), key }];
@@ -65,25 +68,24 @@ export class KeySearch {
     const size = await inspector.call("DBSIZE").catch(asValue);
     this.total = size instanceof CommandError ? undefined : Number(textOf(size));
     await this.#findExact(inspector);
-    if (this.pattern === undefined) {
-      this.isComplete = true;
-      return;
-    }
+    const patterns = this.#patterns;
     /** @type {Map<string, Uint8Array>} */
     const found = new Map();
+    let pass = this.#pass;
     let cursor = this.#cursor;
-    for (let round = 0; round < MAX_ROUNDS && found.size < MAX_MATCHES; round++) {
-      const reply = await inspector.call("SCAN", cursor, "MATCH", this.pattern, "COUNT", String(SCAN_COUNT));
+    for (let round = 0; pass < patterns.length && round < MAX_ROUNDS && found.size < MAX_MATCHES; round++) {
+      const reply = await inspector.call("SCAN", cursor, "MATCH", patterns[pass], "COUNT", String(SCAN_COUNT));
       const [next, keys] = itemsOf(reply);
       for (const key of itemsOf(keys).map(bytesOf)) {
         const id = escaped(key);
         if (!this.#seen.has(id)) found.set(id, key);
       }
       cursor = textOf(next);
-      if (cursor === "0") break;
+      if (cursor === "0") pass++;
     }
+    this.#pass = pass;
     this.#cursor = cursor;
-    this.isComplete = cursor === "0";
+    this.isComplete = pass === patterns.length;
     for (const id of found.keys()) this.#seen.add(id);
     const batch = [...found.values()].map((key) => ({ name: readable(key), key }));
     this.matches = this.matches.concat(batch.sort((a, b) => (a.name < b.name ? -1 : 1)));
@@ -102,7 +104,7 @@ export class KeySearch {
   summary(page) {
     const number = (/** @type {number} */ count) => count.toLocaleString("en");
     const { length } = this.matches;
-    const isAll = this.pattern === "*";
+    const isAll = this.#patterns[0] === "*";
     if (length === 0) return this.isComplete ? `No ${isAll ? "keys" : "matches"}.` : "No matches so far.";
     const range = `${number(page * PAGE_KEYS + 1)}–${number(Math.min((page + 1) * PAGE_KEYS, length))}`;
     if (isAll && !this.isComplete && this.total !== undefined && this.total >= length)
