@@ -22,7 +22,7 @@ const $ = (id) => document.getElementById(id);
 const POLL_INTERVAL_MS = 2000;
 /** A pasted command waits this long for the previous reply, so that the log alternates between commands and replies. */
 const REPLY_WAIT_MS = 250;
-/** A command whose declaration takes longer to arrive needs confirmation. */
+/** A command needs confirmation if its declaration, or the types of its keys, take longer to arrive. */
 const LOOKUP_TIMEOUT_MS = 3000;
 /** A deployment is billed for requests and subscriptions, so the page disconnects after this long without input. */
 const IDLE_TIMEOUT_MS = 300_000;
@@ -45,7 +45,7 @@ const turns = new Map();
 const openLinks = new Set();
 const metrics = new Metrics();
 const keys = new KeyBrowser(refresh);
-const guard = new Guard(lookUpCommand, confirm);
+const guard = new Guard(lookupFor, confirm);
 let credentials;
 /** The answer to the open password dialog, which all connections share. */
 let asking;
@@ -130,20 +130,35 @@ function show(what) {
 }
 
 /** Uses the dashboard's own connection, because a console may be blocked or in a transaction. */
-function lookUpCommand(name) {
+function lookUp(query) {
   return new Promise((resolve, reject) => {
-    setTimeout(() => reject(new Error("COMMAND INFO timed out")), LOOKUP_TIMEOUT_MS);
-    inspector()
-      .then((connection) => connection.call("COMMAND", "INFO", name))
-      .then(resolve, reject);
+    setTimeout(() => reject(new Error("the lookup timed out")), LOOKUP_TIMEOUT_MS);
+    inspector().then(query).then(resolve, reject);
   });
+}
+
+/**
+ * @param {string} console
+ * @returns {import("./server/risk.js").Lookup}
+ */
+function lookupFor(console) {
+  return {
+    command: (name) => lookUp((connection) => connection.call("COMMAND", "INFO", name)),
+    async types(names) {
+      // An earlier command may create the key, or select another database.
+      await turns.get(console);
+      const { nextDb } = play.world.stateOf(console);
+      if (nextDb === undefined) throw new Error("the database is not known yet");
+      return lookUp((connection) => connection.types(nextDb, names));
+    },
+  };
 }
 
 async function confirm(question, signal) {
   // An earlier SELECT or MULTI decides where the commands go.
   await turns.get(question.console);
   const { db, tx, unanswered } = play.world.stateOf(question.console);
-  return askToRun(question, unanswered > 0 ? { name: target.name } : { name: target.name, db, tx }, signal);
+  return askToRun(question, unanswered.size > 0 ? { name: target.name } : { name: target.name, db, tx }, signal);
 }
 
 /** Queues a line. It is bound to the current connection, so the rest of a paste never runs on another one. */
@@ -161,7 +176,7 @@ async function send(link, line, name) {
   show({ console: name, sent: line, state: { ...state } });
   const words = splitLine(line);
   if (words === undefined) return show({ console: name, fault: "unbalanced quotes" });
-  state.unanswered++;
+  state.unanswered.add(words);
   try {
     const node = await (await link).call(words);
     state.update(words, node);
@@ -169,7 +184,7 @@ async function send(link, line, name) {
   } catch (error) {
     show({ console: name, fault: error.message });
   }
-  state.unanswered--;
+  state.unanswered.delete(words);
   screen.refresh(play.world.stateOf(screen.active));
   refresh();
 }

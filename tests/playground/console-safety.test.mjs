@@ -5,8 +5,10 @@ import { after, test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { splitLine } from "../../dist/resp/split.js";
 import { History } from "../../www/console/history.js";
+import { textOf } from "../../www/learn/replies.js";
 import { Session } from "../../www/learn/session.js";
 import { Guard } from "../../www/server/guard.js";
+import { Inspector } from "../../www/server/inspector.js";
 import { assess, needsConfirmation } from "../../www/server/risk.js";
 import { SessionState } from "../../www/server/session.js";
 import { until } from "../support/wait.mjs";
@@ -25,8 +27,14 @@ function connect() {
 }
 
 const call = connect();
-const lookup = (name) => call(["COMMAND", "INFO", name].map((word) => new TextEncoder().encode(word)));
-const denied = () => Promise.reject(new Error("NOPERM"));
+const encode = (word) => (typeof word === "string" ? new TextEncoder().encode(word) : word);
+const inspector = new Inspector({ call: (words) => call(words.map(encode)) });
+const lookup = {
+  command: (name) => inspector.call("COMMAND", "INFO", name),
+  types: (keys) => inspector.types(0, keys),
+};
+const deny = () => Promise.reject(new Error("NOPERM"));
+const denied = { command: deny, types: deny };
 const asks = async (lines, isPaste = false, source = lookup) => needsConfirmation(await assess(lines, source), isPaste);
 const linesOf = (text) => text.trim().split(/\s*[;\n]\s*/);
 
@@ -55,6 +63,38 @@ test("reads, and writes that add or set values, do not ask", async () => {
   for (const line of [...READS, ...OTHER_HARMLESS]) assert.equal(await asks([line]), false, line);
 });
 
+test("a write that would replace a collection asks", async () => {
+  db.call("RPUSH", "Queue", "job");
+  db.call("ZADD", "board", 1, "ada");
+  db.call("JSON.SET", "doc", "$", "[]");
+  db.call("SET", "text", 1);
+  const replacing = linesOf(`
+    SET Queue 1; set "Queue" nx; SET Queue 1 XX; SETEX Queue 9 1; PSETEX board 9 1; MSET text 1 doc 2; MSETEX 2 a 1 board 2`);
+  const harmless = linesOf(`
+    SET text 2; SET queue 1; MSET text Queue; SET Queue 1 NX; SET Queue 1 GET; SETNX Queue 1; MSETNX Queue 1; RPUSH Queue 1`);
+  for (const line of replacing) assert.equal(await asks([line]), true, line);
+  for (const line of harmless) assert.equal(await asks([line]), false, line);
+  assert.equal(await asks(["SET text 2"], false, { ...lookup, types: deny }), true);
+  const risks = (await assess(["SET board 1", "SELECT 1", "SET text 1"], lookup)).map(({ risk }) => risk);
+  assert.match(risks.join(), /existing sorted set.*could not be checked/);
+});
+
+test("types are read in the console's database, and the key browser stays in its own", async () => {
+  db.call("SADD", "tags", "a");
+  const keys = [encode("tags")];
+  const [, ...types] = await Promise.all([inspector.select(2), inspector.types(0, keys), inspector.types(2, keys)]);
+  assert.deepEqual(types, [["set"], ["none"]]);
+  assert.equal(textOf(await inspector.call("DBSIZE")), "0");
+  const send = connect();
+  const state = new SessionState("live");
+  const databases = [];
+  for (const words of linesOf("SELECT 3; MULTI; SELECT 4; EXEC").map((line) => splitLine(line))) {
+    state.update(words, await send(words));
+    databases.push(state.nextDb);
+  }
+  assert.deepEqual(databases, [3, 3, undefined, 4]);
+});
+
 test("without COMMAND INFO, everything but reads asks", async () => {
   for (const line of READS) assert.equal(await asks([line], false, denied), false, line);
   for (const line of [...OTHER_HARMLESS, ...DESTRUCTIVE]) assert.equal(await asks([line], false, denied), true, line);
@@ -76,7 +116,10 @@ test("a paste asks unless it only reads", async () => {
 
 test("input keeps its order, and a refusal also cancels what was typed ahead", async () => {
   const answers = [];
-  const guard = new Guard(lookup, () => new Promise((answer) => answers.push(answer)));
+  const guard = new Guard(
+    () => lookup,
+    () => new Promise((answer) => answers.push(answer)),
+  );
   const enter = (lines) => {
     const sent = [];
     const all = lines.map((line) => guard.allows([line], "A", false).then((may) => may && sent.push(line)));

@@ -163,6 +163,11 @@ for (const kind of ["server", "object", "cluster"]) {
     await question.getByRole("button", { name: "Run 2 commands" }).click();
     await shows("(integer) 1");
 
+    for (const line of ["RPUSH q job", "SET q 1"]) await type(line);
+    await question.getByText("Replaces an existing list with a string").waitFor();
+    await question.getByRole("button", { name: "Cancel" }).click();
+    await shows("Cancelled, and not sent: SET q 1");
+
     // The previous answer must not carry over.
     await type("FLUSHDB");
     await question.waitFor();

@@ -6,16 +6,16 @@ import { assess, needsConfirmation } from "./risk.js";
 /** @typedef {(question: Question, signal: AbortSignal) => Promise<boolean>} Ask */
 
 export class Guard {
-  #lookup;
+  #lookupFor;
   #ask;
   /** Resolves when all earlier input is decided, so that commands keep their order. @type {Promise<unknown>} */
   #turn = Promise.resolve();
   /** For each console, cancels the input that is still undecided. @type {Map<string, AbortController>} */
   #undecided = new Map();
 
-  /** @param {import("./risk.js").Lookup} lookup @param {Ask} ask */
-  constructor(lookup, ask) {
-    this.#lookup = lookup;
+  /** @param {(console: string) => import("./risk.js").Lookup} lookupFor @param {Ask} ask */
+  constructor(lookupFor, ask) {
+    this.#lookupFor = lookupFor;
     this.#ask = ask;
   }
 
@@ -26,7 +26,7 @@ export class Guard {
     const decision = this.#turn.then(async () => {
       const { signal } = controller;
       if (signal.aborted) return false;
-      const commands = await assess(lines, this.#lookup);
+      const commands = await assess(lines, this.#lookupFor(console));
       if (signal.aborted) return false;
       if (!needsConfirmation(commands, isPaste)) return true;
       if (await this.#ask({ commands, console, isPaste }, signal)) return !signal.aborted;

@@ -30,6 +30,8 @@ export class Inspector {
   /** Whether this is a cluster of Durable Objects, where CLIENT NO-TOUCH would reach only one shard. */
   isCluster = false;
   #link;
+  /** Resolves when `database` is the one that the connection has selected. @type {Promise<unknown>} */
+  #selection = Promise.resolve();
   /** @type {Counters} */
   #own = { commands: 0, hits: 0, misses: 0 };
 
@@ -75,9 +77,30 @@ export class Inspector {
   }
 
   /** @param {number} database */
-  async select(database) {
-    if (database !== this.database) await this.call("SELECT", String(database));
-    this.database = database;
+  select(database) {
+    const selected = this.#selection.then(async () => {
+      if (database !== this.database) await this.call("SELECT", String(database));
+      this.database = database;
+    });
+    this.#selection = selected.catch(() => {});
+    return selected;
+  }
+
+  /**
+   * Returns the types of keys in any database. Its commands are sent together, so other queries are not affected.
+   * @param {number} database
+   * @param {Uint8Array[]} keys
+   */
+  types(database, keys) {
+    return this.#selection.then(async () => {
+      const visit = (/** @type {number} */ target) => database !== this.database && this.call("SELECT", String(target));
+      const [, replies] = await Promise.all([
+        visit(database),
+        Promise.all(keys.map((key) => this.lookup("TYPE", key))),
+        visit(this.database),
+      ]);
+      return replies.map(textOf);
+    });
   }
 
   /** Returns the fields of INFO, and this connection's share of its counters. */

@@ -1,14 +1,21 @@
 // @ts-check
-// Decides which commands need confirmation on a real database. Reads, and writes that add or set values, need none.
-// Everything else does. The decision follows the server's own declarations, which COMMAND INFO returns.
+// Decides which commands need confirmation on a real database. Reads need none, and neither do writes that add or set
+// values, unless they replace a key of another type. Everything else does. The decision follows the server's own
+// declarations, which COMMAND INFO returns.
 import { isRepeatable } from "../../dist/client/core/traits.js";
 import { word } from "../../dist/client/names.js";
+import { keysOf } from "../../dist/client/scatter.js";
 import { splitLine } from "../../dist/resp/split.js";
 import { itemsOf, textOf } from "../learn/replies.js";
+import { switchesDatabase } from "./session.js";
 
 /** @typedef {import("./inspector.js").Reply} Reply */
 /** @typedef {{ flags: string[], categories: string[], keys: string[][] }} Declaration `keys` has the flags of each key specification. */
-/** @typedef {(name: string) => Promise<Reply>} Lookup Sends COMMAND INFO for one command. */
+/**
+ * @typedef {object} Lookup
+ * @property {(name: string) => Promise<Reply>} command Sends COMMAND INFO for one command.
+ * @property {(keys: Uint8Array[]) => Promise<string[]>} types Sends TYPE for keys in the database that the lines go to.
+ */
 /** @typedef {{ line: string, isRead: boolean, risk?: string }} Assessment `risk` says why the line needs confirmation. */
 
 const RISKS = {
@@ -20,7 +27,13 @@ const RISKS = {
   admin: "Administers the server",
   unknown: "Not a known command, so its effect is unknown",
   unchecked: "The server did not say what this command does",
+  uncheckedKey: "Replaces a key whose type could not be checked",
 };
+
+const TYPE_NAMES = new Map([
+  ["zset", "sorted set"],
+  ["ReJSON-RL", "JSON document"],
+]);
 
 /** Declarations describe a command with all its options. Without these, the following commands only read. */
 const WRITING_OPTIONS = new Map([
@@ -80,6 +93,24 @@ function riskOf(declaration, words) {
 }
 
 /**
+ * Whether a command stores a string whatever its keys hold. The declaration of SET cannot say so, because it covers all
+ * options: with these, SET leaves a key of another type alone.
+ * @param {Declaration} declaration
+ * @param {string[]} words
+ */
+function overwrites({ keys }, words) {
+  if (words[0] === "set") return !words.slice(3).some((option) => ["nx", "get", "ifeq"].includes(option));
+  return keys.some((flags) => flags.includes("OW") && flags.includes("update"));
+}
+
+/** @param {string[] | undefined} types The types of the keys that a command overwrites, if they are known. */
+function riskOfOverwriting(types) {
+  if (!types) return RISKS.uncheckedKey;
+  const lost = types.find((type) => type !== "none" && type !== "string");
+  return lost && `Replaces an existing ${TYPE_NAMES.get(lost) ?? lost} with a string`;
+}
+
+/**
  * Judges each line by the arguments that would be sent, so case, quotes and escapes make no difference.
  * @param {string[]} lines
  * @param {Lookup} lookup Reads never need it. If it fails, the command needs confirmation.
@@ -88,15 +119,24 @@ function riskOf(declaration, words) {
 export function assess(lines, lookup) {
   /** @type {Map<string, Promise<Reply | undefined>>} */
   const replies = new Map();
+  const commands = lines.map((line) => splitLine(line) ?? []);
+  const firstSwitch = commands.findIndex(([name]) => switchesDatabase(word(name)));
   return Promise.all(
-    lines.map(async (line) => {
-      const words = splitLine(line)?.map(word) ?? [];
+    lines.map(async (line, at) => {
+      const args = commands[at];
+      const words = args.map(word);
       // A line with unbalanced quotes is never sent.
       if (words.length === 0 || isRead(words)) return { line, isRead: true };
-      const request = replies.get(words[0]) ?? lookup(words[0]).catch(() => undefined);
+      const request = replies.get(words[0]) ?? lookup.command(words[0]).catch(() => undefined);
       replies.set(words[0], request);
       const reply = await request;
-      return { line, isRead: false, risk: reply ? riskOf(declarationOf(reply, words), words) : RISKS.unchecked };
+      const declaration = reply && declarationOf(reply, words);
+      const risk = reply ? riskOf(declaration, words) : RISKS.unchecked;
+      if (risk || !declaration || !overwrites(declaration, words)) return { line, isRead: false, risk };
+      const isInKnownDatabase = firstSwitch < 0 || at < firstSwitch;
+      const keys = keysOf(args).map((index) => args[index]);
+      const types = isInKnownDatabase ? await lookup.types(keys).catch(() => undefined) : undefined;
+      return { line, isRead: false, risk: riskOfOverwriting(types) };
     }),
   );
 }

@@ -5,17 +5,26 @@ import { itemsOf, textOf } from "../learn/replies.js";
 
 /** @typedef {import("./inspector.js").Reply} Reply */
 
+/** Whether later commands may go to another database. @param {string} command In lower case. */
+export const switchesDatabase = (command) => command === "select" || command === "reset";
+
 export class SessionState {
   db = 0;
   tx = false;
-  /** The number of commands that wait for a reply. They may still change `db`. */
-  unanswered = 0;
+  /** The commands that wait for a reply. They may still change `db`. @type {Set<Uint8Array[]>} */
+  unanswered = new Set();
   /** The commands of the open transaction. @type {Uint8Array[][]} */
   #queued = [];
 
   /** @param {string} name The text of the prompt. */
   constructor(name) {
     this.name = name;
+  }
+
+  /** The database of the next command, unless that depends on a command that has not run yet. */
+  get nextDb() {
+    const pending = [...this.unanswered, ...this.#queued];
+    return pending.some(([name]) => switchesDatabase(word(name))) ? undefined : this.db;
   }
 
   /** @param {Uint8Array[]} words @param {Reply} reply */
