@@ -1,4 +1,4 @@
-// Every lesson of the playground, played on the engine. Arguments select lessons by parts of their IDs.
+// Every lesson of the playground, played on the engine. Arguments select lessons by parts of their IDs, and run all their cases.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -13,6 +13,7 @@ import {
   assertSolves,
   atStep,
   fairnessCases,
+  hasArguments,
   lessonOf,
   replay,
   runCase,
@@ -21,7 +22,7 @@ import {
 } from "./lessons/play.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
-const stepTest = sampledTest(/the solution passes$/, /^03-.*each slip/, /^10-lru: looking/);
+const stepTest = hasArguments ? test : sampledTest(/the solution passes$/, /^03-.*each slip/, /^10-lru: looking/);
 
 const ask = (play, command) => textOf(play.world.ask(command));
 

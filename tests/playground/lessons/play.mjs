@@ -26,10 +26,12 @@ export const replay = (lesson, entries = []) =>
 /** Runs a function at the start of a step, counted from 1. */
 export const atStep = (id, step, run) => runCase((entries) => replay(lessonOf(id), entries), step - 1, { run });
 
+export const hasArguments = process.argv.length > 2;
+
 /** The lessons whose IDs contain a command-line argument, or all of them. challenges.test.mjs has the challenges. */
 export const selected = lessons
   .filter(({ challenge }) => !challenge)
-  .filter(({ id }) => process.argv.length <= 2 || process.argv.slice(2).some((word) => id.includes(word)));
+  .filter(({ id }) => !hasArguments || process.argv.slice(2).some((word) => id.includes(word)));
 
 /** Commands that solve no step, although they return the usual replies: OK, nil, 0, 1 and 2. */
 const UNRELATED = ["PING", "SET other 1", "INCR other", "GET missing", "EXISTS missing", "DEL other"];
