@@ -70,10 +70,33 @@ const cacheAside = [
 const UNLOCK = "await redis.del(lock);";
 const TAKE = 'await redis.set(lock, "1", { nx: true, ex: 5 })';
 const WAIT = "await sleep(50);";
+const NO_RECHECK = ["let price = await redis.get(key);", "let price = null;"];
 
 const stampede = [
   ["a blocking wait", ["sleep(50)", 'redis.blpop("signal", 0.2)']],
-  ["a lock that is left to expire", [UNLOCK, ""]],
+  [
+    "a release in finally",
+    [
+      /let price[^]*Number\(price\);/,
+      `try {
+        const stored = await redis.get(key);
+        if (stored !== null) return Number(stored);
+        const price = await queryPrice(id); ${SET} return price;
+      } finally { ${UNLOCK} }`,
+    ],
+  ],
+  ["a release that is not awaited", [UNLOCK, UNLOCK.slice(6)]],
+  [
+    "a script that reads or locks",
+    `async function getPrice(id) {
+      const key = "product:" + id, lock = "lock:" + id;
+      const script = "return redis.call('GET', KEYS[1]) or (redis.call('SET', KEYS[2], 1, 'NX', 'EX', 5) and 'mine')";
+      let reply;
+      while ((reply = await redis.eval(script, [key, lock])) === null) ${WAIT}
+      if (reply !== "mine") return Number(reply);
+      const price = await queryPrice(id); ${SET} ${UNLOCK} return price;
+    }`,
+  ],
   ["Promise.all", [SET, "", UNLOCK, "await Promise.all([redis.set(key, price, { ex: 60 }), redis.del(lock)]);"]],
   ["a pipeline", [SET, "", UNLOCK, "await redis.pipeline().set(key, price, { ex: 60 }).del(lock).exec();"]],
   [
@@ -82,6 +105,14 @@ const stampede = [
   ],
   ["recursion", [WAIT, "return sleep(20).then(() => getPrice(id));"]],
   ["a timer of its own", [WAIT, "await new Promise((resolve) => setTimeout(resolve, 100));"]],
+  ["no second check of the cache", NO_RECHECK, /must check the cache again before it queries.* queries/],
+  ["ignoring the second check", ["price === null", "true"], /although the price was there/],
+  ["a lock that is left to expire", [UNLOCK, ""], /returned without releasing its lock.* evicted price/],
+  [
+    "no release after the second check",
+    ["if (price === null)", "if (price !== null) return Number(price);"],
+    /^Client 1 returned without releasing its lock/,
+  ],
   ["unlocking before the SET", [UNLOCK, "", SET, UNLOCK + SET], /released the lock before it stored the price/],
   [
     "unlocking before the SET, with rare polling",
@@ -112,7 +143,11 @@ const stampede = [
     [WAIT, "while (!(await redis.get(key))) await sleep(200);"],
     /must try the lock again/,
   ],
-  ["waiting only for the lock", [`if (${TAKE})`, `while (!(${TAKE})) await sleep(50);`], /did not look again/],
+  [
+    "waiting only for the lock",
+    [`if (${TAKE})`, `while (!(${TAKE})) await sleep(50);`, ...NO_RECHECK],
+    /did not look again/,
+  ],
   ["the price's key as the lock", ["`lock:${key}`", "key"], /needs a key of its own/],
   ["no write", [SET, ""], /does not store the price/],
   ["a long pause", ["(50)", "(2000)"], /pauses too long/],
@@ -126,12 +161,12 @@ const stampede = [
     async function getPrice(id) { if (!loading.has(id)) loading.set(id, load(id)); return loading.get(id) ?? load(id); }`,
     /^Client 2 took no lock/,
   ],
-  ["no await on sleep()", ["await sleep", "sleep"], /^sleep\(\) \(line 14\) is not awaited.* without a pause/],
+  ["no await on sleep()", ["await sleep", "sleep"], /^sleep\(\) \(line 18\) is not awaited.* without a pause/],
   ["no await on the lock", [TAKE, TAKE.slice(6)], /^redis.set\(\) \(line 8\) is not awaited.* 30 queries/],
   [
     "no await in a loop on the clock",
     [WAIT, "for (const end = Date.now() + 50; Date.now() < end; );"],
-    /waits for the clock \(line 14\)/,
+    /waits for the clock \(line 18\)/,
   ],
 ];
 
@@ -230,6 +265,16 @@ const lock = [
   ],
   ["a release that is not awaited", [RELEASE, RELEASE.slice(6)]],
   ["a promise chain", [/try \{[^]*/, `return work().then(() => true).finally(() => ${RELEASE.slice(6, -1)}); }`]],
+  ["the time and a random number as the token", ["crypto.randomUUID()", "`${Date.now()}-${Math.random()}`"]],
+  ["a counter in Redis as the token", ["crypto.randomUUID()", 'String(await redis.incr("tokens"))']],
+  ["wrapping the error", ["} finally", '} catch (cause) { throw new Error("The job failed", { cause }); } finally']],
+  ["the time as the token", ["crypto.randomUUID()", "String(Date.now())"], /same millisecond and chose the same token/],
+  [
+    "a return inside finally",
+    ["return true;", "", RELEASE, `${RELEASE} return true;`],
+    /swallows the error.* returned true, although its work had failed/,
+  ],
+  ["catching the error", ["} finally", "} catch { return false; } finally"], /swallows the error.* returned false/],
   ["DEL without a check", [RELEASE, 'await redis.del("lock:job");'], /tell its own lock from another/],
   [
     "GET and then DEL",

@@ -98,7 +98,7 @@ for (const [width, colorScheme] of [
 
     await open("18a-lock-challenge");
     const { starter, code } = lessonOf("18a-lock-challenge");
-    assert.equal((await runCode(page, starter)).status, "Test 3 of 6 failed.");
+    assert.equal((await runCode(page, starter)).status, "Test 3 of 7 failed.");
     assert.match(await page.textContent(".failure .sequence ol"), /Client 2 to Redis: SET .* Reply: \(nil\)/);
     assert.deepEqual(await page.evaluate(layoutFaults), []);
     await inspect("challenge");

@@ -11,6 +11,9 @@ import { longLivedKeys, Shop } from "./shop.js";
 /** @import { Call, Simulation } from "./simulation.js" */
 /** @import { Trace, TraceEvent } from "./trace.js" */
 
+/** Far more than a query and a few polls take. */
+const MAX_WAIT_MS = 1000;
+
 /** @type {Scenario} */
 const hits = {
   name: "Cached prices need no query",
@@ -98,38 +101,73 @@ const storeOf = (trace, query) =>
     );
 
 /**
- * Expects one query. It tolerates another by a request that missed just before the price arrived, and acquired the lock
- * with its next command. Only a second look at the cache would prevent that, which the challenge does not ask for.
- * @param {Simulation} simulation
+ * Explains the query of a client that acquired the lock when the price was already cached.
+ * @param {Trace} trace
+ * @param {TraceEvent} store The command that cached the price.
+ * @param {TraceEvent} taken The acquisition of the lock.
+ * @param {TraceEvent} query
  */
+function explainLateQuery(trace, store, taken, query) {
+  const client = query.node;
+  const readsPrice = (/** @type {TraceEvent} */ { node, text }) =>
+    node === client && text.split(" ").some((word) => store.created?.includes(word));
+  if (trace.between(taken, query).some(readsPrice))
+    return `${client} checked the cache again once it had the lock, but queried the database although the price was there.`;
+  const previous = trace.commandsOf(client, taken).at(-1);
+  if (previous && isRetry(previous, taken))
+    return `${client} waited for the lock instead of the price. The price was cached by then, but the code did not look again.`;
+  return `${client} missed the cache, and got the lock only after ${store.node} had stored the price and released it. The holder of the lock must check the cache again before it queries.`;
+}
+
+/**
+ * Whether two commands have the same name and first argument.
+ * @param {TraceEvent} first
+ * @param {TraceEvent} second
+ */
+const isRetry = (first, second) => `${first.text.split(" ", 2)}` === `${second.text.split(" ", 2)}`;
+
+/** @param {Simulation} simulation */
 function expectOneQuery({ trace, serviceCalls }) {
   const queries = serviceCalls.filter(({ call }) => !call.hasCrashed).map(({ event }) => event);
-  const [first, ...others] = queries;
-  const store = first && storeOf(trace, first);
-  const isAfterStore = (/** @type {TraceEvent} */ event) => store && trace.between(store).includes(event);
-  for (const second of others) {
-    const taken = acquisitionOf(trace, second);
-    const miss = trace.commandsOf(second.node, taken).at(-1);
-    if (taken && miss && isAfterStore(taken) && !isAfterStore(miss) && taken.at - miss.at <= 1) continue;
-    const message = `The database ran ${queries.length} queries for one product instead of 1.`;
-    if (taken && isAfterStore(taken))
-      throw new Failure(message, {
-        cause: `${second.node} waited for the lock instead of the price. The price was cached by then, but the code did not look again.`,
-        moment: taken,
-        clients: [first.node],
-      });
-    const hasStored = trace
-      .between(first)
-      .some(({ node, effects }) => node === first.node && effects?.some((effect) => !/^(?:DEL|UNLINK) /i.test(effect)));
-    if (taken && !hasStored)
-      throw new Failure(message, {
-        cause: "The holder of the lock does not store the price, so each waiting request has to load it again.",
-        moment: second,
-        clients: [first.node],
-      });
-    const words = { task: "the query", needed: "A query can take 2 s.", early: "it stored the price" };
-    throw new Failure(message, explainOverlap(trace, first, second, words));
-  }
+  const [first, second] = queries;
+  if (!second) return;
+  const store = storeOf(trace, first);
+  const taken = acquisitionOf(trace, second);
+  const message = `The database ran ${queries.length} queries for one product instead of 1.`;
+  if (store && taken && trace.between(store).includes(taken))
+    throw new Failure(message, {
+      cause: explainLateQuery(trace, store, taken, second),
+      moment: taken,
+      clients: [first.node],
+    });
+  const hasStored = trace
+    .between(first)
+    .some(({ node, effects }) => node === first.node && effects?.some((effect) => !/^(?:DEL|UNLINK) /i.test(effect)));
+  if (taken && !hasStored)
+    throw new Failure(message, {
+      cause: "The holder of the lock does not store the price, so each waiting request has to load it again.",
+      moment: second,
+      clients: [first.node],
+    });
+  const words = { task: "the query", needed: "A query can take 2 s.", early: "it stored the price" };
+  throw new Failure(message, explainOverlap(trace, first, second, words));
+}
+
+/**
+ * Evicts the price after all requests have returned, and expects that the next one can reload it at once.
+ * @param {Simulation} simulation
+ * @param {Shop} shop
+ */
+async function expectReleased({ trace }, shop) {
+  shop.evict();
+  const leftover = trace.events.findLast(({ created }) => created?.some((key) => trace.keys.has(key)));
+  const { ms, slowest } = await shop.read([{ after: 10 }]);
+  if (ms <= MAX_WAIT_MS || !leftover) return;
+  throw new Failure(`${slowest.name} took ${duration(ms)} to reload an evicted price, although no query was running.`, {
+    cause: `${leftover.node} returned without releasing its lock, so the next miss had to wait until the lock expired.`,
+    moment: trace.last("end", leftover.node),
+    clients: [leftover.node, slowest.name],
+  });
 }
 
 /**
@@ -175,7 +213,7 @@ export const stampede = {
       async run(simulation) {
         const { ms, slowest } = await new Shop(simulation).read(Array(30).fill({}));
         expectOneQuery(simulation);
-        expect(ms <= 1000, `A request took ${duration(ms)}, although the query took ${QUERY_MS} ms.`, {
+        expect(ms <= MAX_WAIT_MS, `A request took ${duration(ms)}, although the query took ${QUERY_MS} ms.`, {
           cause: "A waiting request pauses too long before it checks the cache again.",
           moment: simulation.trace.commandsOf(slowest.name).at(-1),
           clients: [simulation.serviceCalls[0]?.call.name],
@@ -194,6 +232,15 @@ export const stampede = {
       async run(simulation, point) {
         await new Shop(simulation).read([{ stall: { at: point, ms: 300 } }, { after: 200 }]);
         expectOneQuery(simulation);
+      },
+    },
+    {
+      name: "A stall before the query causes no second query, and leaves no lock",
+      async run(simulation, point) {
+        const shop = new Shop(simulation);
+        await shop.read([{ stall: { at: point, ms: 300, isBeforeService: true } }, { after: 100 }]);
+        expectOneQuery(simulation);
+        await expectReleased(simulation, shop);
       },
     },
     {

@@ -20,20 +20,31 @@ async function compete(simulation, clients) {
   simulation.provide({ name: "work", node: "Job", ms: 1000, respond: () => undefined });
   const calls = clients.map((options) => simulation.call("runExclusive", [], options));
   await simulation.settle();
-  return calls.map((call) => {
+  return calls.map((call, index) => {
+    const { stall } = clients[index];
+    const start = call.start + (stall?.isBeforeService ? stall.ms : 0);
     const runs = simulation.serviceCalls.filter((one) => one.call === call);
     const moment = trace.last("end", call.name);
     expect(runs.length <= 1, `${call.name} called work() ${runs.length} times.`, { moment: runs[1]?.event });
     expect(
-      !runs[0] || runs[0].event.at - call.start < MAX_WAIT_MS,
+      !runs[0] || runs[0].event.at - start < MAX_WAIT_MS,
       `${call.name} waited for the lock, and then did the work.`,
       {
         cause: "If the lock is held, the function must return false at once.",
         moment: runs[0]?.event,
       },
     );
-    if (call.hasCrashed || call.serviceFails) return runs[0]?.event;
     const hasWorked = runs.length === 1;
+    expect(
+      !call.serviceFails || !hasWorked || call.hasThrown,
+      `${call.name} returned ${show(call.value)}, although its work had failed.`,
+      {
+        cause:
+          "The code swallows the error of work(), which must reach the caller. A return inside finally discards an error, and so does a catch that does not throw it again.",
+        moment,
+      },
+    );
+    if (call.hasCrashed || call.serviceFails) return runs[0]?.event;
     expect(
       call.value === hasWorked,
       `${call.name} ${hasWorked ? "did" : "skipped"} the work, and returned ${show(call.value)}.`,
@@ -99,6 +110,28 @@ async function outlive(simulation, first) {
   expect(second || third, "The lock never became available again.", { cause: "It outlasts its TTL of 10 s." });
 }
 
+/**
+ * Like `outlive()`, but the first two clients start in the same millisecond, and the second stalls before it acquires.
+ * @param {Simulation} simulation
+ * @param {number} point
+ */
+async function startTogether(simulation, point) {
+  const { trace } = simulation;
+  const [first, second, third] = await compete(simulation, [
+    { serviceMs: 12_000 },
+    { stall: { at: point, ms: 11_000, isBeforeService: true }, serviceMs: 5000 },
+    { after: 14_000 },
+  ]);
+  const release = second && third && trace.between(second, third).find(({ removed }) => removed?.length);
+  if (!first || !second || !third || release?.node !== first.node) return expectExclusive(trace, second, third);
+  // The earlier tests have shown that the release is safe between clients that start at different times.
+  throw new Failure(`${second.node} and ${third.node} worked at the same time.`, {
+    cause: `${first.node} and ${second.node} started in the same millisecond and chose the same token, so ${first.node} deleted a lock that was not its own. The time is not unique between clients.`,
+    clients: [first.node, second.node, third.node],
+    moment: release,
+  });
+}
+
 /** @type {import("./judge.js").Challenge} */
 export const lock = {
   services: ["work"],
@@ -138,7 +171,7 @@ export const lock = {
       },
     },
     {
-      name: "The lock is released if the work throws",
+      name: "If the work throws, the lock is released and the caller gets the error",
       async run(simulation) {
         const [, second] = await compete(simulation, [{ serviceFails: true }, { after: 2000 }]);
         const cause = "The error of work() skips the release, which must run whether the work succeeds or fails.";
@@ -170,5 +203,6 @@ export const lock = {
       name: "A stall during the release does no harm",
       run: (simulation, point) => outlive(simulation, { stall: { at: point, ms: 11_000 } }),
     },
+    { name: "Clients that start together have different tokens", run: startTogether },
   ],
 };

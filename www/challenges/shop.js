@@ -54,12 +54,19 @@ export class Shop {
     const simulation = this.#simulation;
     let count = 0;
     simulation.beforeCommand = () => {
-      const keys = longLivedKeys(this.#trace.keys, simulation.time);
-      if (keys.length === 0 || ++count !== point) return;
+      if (longLivedKeys(this.#trace.keys, simulation.time).length === 0 || ++count !== point) return;
       simulation.hasFaulted = true;
-      const names = keys.map((key) => quote(encoder.encode(key)));
-      simulation.intervene(`DEL ${names.join(" ")}`, `${keys.join(", ")} is evicted`, "eviction");
+      this.evict();
     };
+  }
+
+  /** Evicts the cached prices, but no lock. */
+  evict() {
+    const simulation = this.#simulation;
+    const keys = longLivedKeys(this.#trace.keys, simulation.time);
+    if (keys.length === 0) return;
+    const names = keys.map((key) => quote(encoder.encode(key)));
+    simulation.intervene(`DEL ${names.join(" ")}`, `${keys.join(", ")} is evicted`, "eviction");
   }
 
   /**

@@ -17,12 +17,14 @@ import { describeCommand, shorten, Trace } from "./trace.js";
  * @property {number} [after] Milliseconds from now until the call starts.
  * @property {number} [crashAt] The caller crashes instead of making its nth command or service call.
  * @property {boolean} [crashInService] The caller crashes when it first calls the service.
- * @property {{ at: number, ms: number }} [stall] The nth command after its first service call is delayed.
+ * @property {{ at: number, ms: number, isBeforeService?: boolean }} [stall] Delays the nth command after its first
+ *   service call, or with `isBeforeService` the nth of the commands before it.
  * @property {number} [serviceMs] The duration of its service calls.
  * @property {boolean} [serviceFails] Its service calls throw.
  *
  * @typedef {CallOptions & { name: string, sandbox: Sandbox, start: number, end?: number, value?: unknown,
- *   operations: number, firstServiceAt?: number, hasCrashed?: boolean, lastCommand?: TraceEvent, streak: number }} Call
+ *   operations: number, firstServiceAt?: number, hasCrashed?: boolean, hasThrown?: boolean,
+ *   lastCommand?: TraceEvent, streak: number }} Call
  *   `streak` counts its commands since it last paused.
  * @typedef {{ call: Call, id: number, queue: (string | undefined)[] }} Connection Undefined in the queue closes it.
  * @typedef {{ name: string, node: string, ms: number, capacity?: number, respond: (argument: unknown) => unknown }} Service
@@ -41,6 +43,15 @@ const BUG = /^(?:Reference|Reply|Type)Error/;
 
 /** Workers outlive a simulation, so the IDs of their tasks must not repeat. */
 let lastTask = 0;
+
+/**
+ * Whether a call's next command is the one that stalls.
+ * @param {Call} call
+ */
+function isStallDue({ stall, operations, firstServiceAt }) {
+  if (stall?.isBeforeService) return firstServiceAt === undefined && operations + 1 === stall.at;
+  return firstServiceAt !== undefined && operations + 1 - firstServiceAt === stall?.at;
+}
 
 export class Simulation {
   /** Milliseconds since the start. */
@@ -226,7 +237,7 @@ export class Simulation {
     } else if (output.type === "call") this.#callService(call, output.id, output.argument);
     else if (output.type === "done") {
       const { value, error } = output;
-      Object.assign(call, { end: this.time, value });
+      Object.assign(call, { end: this.time, value, hasThrown: Boolean(error) });
       const outcome = value === undefined ? "returns" : `returns ${shorten(show(value))}`;
       const end = this.note(call.name, error ? "throws an error" : outcome, "end");
       const moment = call.lastCommand?.isError ? call.lastCommand : end;
@@ -250,8 +261,8 @@ export class Simulation {
    */
   #arrive(name, connection) {
     const { call, queue } = connection;
-    const { stall, firstServiceAt = Infinity } = call;
-    if (stall && queue[0] && call.operations + 1 - firstServiceAt === stall.at) {
+    const { stall } = call;
+    if (stall && queue[0] && isStallDue(call)) {
       call.stall = undefined;
       this.hasFaulted = true;
       this.note(call.name, `stalls for ${duration(stall.ms)}`, "stall");
