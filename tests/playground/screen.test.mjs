@@ -82,6 +82,25 @@ for (const viewport of [DESKTOP, PHONE])
     assert.ok((await area("#line")) > 0);
   });
 
+test("while a picture covers a phone's console, the reply to the latest line is repeated", async (t) => {
+  const { page } = await visit(t, "20a-limits", { viewport: PHONE });
+  for (const [line, text] of [
+    ["STRLEN profile:1", /^Reply: 1024/],
+    ['GET "a', /quote/],
+  ]) {
+    await page.fill("#line", line);
+    await page.press("#line", "Enter");
+    await page.locator("#changes", { hasText: text }).waitFor();
+    assert.equal(await page.isVisible("#log"), false);
+  }
+});
+
+test("without a memory limit, one small key does not fill the bar", async (t) => {
+  const { page, area } = await visit(t, "20a-limits");
+  await page.locator(".bar").waitFor();
+  assert.ok((await area(".bar i:not(.rest)")) < (await area(".bar")) / 10);
+});
+
 test("Enter skips the animation, and only then continues", async (t) => {
   const { page } = await stampede(t);
   await page.locator(".watching").waitFor();

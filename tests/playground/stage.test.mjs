@@ -46,6 +46,13 @@ test("a step shows the tabs and controls that its text mentions", () => {
   assert.deepEqual([tabs, controls], [["keys", "log", "code"], new Set(["wait"])]);
 });
 
+test("a step names console A or B only if it shows both, because a single console has no letter", () => {
+  for (const lesson of lessons.filter(({ group }) => !group))
+    for (const [at, { task, tell }] of lesson.steps.entries())
+      if (/console [AB]\b/i.test([task, ...tell].join(" ")))
+        assert.ok(stageOf(lesson, at).hasSecondConsole, `${lesson.id}, step ${at + 1}`);
+});
+
 test("every step shows its view, and the controls of its solution", () => {
   for (const lesson of lessons) {
     const play = replay(lesson);

@@ -31,8 +31,8 @@ export function memory(world, { keys, more, total, db, field, used }) {
   const [limit, evicted] = ["maxmemory", "evicted_keys"].map((name) => Number(field(name)));
   const largest = keys.toSorted((a, b) => b.bytes - a.bytes).slice(0, DRAWN_KEYS);
   const drawn = largest.reduce((sum, { bytes }) => sum + bytes, 0);
-  // Without a limit the keys are compared with each other.
-  const whole = limit ? Math.max(limit, used) : Math.max(drawn, 1);
+  // Without a limit, the bar divides the used memory.
+  const whole = Math.max(limit, used, drawn, 1);
   const rest = Math.max(used - drawn, 0);
   const share = (bytes) => `${(100 * bytes) / whole}%`;
   const rows = largest
@@ -43,12 +43,12 @@ export function memory(world, { keys, more, total, db, field, used }) {
       <p><b>${kilo(used)} used</b>${limit ? html` of ${kilo(limit)}. Eviction policy: <code>${field("maxmemory_policy")}</code>` : ", with no limit."}</p>
       <p>${plural(total, "key")}, ${evicted.toLocaleString("en")} evicted</p>
     </div>
-    <div class="bar" role="img" aria-label=${limit ? `${Math.round((100 * used) / limit)} percent of memory used` : "Keys by size"}>
-      ${limit ? html`<i class="rest" style=${`width:${share(rest)}`} title=${`Other keys and server overhead: ${kilo(rest)}`}></i>` : nothing}
+    <div class="bar" role="img" aria-label=${limit ? `${Math.round((100 * used) / limit)} percent of memory used` : `The largest keys take ${Math.round((100 * drawn) / whole)} percent of the used memory`}>
+      <i class="rest" style=${`width:${share(rest)}`} title=${`Other keys and server overhead: ${kilo(rest)}`}></i>
       ${largest.map(({ name, bytes }) => html`<i style=${`width:${share(bytes)}`} title=${`${name}: ${kilo(bytes)}`}></i>`)}
     </div>
     <p class="legend">
-      ${limit ? html`<span><i class="swatch rest"></i>${total > largest.length ? "overhead and other keys" : "server overhead"}: ${kilo(rest)}</span>` : nothing}
+      <span><i class="swatch rest"></i>${total > largest.length ? "overhead and other keys" : "server overhead"}: ${kilo(rest)}</span>
       <span><i class="swatch"></i>${plural(largest.length, "key")}: ${kilo(drawn)}</span>
       ${limit ? html`<span><i class="swatch spare"></i>free: ${kilo(Math.max(limit - used, 0))}</span>` : nothing}
     </p>

@@ -2,11 +2,15 @@
 import { html } from "lit-html";
 import { RequestFlow } from "../flow/element.js";
 import { application, summaryLine } from "./application.js";
+import { truncate } from "./format.js";
 import { changes, keysOf, keyspace } from "./keyspace.js";
 import { effects } from "./log.js";
 import { memory, memoryOf } from "./memory.js";
 
 customElements.define("request-flow", RequestFlow);
+
+/** Two lines on a phone. */
+const MAX_REPLY_LENGTH = 60;
 
 /** On narrow screens, only one panel is visible at a time. */
 const isNarrow = matchMedia("(max-width: 639px)");
@@ -46,15 +50,27 @@ export function viewOf({ play, view, found, before, group, code, act }) {
   }[view]();
 }
 
+/**
+ * Repeats the reply to the latest line. A line that was not sent, or that still waits, has no reply.
+ * @param {import("../learn/play.js").Play} play
+ */
+function lastReply({ shown, entries }) {
+  const [kind] = entries.at(-1);
+  const output = shown.at(-1);
+  if (!output || "sent" in output || ["next", "skip", "passed"].includes(kind)) return "";
+  return "fault" in output ? output.fault : `Reply: ${truncate(output.text, MAX_REPLY_LENGTH)}`;
+}
+
 /** Describes the effect of the application's latest action. */
-export function lastChange({ play: { world, entries }, found, before, eventsBefore }) {
+export function lastChange({ play, found, before, eventsBefore }) {
+  const { world, entries } = play;
   const [kind, , line] = entries.at(-1);
   const metrics = kind === "run" && (line === "traffic" || line === "burst") && world.app?.[line];
   if (metrics) return summaryLine(metrics);
   // On a phone, the view hides the console, so the reply is repeated here.
   const reply =
     document.body.classList.contains("viewing") && isNarrow.matches && !world.app?.controls.includes(line)
-      ? world.replies.at(-1)?.text.slice(0, 60)
+      ? lastReply(play)
       : "";
   return [reply, world.events.slice(eventsBefore).at(-1)?.text ?? changes(found, before)].filter(Boolean).join(" · ");
 }
