@@ -158,6 +158,41 @@ test("a near miss says what differs", () => {
     assert.match(hintAfter(id, step, lines) ?? "", hint, lines);
 });
 
+test("a TTL in the wrong unit is explained, and so is the refusal of the corrected command", () => {
+  const lock = "SET lock:product:1 a NX";
+  for (const [id, step, lines, hint] of [
+    ["08c-stampede", 2, `${lock} PX 5`, /is under 1 s.*`PX` counts milliseconds/],
+    ["08c-stampede", 2, `${lock} PX 5 ; ${lock} EX 5`, /`PX` counts milliseconds.*`NX` refuses/],
+    ["18-locks", 1, "set lock:job mine nx ex 10000", /`EX` counts seconds.*`NX` refuses/],
+    ["18-locks", 1, "SET lock:job mine NX EX 30", /goal is 9 to 10 s\. The key exists/],
+  ])
+    assert.match(hintAfter(id, step, lines) ?? "", hint, lines);
+});
+
+test("a hint ends once its advice is taken, and stays while the learner looks around or repeats the mistake", () => {
+  const onParis = "Paris> HSET app ttl 3600";
+  for (const [id, step, lines, hint] of [
+    ["22c-edge", 2, `${onParis} ; Paris> HGETALL app`, /Use the Origin console/],
+    ["22c-edge", 2, `${onParis} ; Origin> HSET app ttl 360`, /`360`.*`3600`/],
+    ["22c-edge", 2, `${onParis} ; Origin> HSET app ttl 3600`, /^$/],
+    ["22c-edge", 2, `${onParis} ; Origin> HSET app ttl 3600 ; Tokyo> HSET app ttl 3600`, /Use the Origin console/],
+    ["22c-edge", 2, `${onParis} ; ${onParis} ; ${onParis} ; ${onParis} ; Origin> HSET app ttl 3600`, /asks for more/],
+    ["08e-penetration", 2, "links ; HSET app negative 60 ; guesses", /^$/],
+    ["08e-penetration", 2, "links ; guesses ; links", /Every dead link/],
+    ["08e-penetration", 4, "GETBIT filter 958 ; GETBIT filter 5", /^$/],
+    ["08e-penetration", 4, "GETBIT filter 958 ; GETBIT filter 974", /not the ID itself/],
+  ])
+    assert.match(hintAfter(id, step, lines) ?? "", hint, lines);
+});
+
+test("a mistake that needs a reset outlasts later ones, and the goal shows its effect", () =>
+  atStep("22c-edge", 4, (play) => {
+    for (const line of ["Origin> DEL product:1", "traffic", "Tokyo> DEL product:1", "Paris> DEL product:1", "traffic"])
+      play.run(line);
+    assert.match(play.hint.text, /deleted the product itself/);
+    assert.deepEqual([play.hint.needsReset, play.goal.compare().isMet], [true, false]);
+  }));
+
 test("unfinished work, free choices and corrected typos get no hint", () => {
   for (const [id, step, lines] of [
     ["03-hashes", 1, "HGETALL user:1"],
@@ -199,6 +234,7 @@ test("a goal states what the check allows, and hides what the learner has to fin
     ["19b-replication-lag", 3, "M order value: no key / paid; R Role: replica / master"],
     ["21-slots", 3, "user:1 … user:12 keys: 1 / 12, with any value"],
     ["05a-reading-collections", 2, ""],
+    ["08e-penetration", 3, ""],
     ["15-sessions", 3, ""],
     ["20a-limits", 3, ""],
   ])

@@ -35,6 +35,10 @@ export const WRONG_DATABASE = "Lessons use database 0. Switch back with `SELECT 
 export const STUCK =
   "Not there yet. Check that your keys and values match the task exactly, including case. Reset step takes you back to the start of this step.";
 
+/** The same, if the keys and values that the goal shows are right. */
+export const STUCK_AT_GOAL =
+  "Your data matches the goal, but the task asks for more. Read it again. Reset step takes you back to the start of this step.";
+
 /**
  * @param {string} error The text of an error reply.
  * @returns {string | undefined}

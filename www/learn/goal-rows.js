@@ -47,6 +47,7 @@ const QUANTITIES = {
   hitRatio: ["Hit ratio", "%"],
   queries: ["Database queries"],
   stale: ["Stale reads"],
+  failed: ["Failed reads"],
   waited: ["Requests that waited"],
   average: ["Average latency", " ms"],
   p99: ["p99 latency", " ms"],
@@ -56,6 +57,9 @@ const QUANTITIES = {
   failures: ["Unmet requirements"],
   passed: ["Tests passed"],
 };
+
+/** @type {Record<string, string>} Tells apart the workloads that one step can measure. */
+const WORKLOADS = { links: "dead links", guesses: "random IDs" };
 
 /** @param {string} number */
 const formatNumber = (number) => Number(number).toLocaleString("en");
@@ -156,7 +160,12 @@ function valueRows(test, rows) {
 function ttlRow(test, row) {
   const goal = test.expected === "-1" ? "no TTL" : describeRange(test, " s");
   /** @param {string} text */
-  const show = (text) => (text === "-1" ? "no TTL" : /^\d/.test(text) ? `${formatNumber(text)} s` : undefined);
+  const show = (text) => {
+    if (text === "-1") return "no TTL";
+    // TTL rounds to whole seconds.
+    if (text === "0") return "under 1 s";
+    return /^\d/.test(text) ? `${formatNumber(text)} s` : undefined;
+  };
   const read = reader(test, show, { absent: row.field ? MISSING : NO_KEY });
   return goal && test.expected !== "-2" ? [{ ...row, kind: "ttl", goal, read }] : [];
 }
@@ -355,7 +364,7 @@ function metricRow(test) {
     const now = earlier && !compare(earlier, test) ? `${show(earlier)} last time` : "not measured";
     return { now, isMet: false, isAbsent: true };
   };
-  return [{ kind: "state", label, goal, read }];
+  return [{ kind: "state", label: WORKLOADS[subject] ? `${label} (${WORKLOADS[subject]})` : label, goal, read }];
 }
 
 /**

@@ -138,6 +138,13 @@ export class Goal {
     return this.#step.hidden.includes("types");
   }
 
+  /** Whether the goal shows data that is all as it should be. Measurements count only if it shows nothing else. */
+  get isDataMet() {
+    const { sections, isMet } = this.#compare();
+    const keys = sections.filter(({ key }) => key);
+    return keys.length > 0 ? keys.every(({ lines }) => lines.every((line) => line.isMet)) : isMet;
+  }
+
   /** Stops following the state, because a step stays solved. */
   freeze() {
     this.#frozen = this.#compare();

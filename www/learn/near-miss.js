@@ -29,6 +29,7 @@ const MAX_SHOWN_ELEMENTS = 8;
 /** An option such as NX, which is case-insensitive. A misspelled one gets an error from the server. */
 const OPTION = /^[A-Z][A-Z-]*$/;
 const REMOVAL = /^(?:\w?DEL|UNLINK|\wREM|RENAME) /i;
+const TTL_WORD = /^(?:EX|PX|P?SETEX|H?P?EXPIRE)$/;
 const TOKEN = /"(?:\\.|[^"])*"|'[^']*'|\S+/g;
 const decoder = new TextDecoder();
 
@@ -97,6 +98,10 @@ function clause(row, cell, [is, has, isMissing], isRepeated = false) {
 /** @param {Cell} cell */
 const showGoal = (cell) => (cell === NO_KEY ? "to remove it" : cell === "exists" ? "to keep it" : show(cell));
 
+/** @param {string[]} words A command. */
+const isCreateOnly = ([name = "", , , ...options]) =>
+  /^set$/i.test(name) && options.some((option) => /^nx$/i.test(option));
+
 /** @param {string} text */
 const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
 
@@ -116,6 +121,23 @@ function isUnfinished({ kind, goal, isLowerBound }, { now, isAbsent }, initial) 
   // Elements can still be added and removed, but those that have to stay must be there, in the right order.
   const kept = [...goal].filter((element) => now.includes(element) || [...initial.now].includes(element));
   return `${[...now].filter((element) => goal.includes(element))}` === `${kept}`;
+}
+
+/**
+ * Names the unit of a TTL that the learner gave a key, if the goal suggests that they meant the other unit.
+ * @param {Row} row
+ * @param {string[][]} commands The words of the commands that name the key.
+ */
+function explainUnit({ goal }, commands) {
+  const seconds = Math.max(...(`${goal}`.replaceAll(",", "").match(/\d+/g) ?? []).map(Number));
+  for (const words of commands.toReversed()) {
+    const name = words.map((word) => word.toUpperCase()).find((word) => TTL_WORD.test(word));
+    if (!name) continue;
+    const isInMs = /^H?P/.test(name);
+    if (words.includes(String(isInMs ? seconds : seconds * 1000)))
+      return ` ${code(name)} counts ${isInMs ? "milliseconds, not seconds" : "seconds, not milliseconds"}.`;
+  }
+  return "";
 }
 
 /** The near misses of one step. */
@@ -244,7 +266,12 @@ export class NearMisses {
       const isReordered = row.kind === "order" && `${[...reading.now].sort()}` === `${[...row.goal].sort()}`;
       const state = clause(row, reading.now, ["is", "has", "is gone"]);
       const text = `${isReordered ? `The order is wrong: ${state}` : capitalize(state)}, but the goal is ${showGoal(row.goal)}.`;
-      return { text, needsReset: first.isMet || row.kind === "order" };
+      const commands = lines.map((line) => wordsOf(withoutPrefix(line))).filter((words) => words[1] === row.key);
+      const unit = row.kind === "ttl" ? explainUnit(row, commands) : "";
+      // The learner cannot correct such a key by repeating the command.
+      const isBlocked = first.isAbsent === true && isCreateOnly(commands.at(-1) ?? []);
+      const blocked = isBlocked ? " The key exists now, so `NX` refuses to write it again." : "";
+      return { text: text + unit + blocked, needsReset: first.isMet || row.kind === "order" || isBlocked };
     }
     return undefined;
   }

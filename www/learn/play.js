@@ -1,8 +1,9 @@
 // @ts-check
 // A learner's progress through a lesson, or a session without one. Every action is an entry in a journal, and the same
 // journal always produces the same state. Undo, reset, trials, share links and reloads are therefore all replays.
+import { isRepeatable } from "../../dist/client/core/traits.js";
 import { explainQuotes } from "../console/quotes.js";
-import { explainError, STUCK, WRONG_DATABASE } from "./advice.js";
+import { explainError, STUCK, STUCK_AT_GOAL, WRONG_DATABASE } from "./advice.js";
 import { Application } from "./application.js";
 import { Checker } from "./check.js";
 import { Goal } from "./goal.js";
@@ -66,8 +67,10 @@ export class Play {
   #shownStart = 0;
   /** @type {Mistake[]} The mistakes whose conditions were true after the last action. */
   #matching = [];
-  /** @type {Mistake | undefined} The latest mistake, while its condition stays true. */
-  #mistake;
+  /** @type {Mistake[]} Those of them that the learner has made, latest first. */
+  #mistakes = [];
+  /** @type {Map<Mistake, number>} The length of the journal when each mistake's condition last became true. */
+  #madeAt = new Map();
   /** @type {number[]} The length of the journal after each attempt that Redis refused, until the step's first write. */
   #refusals = [];
   #hasWritten = false;
@@ -279,7 +282,8 @@ export class Play {
     this.#othersHaveRun = this.#hasWritten = this.isDone = false;
     this.#refusals = [];
     this.#shownStart = this.shown.length;
-    this.#hint = this.#mistake = this.#checker = this.goal = this.#nearMisses = undefined;
+    this.#mistakes = [];
+    this.#hint = this.#checker = this.goal = this.#nearMisses = undefined;
     this.#setUp(step?.given ?? []);
     this.world.trace.reset();
     if (!step) return;
@@ -380,9 +384,10 @@ export class Play {
       return;
     }
     const matching = step.mistakes.filter(({ condition }) => checker.holds(condition));
-    const latest = matching.find((mistake) => !this.#matching.includes(mistake));
+    const made = matching.filter((mistake) => !this.#matching.includes(mistake));
     this.#matching = matching;
-    this.#mistake = latest ?? matching.find((mistake) => mistake === this.#mistake);
+    this.#mistakes = [...made, ...this.#mistakes.filter((mistake) => matching.includes(mistake))];
+    for (const mistake of made) this.#madeAt.set(mistake, this.entries.length);
     // Watching time pass, by the second or by the event, is not an attempt.
     const lines = this.entries.slice(this.#stepStart).filter((entry) => isAction(entry) && entry[2] !== "event").length;
     // Challenges and the design exercise invite experiments, and give their own feedback.
@@ -390,12 +395,76 @@ export class Play {
       !this.lesson.challenge &&
       !this.lesson.isDesign &&
       step.solutions.every((solution) => lines > solution.length + 1);
-    const general = errorHint ?? (isStuck ? STUCK : undefined);
-    const fallback = general === undefined ? undefined : { text: general, needsReset: false };
-    if (this.#mistake && (latest || !errorHint))
-      this.#hint = { text: this.#mistake.hint, needsReset: this.#mistake.needsReset };
-    else if (isMisquoted || this.lesson.challenge) this.#hint = fallback;
-    else this.#hint = () => this.#explainNearMiss(errorHint !== undefined) ?? fallback;
+    this.#hint = () => {
+      const mistake = made[0] ?? (errorHint ? undefined : this.#standingMistake(step));
+      if (mistake) return { text: mistake.hint, needsReset: mistake.needsReset };
+      const canBeNearMiss = !isMisquoted && !this.lesson.challenge;
+      const nearMiss = canBeNearMiss ? this.#explainNearMiss(errorHint !== undefined) : undefined;
+      if (nearMiss) return nearMiss;
+      if (errorHint) return { text: errorHint, needsReset: false };
+      if (!isStuck) return undefined;
+      return { text: this.goal?.isDataMet ? STUCK_AT_GOAL : STUCK, needsReset: false };
+    };
+  }
+
+  /**
+   * Returns the earlier mistake whose hint still applies. One that needs a reset comes first, because it blocks the step.
+   * @param {Step} step
+   */
+  #standingMistake(step) {
+    return (
+      this.#mistakes.find(({ needsReset }) => needsReset) ??
+      this.#mistakes.find((mistake) => this.#isCurrent(step, mistake))
+    );
+  }
+
+  /**
+   * A condition can stay true after the learner has taken its advice: a reply stays received, and a stray key stays
+   * where it is. A mistake is therefore current only until the next attempt, unless the latest attempts repeat it.
+   * @param {Step} step
+   * @param {Mistake} mistake
+   */
+  #isCurrent(step, mistake) {
+    const starts = this.#attemptStarts(step);
+    if (starts.every((start) => start < Number(this.#madeAt.get(mistake)))) return true;
+    const copy = this.#copyStepStart();
+    const checker = /** @type {Checker} */ (copy.#checker);
+    try {
+      let wasTrue = checker.holds(mistake.condition);
+      return this.entries.slice(starts.slice(-mistake.commands.length)[0]).some((entry) => {
+        copy.do(entry);
+        checker.observe();
+        const isTrue = checker.holds(mistake.condition);
+        const isMade = isTrue && !wasTrue;
+        wasTrue = isTrue;
+        return isMade;
+      });
+    } finally {
+      copy.close();
+    }
+  }
+
+  /**
+   * Returns the position in the journal at which each attempt of this step starts. Watching time pass is not an attempt,
+   * and neither is looking at the data, unless the solution itself reads.
+   * @param {Step} step
+   */
+  #attemptStarts(step) {
+    const { world } = this;
+    const commandOf = (/** @type {string} */ line) => NAMED.exec(line)?.[2] ?? "";
+    const isRead = (/** @type {string} */ line) =>
+      !world.isControl(commandOf(line)) && isRepeatable(commandOf(line).split(/\s+/));
+    const needsRead = step.solutions[0].some(isRead);
+    const starts = [];
+    let start = this.#stepStart;
+    for (const [index, entry] of this.entries.entries()) {
+      if (index < this.#stepStart || !isAction(entry)) continue;
+      const line = entry[2];
+      const isLooking = line !== undefined && (line === "event" || (!needsRead && isRead(line)));
+      if (!isLooking) starts.push(start);
+      start = index + 1;
+    }
+    return starts;
   }
 
   /** @param {boolean} hasFailed Whether the last line caused an error, which only a typo in it explains better. */

@@ -17,6 +17,7 @@ export const truncate = (text, maxLength) => (text.length > maxLength ? `${text.
 
 /** @param {number} ms */
 export function duration(ms) {
+  if (ms > 0 && ms < 100) return `${Math.ceil(ms)} ms`;
   if (ms > 0 && ms < 1000) return `${(ms / 1000).toFixed(1)} s`;
   if (ms < 120_000) return `${Math.round(ms / 1000)} s`;
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`;

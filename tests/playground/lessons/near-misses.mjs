@@ -1,6 +1,6 @@
 // The tests of a step's goal, and of the responses to attempts that differ from its solution by one slip.
 import assert from "node:assert/strict";
-import { STUCK } from "../../../www/learn/advice.js";
+import { STUCK, STUCK_AT_GOAL } from "../../../www/learn/advice.js";
 
 /** Each slip changes the text of one argument. */
 const SLIPS = {
@@ -64,7 +64,7 @@ export const nearMissCase = {
       for (const [index, line] of lines.entries()) {
         play.run(line);
         // The response must come at once, while the learner still sees the line.
-        if (index === at && play.hint && play.hint.text !== STUCK) return false;
+        if (index === at && play.hint && ![STUCK, STUCK_AT_GOAL].includes(play.hint.text)) return false;
       }
       return !play.isDone;
     });
