@@ -20,6 +20,7 @@ use crate::memory::{
 };
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
+use std::ops::Range;
 use std::rc::Rc;
 
 /// The flag of a segment that was written since its last snapshot. Bits 1 to 7 mark the cuts that have not read it yet.
@@ -140,12 +141,39 @@ fn own_bytes(old: &OldEntries) -> usize {
     old.heap_bytes() + lists + copies.map(|copy| copy_bytes(copy)).sum::<usize>()
 }
 
+#[inline(always)]
+fn pack(flags: [u16; 8]) -> u128 {
+    // SAFETY: both types have 16 bytes, and any bits are valid for either.
+    unsafe { std::mem::transmute(flags) }
+}
+
+#[inline(always)]
+fn unpack(word: u128) -> [u16; 8] {
+    // SAFETY: as in `pack`.
+    unsafe { std::mem::transmute(word) }
+}
+
+/// Sets or clears a flag, for eight segments at a time, because opening a store does that for all of them several times.
+/// Returns the union of the previous flags.
+#[inline(never)]
+fn set_flags(flags: &mut [u16], flag: u16, is_set: bool) -> u16 {
+    let added = if is_set { flag } else { 0 };
+    let all_kept = pack([!flag; 8]);
+    let all_added = pack([added; 8]);
+    let (mut rest, last) = flags.split_at_mut(flags.len() / 8 * 8);
+    let mut all = 0;
+    while let Some((eight, others)) = rest.split_first_chunk_mut() {
+        all |= pack(*eight);
+        *eight = unpack(pack(*eight) & all_kept | all_added);
+        rest = others;
+    }
+    let before = unpack(all).iter().chain(&*last).fold(0, |all, flags| all | flags);
+    last.iter_mut().for_each(|flags| *flags = *flags & !flag | added);
+    before
+}
+
 /// Swaps flags eight at a time, and adds `added` to each. Returns the union of the previous flags.
 fn swap_flags(mut one: &mut [u16], mut other: &mut [u16], added: u16) -> u16 {
-    // SAFETY: both types have 16 bytes, and any bits are valid for either.
-    let pack = |flags| unsafe { std::mem::transmute::<[u16; 8], u128>(flags) };
-    // SAFETY: as above.
-    let unpack = |word| unsafe { std::mem::transmute::<u128, [u16; 8]>(word) };
     let (mut all, added) = (0, pack([added; 8]));
     while let (Some((a, rest)), Some((b, others))) = (one.split_first_chunk_mut(), other.split_first_chunk_mut()) {
         let words = (pack(*a), pack(*b));
@@ -159,12 +187,22 @@ fn swap_flags(mut one: &mut [u16], mut other: &mut [u16], added: u16) -> u16 {
 impl Tracker {
     /// Allocates the flags, if that has not been done yet. All segments start as written.
     pub fn start(&mut self, databases: usize) {
+        if self.flags.is_empty() {
+            // `resize` writes one flag at a time.
+            self.flags = vec![0; databases * SEGMENTS];
+            self.set_written(self.all(), true);
+        }
         self.flags.resize(databases * SEGMENTS, WRITTEN);
     }
 
     /// The number of segments, or 0 before [`Tracker::start`].
     pub fn len(&self) -> usize {
         self.flags.len()
+    }
+
+    /// The positions of all segments.
+    pub fn all(&self) -> Range<usize> {
+        0..self.len()
     }
 
     /// Whether the flags have not been allocated.
@@ -177,14 +215,22 @@ impl Tracker {
         self.flags[position] & WRITTEN != 0
     }
 
-    /// Sets whether the segment at `position` differs from the last snapshot.
-    pub fn set_written(&mut self, position: usize, written: bool) {
-        self.set_flag(position, WRITTEN, written);
+    /// Sets whether the segments at `positions` differ from the last snapshot.
+    pub fn set_written(&mut self, positions: Range<usize>, written: bool) {
+        set_flags(self.flags_at(positions), WRITTEN, written);
     }
 
     /// Starts to measure all writes.
     pub fn start_meter(&mut self) {
         (self.meter, self.metered) = (Some(Box::default()), PINNED);
+    }
+
+    /// A chunk of a store with more databases can have an empty range beyond the last segment.
+    fn flags_at(&mut self, positions: Range<usize>) -> &mut [u16] {
+        if positions.is_empty() {
+            return &mut [];
+        }
+        &mut self.flags[positions]
     }
 
     fn set_flag(&mut self, position: usize, flag: u16, is_set: bool) {
@@ -197,8 +243,8 @@ impl Tracker {
     }
 
     /// See [`Tracker::is_unloaded`].
-    pub fn set_unloaded(&mut self, position: usize, is_unloaded: bool) {
-        self.set_flag(position, UNLOADED, is_unloaded);
+    pub fn set_unloaded(&mut self, positions: Range<usize>, is_unloaded: bool) {
+        set_flags(self.flags_at(positions), UNLOADED, is_unloaded);
     }
 
     /// Whether the next snapshot must rewrite the segment at `position`, even if it is only a checkpoint.
@@ -207,8 +253,8 @@ impl Tracker {
     }
 
     /// See [`Tracker::is_pinned`].
-    pub fn set_pinned(&mut self, position: usize, is_pinned: bool) {
-        self.set_flag(position, PINNED, is_pinned);
+    pub fn set_pinned(&mut self, positions: Range<usize>, is_pinned: bool) {
+        set_flags(self.flags_at(positions), PINNED, is_pinned);
     }
 
     pub(super) fn set_being_read(&mut self, position: usize, is_being_read: bool) {
@@ -387,9 +433,9 @@ impl Keyspace {
         self.end_cut(cut);
         self.tracker.start(self.databases.len());
         self.tracker.cuts |= cut.flag();
-        for position in ranges.iter().flat_map(|&(from, to)| from..to) {
-            assert!(!self.tracker.is_unloaded(position), "the segment is not loaded");
-            self.tracker.flags[position] |= cut.flag();
+        for &(from, to) in ranges {
+            let before = set_flags(self.tracker.flags_at(from..to), cut.flag(), true);
+            assert!(before & UNLOADED == 0, "a segment is not loaded");
         }
     }
 
@@ -408,7 +454,7 @@ impl Keyspace {
     /// Ends a cut, whether it was read or not.
     pub fn end_cut(&mut self, cut: Cut) {
         if self.tracker.cuts & cut.flag() != 0 {
-            self.tracker.flags.iter_mut().for_each(|flags| *flags &= !cut.flag());
+            set_flags(&mut self.tracker.flags, cut.flag(), false);
         }
         self.tracker.cuts &= !cut.flag();
         self.tracker.drop_old_entries(cut);

@@ -221,10 +221,10 @@ impl Keyspace {
 
     /// Marks segments as unloaded, and drops whatever a failed load has left in them.
     pub fn unload(&mut self, positions: Range<usize>) {
-        for position in positions {
+        for position in positions.clone() {
             self.databases[position / SEGMENTS].clear_segment(position % SEGMENTS);
-            self.tracker.set_unloaded(position, true);
         }
+        self.tracker.set_unloaded(positions, true);
     }
 
     /// Visits a page of SCAN, and returns the next cursor. The cursor's own segment must be loaded.

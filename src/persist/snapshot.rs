@@ -125,8 +125,7 @@ impl Plan {
             add(end, all);
         }
         space.begin_cut(Cut::SNAPSHOT, &ranges);
-        let wanted = ranges.iter().flat_map(|&(from, to)| from..to);
-        wanted.for_each(|position| space.tracker.set_written(position, false));
+        ranges.iter().for_each(|&(from, to)| space.tracker.set_written(from..to, false));
         ranges.reverse();
         let mut urgent = 0;
         for &position in layout.urgent {
@@ -228,7 +227,7 @@ impl Plan {
     pub(super) fn cancel(&self, space: &mut Keyspace) {
         space.end_cut(Cut::SNAPSHOT);
         let mut again = |from: usize, to: usize| {
-            (from..to.min(space.tracker.len())).for_each(|position| space.tracker.set_written(position, true));
+            space.tracker.set_written(from..to.min(space.tracker.len()), true);
         };
         self.replaced.iter().for_each(|chunk| again(chunk.from as usize, chunk.to as usize));
         self.own().for_each(|chunk| again(chunk.from as usize, chunk.to as usize));

@@ -147,7 +147,7 @@ impl OnDemand {
             self.progress.pinned_chunks += 1;
             self.progress.pinned_bytes += chunk.bytes;
         }
-        space.tracker.set_pinned(position, true);
+        space.tracker.set_pinned(position..position + 1, true);
     }
 
     /// Pins the segments that were written since the last call.
@@ -260,7 +260,7 @@ impl OnDemand {
         for (chunk, _) in self.chunks.iter().zip(&fates).filter(|(_, &fate)| fate == Fate::Rewritten) {
             self.value_reads.forget(chunk);
         }
-        (0..space.tracker.len()).for_each(|position| space.tracker.set_pinned(position, false));
+        space.tracker.set_pinned(space.tracker.all(), false);
         let Progress { log_cost, growth, written_at, .. } = self.progress;
         let running = Some(Running { records: self.journal.len(), log_cost, growth, changes: Vec::new() });
         self.progress = Progress { log_cost, growth, written_at, running, ..Progress::default() };

@@ -265,7 +265,7 @@ impl OnDemand {
 
     /// Forgets the store's contents, because the store has been emptied.
     pub(super) fn reset(&mut self, space: &mut Keyspace) {
-        (0..space.tracker.len()).for_each(|position| space.tracker.set_unloaded(position, false));
+        space.tracker.set_unloaded(space.tracker.all(), false);
         (self.chunks, self.patches, self.progress, self.avoids_patches) = Default::default();
         self.value_reads = Default::default();
         self.journal.drop_first(self.journal.len());

@@ -62,7 +62,7 @@ impl OnDemand {
     /// Loads an unloaded chunk into `target`, which runs its effects.
     pub fn load(&self, index: usize, target: &mut dyn Target) -> Result<(), LoadError> {
         let positions = self.chunks[index].from as usize..self.chunks[index].to as usize;
-        positions.clone().for_each(|position| target.space().tracker.set_unloaded(position, false));
+        target.space().tracker.set_unloaded(positions.clone(), false);
         // The chunk's own share of the reserved memory is needed now.
         self.reader.reserve(0);
         self.read_chunk(index, target).inspect_err(|_| target.space().unload(positions))

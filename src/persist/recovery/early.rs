@@ -123,7 +123,7 @@ impl Recovery {
         let (journal, pending) = (std::mem::replace(&mut early.journal, Journal::new(0)), early.pending.clone());
         self.chunks.append(&mut self.after_log);
         // Only what the log changes differs from the snapshot.
-        positions.clone().for_each(|at| target.space().tracker.set_written(at as usize, false));
+        target.space().tracker.set_written(positions.start as usize..positions.end as usize, false);
         let is_complete = |at: &u32| positions.contains(at) && !pending.iter().any(|(other, _)| other.contains(at));
         for (_, record) in journal.first(journal.len()).filter(|(at, _)| is_complete(at)) {
             self.replayer.begin_frame(Kind::Patch);

@@ -81,7 +81,7 @@ impl Recovery {
             // No old chunk may be reused. They are deleted once the new manifest is stored.
             manifest.chunks.clear();
             let tracker = &mut space.tracker;
-            (0..tracker.len()).for_each(|at| tracker.set_written(at, true));
+            tracker.set_written(tracker.all(), true);
         }
         let recovered = Recovered {
             manifest,

@@ -541,7 +541,7 @@ impl Recovery {
         if !has_replayed && !matches!(self.stage, Stage::Patches | Stage::Log(_)) {
             // Only what the log changes from here on differs from the snapshot.
             let tracker = &mut target.space().tracker;
-            (0..tracker.len()).for_each(|at| tracker.set_written(at, false));
+            tracker.set_written(tracker.all(), false);
             Patches::of(&self.manifest).names(&mut names);
             if !names.is_empty() && !self.is_deferred && self.shortage.is_none() {
                 self.frames.open(names);

@@ -186,8 +186,7 @@ impl Persistence {
         if let Some(state) = self.on_demand.as_mut() {
             state.reset(space);
         }
-        let tracker = &mut space.tracker;
-        (0..tracker.len()).for_each(|at| tracker.set_written(at, true));
+        space.tracker.set_written(space.tracker.all(), true);
     }
 
     /// Records that the store is empty, and writes everything in memory to it again.
