@@ -1,8 +1,7 @@
 // Texts from and to bytes. The platforms' encoders cost more for a call than short texts do altogether, and most texts
 // here are short: those are read and written by hand.
+import { decodeUtf8 } from "./utf8.js";
 
-// A byte order mark is a character like any other here.
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const encoder = new TextEncoder();
 
 /** Longest text that is written character by character. */
@@ -16,7 +15,7 @@ const READ = 24;
 
 /** Reads ASCII at `start..end`; platforms that have something quicker than TextDecoder put it here. */
 type Reader = (bytes: Uint8Array, start: number, end: number) => string;
-let readLong: Reader = (bytes, start, end) => decoder.decode(bytes.subarray(start, end));
+let readLong: Reader = decodeUtf8;
 
 /** Reads and writes the strings in one engine's memory, with the results of {@link readText} and {@link writeText}. */
 export interface TextCodec {
@@ -37,10 +36,10 @@ export function readAscii(bytes: Uint8Array, start: number, end: number): string
 
 /** The UTF-8 text at `start..end`. */
 export function readText(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > 64) return decoder.decode(bytes.subarray(start, end));
+  if (end - start > 64) return decodeUtf8(bytes, start, end);
   let all = 0;
   for (let at = start; at < end; at++) all |= bytes[at]!;
-  return all > 127 ? decoder.decode(bytes.subarray(start, end)) : readAscii(bytes, start, end);
+  return all > 127 ? decodeUtf8(bytes, start, end) : readAscii(bytes, start, end);
 }
 
 const char = String.fromCharCode;
@@ -60,6 +59,9 @@ function chooseUnitAt(): (text: string, at: number) => number {
 // Names of properties must be text, and tell bytes apart that are none: there a byte that is no part of UTF-8 becomes half a
 // surrogate pair, U+DC00 and the byte, which no UTF-8 stands for. Written again it is that byte.
 const HALVES = /[\uDC80-\uDCFF]/u;
+
+/** Whether a string has such a half. Searching a string beyond Latin-1 takes ten times as long as encoding it. */
+const hasHalves = (text: string & { isWellFormed?(): boolean }): boolean => !text.isWellFormed?.() && HALVES.test(text);
 
 /** Recent ASCII names. Replies repeat them, and a new string would have to be hashed and interned to become a property name. */
 const names: string[] = Array(256).fill("");
@@ -166,7 +168,7 @@ export function writeText(bytes: Uint8Array, at: number, text: string): number {
     }
     if (i === length) return at + length;
   }
-  if (HALVES.test(text)) return writeExact(bytes, at, text);
+  if (hasHalves(text)) return writeExact(bytes, at, text);
   return at + encoder.encodeInto(text, bytes.subarray(at, at + length * 3)).written;
 }
 
@@ -200,7 +202,7 @@ export function writeNumber(bytes: Uint8Array, at: number, number: number | bigi
 
 /** UTF-8. */
 export function encode(text: string): Uint8Array {
-  if (!HALVES.test(text)) return encoder.encode(text);
+  if (!hasHalves(text)) return encoder.encode(text);
   const bytes = new Uint8Array(text.length * 3);
   return bytes.slice(0, writeExact(bytes, 0, text));
 }
