@@ -142,10 +142,9 @@ impl Document {
         self.size.heap / 64
     }
 
-    /// Frees about `budget` values of a document that is being discarded. Returns true when the rest can be dropped.
+    /// Frees about `budget` values of a document that is being discarded. Returns true when nothing is left.
     pub fn free_some(&mut self, mut budget: usize) -> bool {
-        // Dropping is several times faster than removing the values one by one.
-        self.weight() <= budget || self.root.free_some(&mut budget)
+        self.root.free_some(&mut budget)
     }
 }
 

@@ -7,6 +7,10 @@ use super::string::SHORT;
 use super::{Object, Printer, Result, Style};
 use crate::memory::{Mover, Relocate};
 
+/// The most children that [`Node::free_some`] frees in one step. Dropping a whole container is several times faster than
+/// removing its children, and most containers have fewer than this.
+const FREED_AT_ONCE: usize = 32;
+
 /// A JSON value. Numbers are stored as bytes, which keeps the alignment at 1 and the size at 9.
 #[derive(Default)]
 pub enum Node {
@@ -321,19 +325,32 @@ impl Node {
         })
     }
 
-    /// Drops values from its end until `budget` is used up. Returns true when no children are left.
+    /// Drops values from its end until `budget` is used up. Returns true when it has become null.
     pub(super) fn free_some(&mut self, budget: &mut usize) -> bool {
-        while let Some(last) = self.child_mut(self.child_count().wrapping_sub(1)) {
-            if !last.free_some(budget) || *budget == 0 {
+        loop {
+            let count = self.child_count();
+            let first = count.saturating_sub(FREED_AT_ONCE.min(*budget));
+            for position in first..count {
+                let child = match self {
+                    Node::Array(items) => items.at_mut(position),
+                    Node::Object(object) => object.value_mut(position),
+                    _ => break,
+                };
+                if child.is_container() && !child.free_some(budget) {
+                    return false;
+                }
+            }
+            if *budget == 0 {
                 return false;
             }
-            *budget -= 1;
+            *budget = budget.saturating_sub(count - first);
             match self {
-                Node::Array(items) => drop(items.pop()),
-                Node::Object(object) => object.discard_last(),
-                _ => {}
+                Node::Array(items) if first > 0 => (first..count).for_each(|_| drop(items.pop())),
+                Node::Object(object) if first > 0 => (first..count).for_each(|_| object.discard_last()),
+                _ => break,
             }
         }
+        *self = Node::Null;
         true
     }
 }
