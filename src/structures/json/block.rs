@@ -37,17 +37,21 @@ fn layout(bytes: usize) -> Option<Layout> {
 unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> {
     let (old, new) = layout(old).zip(layout(new)).ok_or(Error::NoMemory)?;
     let mut moved = ptr::null_mut();
-    attempt_inlined(false, || {
-        // SAFETY: guaranteed by the caller.
-        moved = unsafe {
-            if block.is_null() {
-                alloc(new)
-            } else {
-                realloc(block, old, new.size())
-            }
-        };
-        !moved.is_null()
-    })?;
+    attempt_inlined(
+        false,
+        #[inline(always)]
+        || {
+            // SAFETY: guaranteed by the caller.
+            moved = unsafe {
+                if block.is_null() {
+                    alloc(new)
+                } else {
+                    realloc(block, old, new.size())
+                }
+            };
+            !moved.is_null()
+        },
+    )?;
     // Only a very long name makes a block large. Loading it needs a temporary copy.
     note_element(new.size());
     Ok(moved)
@@ -103,6 +107,7 @@ impl<T, H> Block<T, H> {
     }
 
     /// The heap bytes of the block itself, excluding memory that its items own.
+    #[inline(always)]
     pub fn heap_bytes(&self) -> usize {
         match self.header() {
             Some(header) => allocated(Self::bytes_for(header.capacity as usize)),
@@ -143,21 +148,33 @@ impl<T, H> Block<T, H> {
 }
 
 impl<T, H: Default> Block<T, H> {
+    /// An empty block with room for exactly `capacity` items.
+    #[inline(always)]
+    pub fn with_capacity(capacity: usize) -> Result<Self> {
+        if capacity == 0 {
+            return Ok(Self::default());
+        }
+        let stored = u32::try_from(capacity).map_err(|_| Error::NoMemory)?;
+        // SAFETY: the size includes the header, which is written before the block is used.
+        unsafe {
+            let header = reallocate(ptr::null_mut(), 0, Self::bytes_for(capacity))?.cast::<Header<H>>();
+            header.write(Header { len: 0, capacity: stored, extra: H::default() });
+            Ok(Block(NonNull::new(header), PhantomData))
+        }
+    }
+
     /// Changes the capacity, which must hold the items. On failure nothing changes.
     pub fn set_capacity(&mut self, capacity: usize) -> Result<()> {
         assert!(capacity >= self.len());
-        if capacity == 0 {
-            *self = Self::default();
+        if capacity == 0 || self.capacity() == 0 {
+            *self = Self::with_capacity(capacity)?;
         } else if capacity != self.capacity() {
             let stored = u32::try_from(capacity).map_err(|_| Error::NoMemory)?;
             let old = { self.0 }.map_or(ptr::null_mut(), |header| header.as_ptr().cast());
             let (old_bytes, new_bytes) = (Self::bytes_for(self.capacity()), Self::bytes_for(capacity));
-            // SAFETY: the old size follows from the old capacity. A new allocation gets its header before it is used.
+            // SAFETY: the old size follows from the old capacity.
             unsafe {
                 let header = reallocate(old, old_bytes, new_bytes)?.cast::<Header<H>>();
-                if old.is_null() {
-                    header.write(Header { len: 0, capacity: 0, extra: H::default() });
-                }
                 (*header).capacity = stored;
                 self.0 = NonNull::new(header);
             }
@@ -179,15 +196,12 @@ impl<T, H: Default> Block<T, H> {
     /// Moves the items to a new block without spare capacity, whose `H` is the default. On failure nothing changes.
     pub fn take_exact(&mut self) -> Result<Self> {
         let len = self.len();
-        let mut exact = Self::default();
-        if len > 0 {
-            exact.set_capacity(len)?;
-            // SAFETY: the new block has room for the items, and the old one no longer counts them.
-            unsafe {
-                copy_bytes(self.items().cast(), exact.items().cast(), len * size_of::<T>());
-                self.set_len(0);
-                exact.set_len(len);
-            }
+        let mut exact = Self::with_capacity(len)?;
+        // SAFETY: the new block has room for the items, and the old one no longer counts them.
+        unsafe {
+            copy_bytes(self.items().cast(), exact.items().cast(), len * size_of::<T>());
+            self.set_len(0);
+            exact.set_len(len);
         }
         Ok(exact)
     }

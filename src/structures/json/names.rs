@@ -65,10 +65,9 @@ impl Names {
 
     /// A copy of the result of [`Names::only_page`], without spare capacity. The IDs stay the same.
     pub(super) fn from_page(page: &[u8]) -> Result<Self> {
-        let mut names = Names::default();
-        names.last.set_capacity(page.len())?;
-        names.last.extend(page);
-        Ok(names)
+        let mut last = Block::with_capacity(page.len())?;
+        last.extend(page);
+        Ok(Names { last, full: Block::default() })
     }
 
     /// Removes all names, and keeps the capacity of the last page.

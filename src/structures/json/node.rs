@@ -203,13 +203,13 @@ impl Node {
 
     #[inline(always)]
     fn measure_into(&self, size: &mut Size) -> usize {
-        let heap = match self {
+        size.add(match self {
             Node::Array(_) | Node::Object(_) => return self.measure_container(size),
-            Node::Text(text) => text.heap_bytes(),
-            Node::Long(pages) => pages.heap_bytes(),
-            _ => 0,
-        };
-        size.add(Size { heap, text: scalar_length(self) });
+            Node::Short(bytes, length) => Size { heap: 0, text: quoted_length(&bytes[..*length as usize]) },
+            Node::Text(text) => Size { heap: text.heap_bytes(), text: quoted_length(text) },
+            Node::Long(pages) => Size { heap: pages.heap_bytes(), text: scalar_length(self) },
+            _ => Size { heap: 0, text: scalar_length(self) },
+        });
         0
     }
 
@@ -356,6 +356,7 @@ impl Node {
 }
 
 /// The size of a member's name and colon. The memory of names belongs to the object's frame.
+#[inline(always)]
 pub(super) fn name_size(name: &[u8]) -> Size {
     Size { heap: 0, text: quoted_length(name).saturating_add(1) }
 }

@@ -79,9 +79,12 @@ impl<T, H> Paged<T, H> {
 
     /// The heap bytes of the pages, excluding memory that the items own. O(1).
     pub(super) fn heap_bytes(&self) -> usize {
-        let rest =
-            |pages: &Block<Block<T>, _>| pages.heap_bytes() + pages.len() * pages.first().map_or(0, Block::heap_bytes);
-        self.0.heap_bytes() + self.0.extra().map_or(0, |extra| rest(&extra.rest))
+        let Some(Extra { rest, .. }) = self.0.extra() else { return 0 };
+        let in_pages = match rest.first() {
+            Some(page) => rest.len() * page.heap_bytes(),
+            None => 0,
+        };
+        self.0.heap_bytes() + rest.heap_bytes() + in_pages
     }
 
     /// The page after the first that holds `index`. It also records that there will be `len` items.

@@ -105,14 +105,6 @@ fn escaped_length(bytes: &[u8]) -> usize {
 /// The length of the text of a value that is not a container.
 #[inline(never)]
 pub(super) fn scalar_length(node: &Node) -> usize {
-    let contiguous = match node {
-        Node::Short(bytes, length) => Some(&bytes[..*length as usize]),
-        Node::Text(text) => Some(&**text),
-        _ => None,
-    };
-    if let Some(bytes) = contiguous {
-        return quoted_length(bytes);
-    }
     if let Node::Int(bytes) = *node {
         let number = i64::from_le_bytes(bytes);
         let (mut length, mut limit) = (1, 10);

@@ -34,9 +34,10 @@ impl Node {
             pages.extend(second);
             return Ok(Node::Long(pages));
         }
-        let mut text = Block::default();
-        text.set_capacity(length)?;
-        text.extend(first);
+        let mut text = Block::with_capacity(length)?;
+        if !first.is_empty() {
+            text.extend(first);
+        }
         text.extend(second);
         Ok(Node::Text(text))
     }
