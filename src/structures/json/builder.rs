@@ -47,10 +47,9 @@ impl Builder {
         Builder { root: Node::Null, open: Vec::new(), unused: Default::default(), seed, is_name: false, error: None }
     }
 
-    /// Adds the value or the member name that `text` contains.
-    pub(super) fn parse(&mut self, text: &[u8], is_name: bool) -> Result<()> {
+    /// Adds the value that `text` contains.
+    pub(super) fn parse(&mut self, text: &[u8]) -> Result<()> {
         let mut parser = serde_json::Deserializer::from_slice(text);
-        self.is_name = is_name;
         let parsed = DeserializeSeed::deserialize(&mut *self, &mut parser).and_then(|()| parser.end());
         parsed.map_err(|error| self.error.take().unwrap_or_else(|| Error::Syntax(error.to_string().into())))
     }

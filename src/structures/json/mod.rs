@@ -20,6 +20,7 @@ mod split;
 mod string;
 #[cfg(test)]
 mod tests;
+mod unescape;
 
 pub use edit::{Editor, Journal};
 pub use node::{Node, Number, Size};
@@ -56,6 +57,11 @@ pub enum Error {
 
 /// The result of an operation on a document.
 pub type Result<T> = std::result::Result<T, Error>;
+
+/// A syntax error without a position.
+fn invalid() -> Error {
+    Error::Syntax("invalid JSON".into())
+}
 
 /// Temporary buffers up to this size may use the allocator's reserve, so that reads and deletions work when memory is
 /// full.

@@ -1,8 +1,7 @@
 //! Parses JSON text that is complete. [`Splitter`] reads valid text, and serde_json describes the errors, as in RedisJSON.
 
 use super::builder::Builder;
-use super::split::invalid;
-use super::{Error, Node, Result, Splitter};
+use super::{invalid, Error, Node, Result, Splitter};
 use serde::de;
 
 /// serde_json may copy a token of up to this many bytes, which the allocator's reserve covers.
@@ -60,7 +59,7 @@ impl Parser {
             return (Err(error), at);
         }
         let mut builder = Builder::new(self.seed);
-        (builder.parse(text, false).map(|()| builder.root), at)
+        (builder.parse(text).map(|()| builder.root), at)
     }
 
     /// Checks the syntax of a text without building its value.

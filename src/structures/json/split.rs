@@ -1,15 +1,14 @@
 //! Builds a value from JSON text that arrives in pieces, without holding all of the text.
 //!
-//! serde_json cannot pause, so this file follows the brackets, commas and colons itself. It also reads the tokens that
-//! need no decoding, which is several times faster, and gives serde_json each float and each string with an escape. A
-//! long string is cut into parts that are valid strings of their own.
+//! serde_json cannot pause, so this file reads the tokens itself, which is also several times faster. It leaves only the
+//! numbers beyond `i64` to serde_json. A long string is cut into parts that are valid strings of their own.
 
 use super::builder::Builder;
 use super::print::{escapes_in, next_escape};
-use super::{grow, Error, Node, Result};
+use super::unescape::unescape;
+use super::{invalid, Node, Result};
 use crate::bytes::number::parse_i64;
 use crate::bytes::vector::Vector;
-use crate::memory::is_room_for;
 
 /// A string is cut after about this many bytes of text.
 const PART: usize = 8 << 10;
@@ -33,10 +32,8 @@ pub struct Splitter {
     expect: Expect,
     /// How much of an incomplete token has been searched for its end.
     scanned: usize,
-}
-
-pub(super) fn invalid() -> Error {
-    Error::Syntax("invalid JSON".into())
+    /// The buffer for strings that have escapes.
+    unescaped: Vec<u8>,
 }
 
 /// The contents of the string that `text` starts with, if it is complete, valid and without escapes.
@@ -62,11 +59,11 @@ fn plain_string(text: &[u8]) -> Option<&[u8]> {
 impl Splitter {
     /// Starts a value. `seed` is for the indexes of large objects.
     pub fn new(seed: u64) -> Self {
-        Splitter { builder: Builder::new(seed), expect: Expect::Value, scanned: 0 }
+        Splitter { builder: Builder::new(seed), expect: Expect::Value, scanned: 0, unescaped: Vec::new() }
     }
 
     /// Reads the complete tokens from `text[*at..]`, and moves `at` past them. The next call must start with the bytes
-    /// that are left. After [`Error::NoMemory`] it can be called again.
+    /// that are left. After [`super::Error::NoMemory`] it can be called again.
     pub fn feed(&mut self, text: &[u8], at: &mut usize, is_last: bool) -> Result<()> {
         while *at < text.len() {
             match self.token(&text[*at..], is_last)? {
@@ -152,7 +149,7 @@ impl Splitter {
             b"false" => self.builder.scalar(Node::Bool(false)),
             number => match parse_i64(number) {
                 Some(integer) => self.builder.scalar(Node::int(integer)),
-                None => self.builder.parse(number, false),
+                None => self.builder.parse(number),
             },
         }?;
         self.expect = Expect::CommaOrEnd;
@@ -183,14 +180,19 @@ impl Splitter {
             }
             end += length;
         };
-        // serde_json copies a string that has escapes, and aborts if it cannot.
-        if !is_room_for(if text[..end].contains(&b'\\') { 4 * end } else { 0 }) {
-            return Err(Error::NoMemory);
-        }
-        if is_closed && self.expect != Expect::Rest {
-            self.builder.parse(&text[..=end], is_name)?;
+        let contents = unescape(&text[start..end], &mut self.unescaped)?;
+        if self.expect == Expect::Rest {
+            let string = self.builder.current();
+            string.append(contents)?;
+            if is_closed {
+                string.truncate(string.string_length().unwrap_or(0));
+            }
         } else {
-            self.part(&text[start..end], is_closed)?;
+            self.builder.string(contents, is_name)?;
+        }
+        if self.unescaped.capacity() > 4 * PART {
+            // Only a long name needs that much.
+            self.unescaped = Vec::new();
         }
         self.expect = match is_closed {
             true if is_name => Expect::Colon,
@@ -198,24 +200,5 @@ impl Splitter {
             false => Expect::Rest,
         };
         Ok(end + is_closed as usize)
-    }
-
-    fn part(&mut self, contents: &[u8], is_closed: bool) -> Result<()> {
-        let mut quoted = Vec::new();
-        grow(&mut quoted, contents.len() + 2)?;
-        [b"\"", contents, b"\""].iter().for_each(|bytes| quoted.extend_from_slice(bytes));
-        let mut decoder = Builder::new(0);
-        decoder.parse(&quoted, false)?;
-        let part = decoder.root;
-        if self.expect != Expect::Rest {
-            return self.builder.scalar(part);
-        }
-        let string = self.builder.current();
-        // A part is short enough to be contiguous.
-        string.append(part.run_at(0))?;
-        if is_closed {
-            string.truncate(string.string_length().unwrap_or(0));
-        }
-        Ok(())
     }
 }

@@ -171,8 +171,8 @@ fn parsing_in_pieces_gives_the_same_value() {
 #[test]
 fn the_splitter_accepts_the_same_texts_as_serde_json() {
     let sample = r#"{"a":[0,-0,10,-7,1.5E+3,9223372036854775808,true,false,null], "":{},"a":"é😀 and some more bytes",
-        "b\u0063":{"bc":"x\n\ud83d\ude00","ac":[[]],"ca":"0123456789abcdef","bc":"0123456789abcde"}}"#;
-    let alphabet = b"\"\\{}[],: \n\x1f\x7f\x80\xc3\xff01-+.eEunN";
+        "b\u0063":{"bc":"x\n\ud83d\uDE00\"\\\/\b\f\r\t\u00e9\u305D\ud7ff\ue000","ac":[[]],"ca":"0123456789abcdef","bc":"0123456789abcde"}}"#;
+    let alphabet = b"\"\\{}[],: \n\x1f\x7f\x80\xc3\xff01-+.eEunNdDcfg";
     let mut rng = Rng::new(3);
     let mut accepted = 0;
     for _ in 0..20_000 {
@@ -183,7 +183,7 @@ fn the_splitter_accepts_the_same_texts_as_serde_json() {
             text.splice(at..at + rng.below(2), replacement);
         }
         let mut builder = builder::Builder::new(7);
-        let expected = builder.parse(&text, false).map(|()| format!("{:?}", builder.root));
+        let expected = builder.parse(&text).map(|()| format!("{:?}", builder.root));
         let shown = String::from_utf8_lossy(&text);
         assert_eq!(parse(&text, 7).map(|root| checked(&Document::new(root).unwrap())), expected, "{shown}");
         let in_pieces = split(&text, 1 + rng.below(text.len()));
