@@ -1,12 +1,17 @@
 // Ordinary cache work in process, beside lru-cache with TTLs enabled: more keys than the read cache holds.
+// The floor is a bare Map that copies its values into one buffer, as any cache outside the JavaScript heap must.
 import { LRUCache } from "lru-cache";
 import { inTurns, isSelected, processorTime, ratio, table } from "./measure.mjs";
 import { builds, numbers } from "./workloads.mjs";
 
+const BASELINES = ["lru-cache", "floor"];
 const KEY_COUNT = 50_000;
 const TTL_SECONDS = 3600;
 const HOT_KEYS = 64;
 const MAX_VALUES = 64;
+const MAX_VALUE_BYTES = 1100;
+/** The values of one data set differ in length by less than this. */
+const SPARE_BYTES = 8;
 const TURNS = { times: 50_000, rounds: 21, clock: processorTime };
 
 /** A flat string, like one that was read from a request. */
@@ -59,6 +64,33 @@ function lruOperations() {
   };
 }
 
+/** It has no expiration or eviction, and overwrites a value in place. */
+function floorOperations() {
+  const buffer = Buffer.allocUnsafe(KEY_COUNT * MAX_VALUE_BYTES);
+  const places = new Map();
+  let used = 0;
+  const set = (key, value) => {
+    let place = places.get(key);
+    if (!place) {
+      places.set(key, (place = { start: used, length: 0, room: Buffer.byteLength(value) + SPARE_BYTES }));
+      used += place.room;
+    }
+    return (place.length = buffer.write(value, place.start, place.room));
+  };
+  const get = (key) => {
+    const { start, length } = places.get(key);
+    return buffer.toString("utf8", start, start + length);
+  };
+  return {
+    set,
+    setWithTtl: set,
+    get,
+    setFields: (key, value) => set(key, JSON.stringify(value)),
+    getFields: (key) => JSON.parse(get(key)),
+    awaitedGet: get,
+  };
+}
+
 /** Each data set has its own keys, and the operation that first writes them. */
 const DATA = {
   small: { keys: keysOf("user:session"), values: small, fill: "set" },
@@ -108,7 +140,11 @@ function loop(operations, name, { keys, values }, { order, valueCount } = RANDOM
 /** Measures one row on new caches, which hold only that row's keys. */
 async function measure(openers, operation, data, pattern) {
   const dbs = Object.entries(openers).map(([name, openSync]) => [name, openSync()]);
-  const caches = [...dbs.map(([name, db]) => [name, cacheletOperations(db)]), ["lru-cache", lruOperations()]];
+  const caches = [
+    ...dbs.map(([name, db]) => [name, cacheletOperations(db)]),
+    ["lru-cache", lruOperations()],
+    ["floor", floorOperations()],
+  ];
   for (const [, operations] of caches) {
     for (const [i, key] of data.keys.entries()) operations[data.fill](key, data.values[i % pattern.valueCount]);
   }
@@ -143,15 +179,16 @@ async function measureRows(openers, label, pattern) {
   const measured = ROWS.map(([title]) => results[title]).filter(Boolean);
   const mean = (name) => measured.reduce((product, row) => product * row[name], 1) ** (1 / measured.length);
   results["geometric mean of the first ten"] = Object.fromEntries(
-    [...names, "lru-cache"].map((name) => [name, mean(name)]),
+    [...names, ...BASELINES].map((name) => [name, mean(name)]),
   );
+  const pairs = BASELINES.flatMap((baseline) => names.map((name) => [name, baseline]));
   console.log();
   table([
-    [`${label}: ns of CPU time per call`, ...names, "lru-cache", ...names.map((name) => `${name} / lru-cache`)],
+    [`${label}: ns of CPU time per call`, ...names, ...BASELINES, ...pairs.map((pair) => pair.join(" / "))],
     ...Object.entries(results).map(([title, row]) => [
       title,
       ...Object.values(row).map((ns) => ns.toFixed(0)),
-      ...names.map((name) => ratio(row[name], row["lru-cache"])),
+      ...pairs.map(([name, baseline]) => ratio(row[name], row[baseline])),
     ]),
   ]);
   return results;

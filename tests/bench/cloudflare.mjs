@@ -88,7 +88,8 @@ async function wake(workerd) {
     ...cases.map(({ label, keys }, index) => {
       const [plain, ms] = times.slice(2 * index);
       const { rowsRead, bytesRead } = reads[2 * index + 1];
-      const target = keys === 0 ? "no worse than the last release" : verdict("5 × empty", ms <= 5 * empty);
+      const limit = keys === 0 ? 2 : 3;
+      const target = verdict(`${limit} × plain`, ms <= limit * plain);
       const figures = [plain.toFixed(2), ms.toFixed(2), ratio(ms, plain), ratio(ms, empty)];
       return [label, ...figures, count(rowsRead), kilobytes(bytesRead), target];
     }),
@@ -124,6 +125,27 @@ async function commands(workerd) {
         verdict(`${limit} × plain`, Math.max(object, cluster) <= limit * plain),
       ]);
     }
+  }
+  return rows;
+}
+
+/** The cost of routing. Its floor compares four objects and the arguments of a cluster's call with one object, without Cachelet. */
+async function routing(workerd) {
+  const times = 200;
+  const [, object, cluster] = candidates("routing", 1_000);
+  for (const target of [object, cluster]) await fill(workerd, target);
+  const targets = [object, cluster, { ...object, kind: "floor" }, { ...cluster, kind: "floors" }];
+  const rows = [["Through cluster()", "object, µs", "cluster, µs", "× object", "floor, × object", "target"]];
+  for (const operation of ["get", "set"]) {
+    const samplers = targets.map((target) => () => workerd.time("run", { target, operation, times }));
+    const [one, sharded, floor, floors] = await medians(workerd, samplers, { rounds: 41, warmUp: 60 });
+    rows.push([
+      operation.toUpperCase(),
+      ...[one, sharded].map((ms) => Math.round((1_000 * ms) / times)),
+      ratio(sharded, one),
+      ratio(one + floors - floor, one),
+      verdict("1.1 × object", sharded <= 1.1 * one),
+    ]);
   }
   return rows;
 }
@@ -268,10 +290,13 @@ async function memory({ call }) {
   ];
 }
 
+const WITH_FLOOR = { durableObjects: { CACHE: "Cache", PLAIN: "Plain", FLOOR: "Floor" } };
+
 /** Each group returns a table. It gets a new workerd, so that no garbage or alarm of another group affects it. */
 const groups = {
   wake: () => withWorkerd(wake),
-  commands: () => withWorkerd(commands, { durableObjects: { CACHE: "Cache", PLAIN: "Plain", FLOOR: "Floor" } }),
+  commands: () => withWorkerd(commands, WITH_FLOOR),
+  routing: () => withWorkerd(routing, WITH_FLOOR),
   concurrent: () => withWorkerd(concurrent),
   rows: () => withWorkerd(billedRows),
   expire: () => withWorkerd(expire),

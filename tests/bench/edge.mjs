@@ -2,10 +2,11 @@
 // CACHELET_BENCH_ROWS selects groups by name.
 import { join } from "node:path";
 import { medians, withWorkerd } from "./cloudflare/runtime.mjs";
+import { firstReply } from "./edge/first-reply.mjs";
 import { isSelected, median, ratio, table } from "./measure.mjs";
 import { html } from "./samples.mjs";
 
-const CLASSES = ["Plain", "Instantiating", "Cache", "Stored"];
+const CLASSES = ["Plain", "Instantiating", "Bytes", "Cache", "Stored"];
 
 /** Longer than the timers that keep an object awake, so that it has finished its background work. */
 const IDLE_MS = 1_200;
@@ -60,16 +61,18 @@ async function wakeFull({ call }) {
 async function storedValues(workerd) {
   const keys = 2_000;
   const times = 100;
-  const rows = [["GET of 20 KB from storage", "plain, µs", "Cachelet, µs", "× plain", "target"]];
+  const rows = [
+    ["GET of 20 KB from storage", "plain, µs", "Cachelet, µs", "× plain", "bytes alone, × plain", "target"],
+  ];
   for (const [name, isAscii] of Object.entries({ HTML: true, "HTML, not ASCII": false })) {
     await workerd.call("usePage", html(20_000, { isAscii }));
-    const targets = ["Plain", "Stored"].map((kind) => ({ kind, name }));
+    const targets = ["Plain", "Bytes", "Stored"].map((kind) => ({ kind, name }));
     for (const target of targets) await workerd.call("set", { target, first: 0, end: keys });
     await workerd.call("idle", IDLE_MS);
     const samplers = targets.map((target) => () => workerd.time("get", { target, keys, times }));
-    const [plain, cachelet] = await medians(workerd, samplers, { rounds: 15, warmUp: 20 });
+    const [plain, floor, cachelet] = await medians(workerd, samplers, { rounds: 31, warmUp: 100 });
     const micros = [plain, cachelet].map((ms) => Math.round((1_000 * ms) / times));
-    rows.push([name, ...micros, ratio(cachelet, plain), verdict(1.5, cachelet / plain)]);
+    rows.push([name, ...micros, ratio(cachelet, plain), ratio(floor, plain), verdict(1.5, cachelet / plain)]);
   }
   return rows;
 }
@@ -78,9 +81,16 @@ export async function run() {
   const directory = join(import.meta.dirname, "edge");
   const durableObjects = Object.fromEntries(CLASSES.map((name) => [name, name]));
   const results = {};
-  for (const [name, group] of Object.entries({ empty: wakeEmpty, full: wakeFull, stored: storedValues })) {
+  const inWorkerd = (group) => () => withWorkerd(group, { directory, durableObjects });
+  const groups = {
+    empty: inWorkerd(wakeEmpty),
+    isolate: firstReply,
+    full: inWorkerd(wakeFull),
+    stored: inWorkerd(storedValues),
+  };
+  for (const [name, group] of Object.entries(groups)) {
     if (!isSelected(name)) continue;
-    results[name] = await withWorkerd(group, { directory, durableObjects });
+    results[name] = await group();
     console.log();
     table(results[name]);
   }

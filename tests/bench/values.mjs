@@ -3,14 +3,14 @@
 import { redisJsonServer, referenceServer } from "../../scripts/servers.mjs";
 import { Subject } from "./commands/subject.mjs";
 import { encode, times } from "./commands/workload.mjs";
-import { isSelected, median, ratio, table } from "./measure.mjs";
+import { isSelected, median, table } from "./measure.mjs";
 import { startCachelet, startRedis } from "./peers.mjs";
 import { html, json } from "./samples.mjs";
 
-const ROUNDS = 9;
-const WARM_UP_ROUNDS = 4;
+const ROUNDS = 31;
+const WARM_UP_ROUNDS = 8;
 const KEYS = 50;
-const CALLS = 400;
+const CALLS = 200;
 const TARGET = 1.5;
 
 /** @typedef {{ title: string, baseline: "Redis" | "RedisJSON", write: string[], read?: string }} Case */
@@ -62,10 +62,11 @@ export async function run({ against }) {
     }
     for (const subject of subjects) await subject.checkErrors(title);
     const all = samples.map(median);
-    const floor = all[builds.length];
-    const ratios = all.slice(0, builds.length).map((time) => ratio(time, floor));
-    const verdict = `${TARGET}: ${all[0] <= TARGET * floor ? "met" : "MISSED"}`;
-    rows.push([title, ...all.map((time) => time.toFixed(1)), ...ratios, verdict]);
+    // The machine's speed changes between rounds, so each ratio compares the samples of one round.
+    const floors = samples[builds.length];
+    const ratios = builds.map((_, index) => median(samples[index].map((time, round) => time / floors[round])));
+    const verdict = `${TARGET}: ${ratios[0] <= TARGET ? "met" : "MISSED"}`;
+    rows.push([title, ...all.map((time) => time.toFixed(1)), ...ratios.map((one) => one.toFixed(2)), verdict]);
   }
   table(rows);
   for (const subject of [...builds, ...Object.values(baselines)]) subject.stop();

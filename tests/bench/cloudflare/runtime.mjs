@@ -30,11 +30,11 @@ export function cpuMs(pid) {
 }
 
 /**
- * Starts workerd with empty storage, passes it to `work`, and stops it. `directory` contains the worker.mjs to run, and
- * the other options are Miniflare's.
+ * Starts workerd with empty storage, passes it to `work`, and stops it. It runs `bundle`, or else the worker.mjs in
+ * `directory`. The other options are Miniflare's.
  */
-export async function withWorkerd(work, { directory = import.meta.dirname, ...options } = {}) {
-  const bundle = await bundleWorker(`export * from "./worker.mjs"; export { default } from "./worker.mjs";`, {
+export async function withWorkerd(work, { directory = import.meta.dirname, bundle, ...options } = {}) {
+  bundle ??= await bundleWorker(`export * from "./worker.mjs"; export { default } from "./worker.mjs";`, {
     directory,
     wasm: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
   });

@@ -75,12 +75,27 @@ export class Floor extends DurableObject {
     else this.sql.exec("UPDATE log SET bytes = ? WHERE id = ?", bytes, this.#row);
     return "OK";
   }
+  cacheletCluster(_cluster, _call, _index, { commands }) {
+    return this.execute(commands);
+  }
 }
 
 /** Like `cacheletClient()`, it creates a stub for each call, because a restart of the object breaks an idle one. */
 function floorClient(namespace, name) {
   const id = namespace.idFromName(name);
   const call = (...args) => namespace.get(id, { retry: { maxRetries: 0 } }).execute([args], 0, true, 2);
+  return { get: (key) => call("GET", key), set: (key, value) => call("SET", key, value) };
+}
+
+/** Sends the calls of `cluster()` to the objects in turn, without routing. */
+function floorsClient(namespace, { name, options: { shards } }) {
+  const ids = Array.from({ length: shards }, (_, index) => namespace.idFromName(`${name}:${index}`));
+  const call = (...args) => {
+    const index = step % shards;
+    const run = { commands: [args], epoch: 0, resp2: false };
+    const stub = namespace.get(ids[index], { retry: { maxRetries: 0 } });
+    return stub.cacheletCluster({ name, shards, version: 1 }, "run", index, run, true);
+  };
   return { get: (key) => call("GET", key), set: (key, value) => call("SET", key, value) };
 }
 
@@ -115,9 +130,10 @@ async function overwrite(ctx, set, first, writes, keys) {
 
 const stubOf = (env, { kind, name }) => (kind === "plain" ? env.PLAIN : env.CACHE).getByName(name);
 
-/** `kind` is "plain", "object", "cluster" or "floor". All clients have `get` and `set`, and the first three `incr`. */
+/** `kind` is "plain", "object", "cluster", "floor" or "floors". All clients have `get` and `set`, and the first three `incr`. */
 function clientOf(env, { kind, name, options }) {
   if (kind === "floor") return floorClient(env.FLOOR, name);
+  if (kind === "floors") return floorsClient(env.FLOOR, { name, options });
   const binding = kind === "plain" ? env.PLAIN : env.CACHE;
   const namespace = isMetered ? countingCalls(binding) : binding;
   if (kind === "plain") return namespace.getByName(name);

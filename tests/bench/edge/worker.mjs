@@ -46,6 +46,21 @@ export class Instantiating extends Plain {
   }
 }
 
+/** The runtime's part of a GET from storage: a row and a reply of bytes, without a client, an engine or a checksum. */
+export class Bytes extends Plain {
+  execute([[name, key, value]]) {
+    return name === "GET" ? new Uint8Array(this.get(key)) : this.set(key, new TextEncoder().encode(value));
+  }
+}
+
+/** Like `cacheletClient()`, it creates a stub for each call, because a restart of the object breaks an idle one. */
+function bytesClient(namespace, name) {
+  const id = namespace.idFromName(name);
+  const decoder = new TextDecoder();
+  const call = (...args) => namespace.get(id, {}).execute([args], 0, true, 2);
+  return { get: async (key) => decoder.decode(await call("GET", key)), set: (key, value) => call("SET", key, value) };
+}
+
 export class Cache extends stoppable(CacheletObject) {
   config = { maxmemory: "16mb", "maxmemory-policy": "allkeys-lru" };
 }
@@ -56,6 +71,7 @@ export class Stored extends stoppable(CacheletObject) {
 }
 
 function clientOf(env, { kind, name }) {
+  if (kind === "Bytes") return bytesClient(env.Bytes, name);
   const isPlain = kind === "Plain" || kind === "Instantiating";
   return isPlain ? env[kind].getByName(name) : cacheletClient(env[kind], name);
 }
