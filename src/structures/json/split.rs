@@ -1,7 +1,7 @@
 //! Builds a value from JSON text that arrives in pieces, without holding all of the text.
 //!
 //! serde_json cannot pause, so this file reads the tokens itself, which is also several times faster. It leaves only the
-//! numbers beyond `i64` to serde_json. A long string is cut into parts that are valid strings of their own.
+//! numbers that are not an `i64` to serde_json. A long string is cut into parts that are valid strings of their own.
 
 use super::builder::Builder;
 use super::print::{escapes_in, next_escape};
