@@ -45,7 +45,7 @@ impl Parser {
         Parser { splitter: Splitter::new(seed), seed }
     }
 
-    /// Parses one value, and also returns how many bytes it read before an error.
+    /// Parses one value, and also returns how many bytes it has read, including the token of an error.
     pub fn read(&mut self, text: &[u8]) -> (Result<Node>, usize) {
         let mut at = 0;
         let error = match self.splitter.feed(text, &mut at, true).map(|()| self.splitter.finish()) {
@@ -53,6 +53,7 @@ impl Parser {
             Ok(_) => invalid(),
             Err(error) => error,
         };
+        at = text.len().min(at + self.splitter.failed_length());
         self.splitter = Splitter::new(self.seed);
         // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
         if error == Error::NoMemory || has_long_token(text) {

@@ -10,7 +10,8 @@ use super::{invalid, Node, Result};
 use crate::bytes::number::parse_i64;
 use crate::bytes::vector::Vector;
 
-/// A string is cut after about this many bytes of text.
+/// A string is cut after about this many bytes of text. That bounds the text that must be held, and keeps the memory of
+/// a value in proportion to the text that was read, from which a command estimates what it lacks.
 const PART: usize = 8 << 10;
 
 /// The next token that the grammar allows.
@@ -74,6 +75,11 @@ impl Splitter {
         Ok(())
     }
 
+    /// After an error, the bytes of the token or the part that could not be added.
+    pub(super) fn failed_length(&self) -> usize {
+        self.scanned + 1
+    }
+
     /// The value, if it is complete. The splitter is then ready for another one.
     pub fn finish(&mut self) -> Option<Node> {
         let is_complete = self.expect == Expect::CommaOrEnd && self.builder.container().is_none();
@@ -116,8 +122,9 @@ impl Splitter {
     #[inline(always)]
     fn whole_string(&mut self, text: &[u8]) -> Result<usize> {
         // Searching an incomplete name from its start after each piece would take quadratic time.
-        let plain = if self.scanned == 0 { plain_string(text) } else { None };
-        let Some(contents) = plain else { return self.string(text, 1) };
+        let searched = if self.scanned == 0 { text.len().min(PART) } else { 0 };
+        let Some(contents) = plain_string(&text[..searched]) else { return self.string(text, 1) };
+        self.scanned = contents.len() + 1;
         let is_name = matches!(self.expect, Expect::Name | Expect::NameOrEnd);
         self.builder.string(contents, is_name)?;
         let length = contents.len() + 2;

@@ -194,6 +194,20 @@ fn the_splitter_accepts_the_same_texts_as_serde_json() {
 }
 
 #[test]
+fn the_progress_at_a_lack_of_memory_includes_the_part_that_did_not_fit() {
+    let progress = |length: usize, allocations| {
+        let text = format!("\"{}\"", "x".repeat(length));
+        let (value, done) = with_allocations(allocations, || Parser::new(7).read(text.as_bytes()));
+        assert_eq!(value.err(), Some(Error::NoMemory));
+        done
+    };
+    assert_eq!(progress(5000, 0), 5002);
+    assert!((8000..9000).contains(&progress(1 << 20, 0)));
+    // A long string takes an allocation for each KB.
+    assert!((400_000..600_000).contains(&progress(1 << 20, 550)));
+}
+
+#[test]
 fn parsing_and_selecting_report_a_lack_of_memory() {
     let text = format!("[{},\"a long string\"]", wide(70));
     let select = || {
