@@ -207,8 +207,11 @@ test("HSETEX stores a large value without a second copy", (t) => {
 });
 
 test("a large value finds room when every hole is smaller than the blocks around it", (t) => {
-  for (const size of [24_000, 200_000]) {
+  // The slow log's entries shift the other blocks, so the default threshold would make the layout depend on timing.
+  const cases = [24_000, 200_000].flatMap((size) => [-1, 0].map((slowMicroseconds) => [size, slowMicroseconds]));
+  for (const [size, slowMicroseconds] of cases) {
     const db = open(t, "noeviction", { memoryLimit: 12 * MB });
+    db.call("CONFIG", "SET", "slowlog-log-slower-than", slowMicroseconds);
     let count = 0;
     assert.throws(() => {
       for (; ; count++) db.mset({ [`value:${count}`]: member(count, size), [`hole:${count}`]: member(0, size / 5) });

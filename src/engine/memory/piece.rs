@@ -40,13 +40,14 @@ const TRIES_WITH_ANY_BLOCKS: usize = 6;
 /// A block of more than this part of the memory limit may find no hole to move to.
 pub(super) const UNWIELDY: usize = 16;
 
-/// How often holes are merged for one need. Each pass about halves their number.
-const MERGES: usize = 4;
+/// How often holes are merged for one need. Holes that are far apart take many passes to meet.
+const MAX_MERGES: usize = 16;
 
-/// The same for [`Effort::Exhaustive`]. Holes that are far apart take many passes to meet.
-const EXHAUSTIVE_MERGES: usize = 16;
+/// After this many, [`Effort::MergeHoles`] stops once they have visited [`MAX_VISITS`] blocks. A heap with so many blocks
+/// is slow to walk, and its blocks are small enough to find holes.
+const MIN_MERGES: usize = 4;
 
-/// Each of those merges has this many more passes than the one before, until it has visited [`MAX_VISITS`] blocks.
+/// With [`Effort::Exhaustive`], each merge has this many more passes than the one before, until it has visited [`MAX_VISITS`] blocks.
 const MORE_PASSES: usize = 4;
 const MAX_VISITS: usize = 200_000;
 
@@ -214,8 +215,14 @@ impl Memory {
         false
     }
 
-    /// Makes holes larger, for when they are too small for the blocks of any window. Returns whether a block was moved.
-    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn CompactableHeap, passes: usize) -> bool {
+    /// Makes holes larger, for when they are too small for the blocks of any window. Returns the number of blocks
+    /// visited, unless none was moved.
+    fn merge_holes(
+        &mut self,
+        owners: &mut Owners,
+        ground: &'static dyn CompactableHeap,
+        passes: usize,
+    ) -> Option<usize> {
         let mut mover = Mover::merging_holes(ground);
         for _ in 0..passes {
             let moved = mover.moved;
@@ -225,7 +232,31 @@ impl Memory {
             }
         }
         self.moved_blocks += mover.moved;
-        mover.moved > 0
+        (mover.moved > 0).then_some(mover.seen)
+    }
+
+    /// Merges holes and clears windows, in turns. Returns whether all pieces of a need then fit.
+    fn merge_for(
+        &mut self,
+        need: &Need,
+        owners: &mut Owners,
+        ground: &'static dyn CompactableHeap,
+        effort: Effort,
+    ) -> bool {
+        let mut visits = 0usize;
+        for merge in 0..MAX_MERGES {
+            let passes = match effort {
+                Effort::Exhaustive => 1 + merge * MORE_PASSES,
+                Effort::MergeHoles if merge < MIN_MERGES || visits < MAX_VISITS => 1,
+                _ => return false,
+            };
+            let Some(visited) = self.merge_holes(owners, ground, passes) else { return false };
+            visits = visits.saturating_add(visited);
+            if self.clear_for(need, owners, ground, effort) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Clears a window for each piece of a need that has no place, and returns whether all fit.
@@ -289,24 +320,12 @@ impl Memory {
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
         let ground =
             self.ground.filter(|_| effort != Effort::MergeHoles || !self.failed_compaction.is_some_and(has_failed));
-        let merges = match effort {
-            Effort::ClearWindows => 0,
-            Effort::MergeHoles => MERGES,
-            Effort::Exhaustive => EXHAUSTIVE_MERGES,
-        };
-        let mut compact = |ground| {
-            self.clear_for(need, owners, ground, effort)
-                || (0..merges)
-                    .map_while(|merge| {
-                        let passes = 1 + if effort == Effort::Exhaustive { merge * MORE_PASSES } else { 0 };
-                        self.merge_holes(owners, ground, passes).then(|| self.clear_for(need, owners, ground, effort))
-                    })
-                    .any(|fits| fits)
-        };
+        let mut compact =
+            |ground| self.clear_for(need, owners, ground, effort) || self.merge_for(need, owners, ground, effort);
         let fits = need.probe(0, &mut |_| false) || ground.map_or_else(|| need.fits(), &mut compact);
         if ground.is_some() {
             self.failed_moves += u64::from(!fits);
-            self.failed_compaction = (!fits && merges > 0).then_some((free, total));
+            self.failed_compaction = (!fits && effort != Effort::ClearWindows).then_some((free, total));
         }
         fits
     }
