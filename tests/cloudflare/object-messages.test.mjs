@@ -56,6 +56,18 @@ async function received(cache, subscription) {
   }
 }
 
+async function subscribedSocket(server, command) {
+  const { webSocket } = await server.fetch(new Request("http://cache/", { headers: { upgrade: "websocket" } }));
+  const socket = { text: "", isClosed: false };
+  webSocket.binaryType = "arraybuffer";
+  webSocket.accept();
+  webSocket.addEventListener("message", ({ data }) => (socket.text += new TextDecoder().decode(data)));
+  webSocket.addEventListener("close", () => (socket.isClosed = true));
+  webSocket.send(command + "\\r\\n");
+  await until(() => socket.text.includes("subscribe"));
+  return socket;
+}
+
 const scenarios = {
   async everyWay(env) {
     const cache = open(env, "ways");
@@ -211,26 +223,35 @@ const scenarios = {
 
   async plainSocket(env) {
     const cache = open(env, "socket");
+    const restart = () => rejects(env.CACHE.getByName("socket:0").restart(), /restart/);
     for (const command of ["SUBSCRIBE news", "PSUBSCRIBE n*"]) {
-      await cache.reshard(4);
-      await idle(cache);
-      const { webSocket } = await cache.fetch(new Request("http://cache/", { headers: { upgrade: "websocket" } }));
-      let text = "";
-      let isClosed = false;
-      webSocket.binaryType = "arraybuffer";
-      webSocket.accept();
-      webSocket.addEventListener("message", ({ data }) => (text += new TextDecoder().decode(data)));
-      webSocket.addEventListener("close", () => (isClosed = true));
-      webSocket.send(command + "\\r\\n");
-      await until(() => text.includes("subscribe"));
-      await cache.reshard(1);
-      await idle(cache);
-      await until(async () => (await cache.publish("news", "moved"), text.includes("moved") || isClosed));
-      same(isClosed, false);
-      await rejects(env.CACHE.getByName("socket:0").restart(), /restart/);
-      await until(() => isClosed);
-      same(text.split("\\r\\n").at(-2), "-ERR the subscription may have missed messages");
+      for (const interrupt of [() => cache.reshard(1), restart, () => cache.reshard(4)]) {
+        const socket = await subscribedSocket(cache, command);
+        await interrupt();
+        await until(() => socket.isClosed);
+        same(socket.text.split("\\r\\n").at(-2), "-ERR the subscription may have missed messages");
+        await idle(cache);
+      }
     }
+    await cache.close();
+  },
+
+  async numberedDuringResharding(env) {
+    const cache = open(env, "numbered");
+    const names = Array.from({ length: 26 }, (_, at) => "room" + at + ":news");
+    const sockets = await Promise.all(names.map((name) => subscribedSocket(cache, "SUBSCRIBE " + name)));
+    const announce = "for at = 2, #ARGV do redis.call('PUBLISH', ARGV[at], ARGV[1]) end";
+    const sent = [];
+    await cache.reshard(5);
+    do {
+      sent.push("#" + sent.length);
+      await cache.call("EVAL", announce, 1, "a", sent.at(-1), ...names);
+      await scheduler.wait(20);
+    } while ((await cache.status()).isBusy);
+    const heard = ({ text }) => text.match(/#\\d+/g) ?? [];
+    await until(() => sockets.every((socket) => socket.isClosed || heard(socket).length >= sent.length));
+    for (const socket of sockets) same(heard(socket), sent.slice(0, heard(socket).length));
+    same(new Set(sockets.map(({ isClosed }) => isClosed)).size, 2);
     await cache.close();
   },
 
@@ -266,7 +287,8 @@ const SCENARIOS = {
   burst: "a burst whose copies exceed the memory limit reaches every subscriber",
   movedChannel: "messages follow a channel that has moved, also from a shard with an old table",
   crashes: "a message is not sent if the writes before it are rolled back",
-  plainSocket: "a WebSocket subscriber follows a resharding, and is disconnected when its shard restarts",
+  plainSocket: "a WebSocket subscriber is disconnected when its slots move or its shard restarts",
+  numberedDuringResharding: "a WebSocket misses no message of a resharding while it is open",
   failedDelivery: "a failed delivery is logged, and neither fails the script nor the next delivery",
 };
 

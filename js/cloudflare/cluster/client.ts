@@ -134,7 +134,7 @@ export class Cluster extends AsyncClient {
     if (header("upgrade")?.toLowerCase() === "websocket") {
       const offered = offeredProtocols(header);
       if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);
-      return upgrade(header, url, token, { create: executors, placementOf: (args) => this.#view.placementOf(args) });
+      return upgrade(header, url, token, executors);
     }
     const sync = new SyncState(header(SYNC_HEADER));
     const call = {

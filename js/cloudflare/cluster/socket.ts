@@ -22,13 +22,8 @@ type Args = readonly Arg[];
 /** The largest request, in bytes. */
 const MAX_REQUEST_BYTES = 32 << 20;
 
-/** A connection's access to the cluster. */
-export interface Executors {
-  /** Creates the backend that runs its commands, for RESP2 or RESP3. */
-  create(resp2: boolean): Backend;
-  /** A number that changes when resharding moves a subscription to one channel or pattern. */
-  placementOf(subscription: Args): number;
-}
+/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. */
+export type Executors = (resp2: boolean) => Backend;
 
 const isClientCommand = (args: Args, subcommand: string, argument: string): boolean =>
   args.length === 3 && word(args[0]) === "client" && word(args[1]) === subcommand && word(args[2]) === argument;
@@ -61,7 +56,7 @@ export class ClusterSession {
 
   constructor(executors: Executors, write: (bytes: Uint8Array) => void, close: () => void) {
     this.#executors = executors;
-    this.#executor = executors.create(true);
+    this.#executor = executors(true);
     this.#write = write;
     this.#close = close;
   }
@@ -271,7 +266,7 @@ export class ClusterSession {
     this.#queue = undefined;
     this.#resp2 = resp2;
     void this.#executor.close();
-    this.#executor = this.#executors.create(resp2);
+    this.#executor = this.#executors(resp2);
   }
 
   async #hello(args: Args): Promise<Reply> {
@@ -311,18 +306,12 @@ export class ClusterSession {
       const key = `${kind} ${textOf(channel)}`;
       // Messages that arrive before the confirmation has been sent wait for it.
       let early: Reply[][] | undefined = [];
-      let placement: number | undefined;
       const subscription =
         this.#subscriptions.get(key) ??
         this.#executor.listen([name, channel], true, {
           push: (items) => (early ? early.push(items) : this.#push(items)),
-          subscribed: () => {
-            const previous = placement;
-            placement = this.#executors.placementOf([name, channel]);
-            // As in Redis, any subscriber learns of a failure by being disconnected. Resharding keeps a plain one connected.
-            const mustReport = this.#canReconnect || placement === previous;
-            if (!early && mustReport) this.#fail(new Error("the subscription may have missed messages"));
-          },
+          // As in Redis, a subscriber learns of a gap by being disconnected.
+          subscribed: () => void (early || this.#fail(new Error("the subscription may have missed messages"))),
           ended: () => this.#disconnect(),
         });
       this.#subscriptions.set(key, subscription);

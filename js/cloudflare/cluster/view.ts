@@ -234,12 +234,6 @@ export class View {
     };
   }
 
-  /** A number that changes when resharding moves a subscription to one channel or pattern. */
-  placementOf([command, name]: Args): number {
-    const { owners, table } = this.known;
-    return word(command) === "psubscribe" ? table.epoch : owners[keySlot(name!)]!;
-  }
-
   #routes([command, ...names]: Args): Routes {
     const { owners, shards, changes } = this.known;
     // Like a pattern, CLIENT TRACKING concerns every shard.
