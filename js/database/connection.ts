@@ -44,4 +44,9 @@ export interface Peer {
    * The transport has authenticated the client, which may run every command. The limits for connections still apply.
    */
   trusted?: boolean;
+  /**
+   * @internal The output leaves the process, so it waits for the application's storage transactions. Other sessions cannot,
+   * because a transaction may await their replies.
+   */
+  remote?: boolean;
 }

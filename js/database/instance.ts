@@ -148,7 +148,7 @@ export class Instance {
     if (peer.trusted) this.door.trust(id);
     if (peer.address !== undefined) this.door.setAddress(id, peer.address, peer.local ?? "");
     if (peer.node) this.door.rarely((engine) => engine.accept_node(id));
-    const session = new Session(this, id);
+    const session = new Session(this, id, peer.remote);
     session.transport = transport;
     this.connections.set(id, session);
     this.drain();
@@ -373,10 +373,11 @@ class Session implements Connection {
   #full = false;
   /** The engine's session is gone. Its id may be another's by now, so nothing is done with it any more. */
   #ended = false;
+  #isWithheld = false;
 
   transport!: Transport;
 
-  constructor(readonly instance: Instance, readonly id: number) {}
+  constructor(readonly instance: Instance, readonly id: number, readonly isRemote = false) {}
 
   receive(bytes: Uint8Array): void {
     if (!this.#ended) this.instance.work(() => this.instance.door.receive(this.id, bytes));
@@ -401,9 +402,27 @@ class Session implements Connection {
     this.instance.work(() => this.instance.forget(this.id));
   }
 
+  /** The output may describe writes that are rolled back. It cannot be taken apart, so the session ends in that case. */
+  #flushAfter(transaction: Promise<boolean>): void {
+    this.#isWithheld = true;
+    const end = () => {
+      if (this.#ended) return;
+      this.transport.close();
+      this.close();
+    };
+    void transaction.then((isCommitted) => {
+      // Closing can restart the object, so the request that has rolled back gets to reply first.
+      if (!isCommitted) return this.instance.later(end, 0);
+      this.#isWithheld = false;
+      if (!this.#ended) this.instance.work(() => this.flush());
+    });
+  }
+
   /** Writes what the transport takes; ends the session when the engine says so. */
   flush(): void {
-    if (this.transport.gathers?.()) return;
+    if (this.#isWithheld || this.transport.gathers?.()) return;
+    const transaction = this.isRemote && this.instance.persistence?.store.openTransaction;
+    if (transaction) return this.#flushAfter(transaction);
     const door = this.instance.door;
     for (let written = 0; !this.#full; ) {
       if (written >= TURN && this.instance.isShared) {

@@ -138,7 +138,7 @@ export function engineEvents(
       },
     };
     // Not an internal session, which would be exempt from output buffer limits.
-    connection = db.instance.connect(transport, { trusted: password === undefined });
+    connection = db.instance.connect(transport, { trusted: password === undefined, remote: true });
     if (reads) makeReadOnly(db.instance, connection.id!);
     if (password !== undefined) connection.receive(encodeCommand(["AUTH", "default", password]));
     connection.receive(encodeCommand([command, ...channels]));

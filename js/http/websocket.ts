@@ -135,7 +135,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   const start = () => {
     open.add(leave);
-    connection ??= (options.subprotocol ?? db.instance).connect(transport, { address: "", local });
+    connection ??= (options.subprotocol ?? db.instance).connect(transport, { address: "", local, remote: true });
     if (options.readOnly) makeReadOnly(db.instance, connection.id!);
     if (db.instance.persistence?.store.hold) return;
     rest = watchFor(() => isLost, () => {

@@ -104,6 +104,11 @@ export interface Store {
   verify?(): void;
   /** @internal `listener` is called when the application has rolled back writes, after which the store takes no more. */
   onRolledBack?(listener: (reason: string) => void): void;
+  /**
+   * @internal Set during an asynchronous transaction of the application, in which the output gate holds nothing back. It resolves to
+   * whether that has been committed.
+   */
+  readonly openTransaction?: Promise<boolean> | undefined;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;

@@ -90,6 +90,7 @@ class SqlStore implements Store {
   readonly eventual = false;
   readonly values: ValueTable;
   readonly reclaimer: Reclaimer = { lacking: 0, objectBytes: () => this.#try(() => this.#table.totalBytes()), transaction: (work) => this.#reclaim(work) };
+  openTransaction: Promise<boolean> | undefined;
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
   /** The last part of objects that were appended to. */
@@ -113,12 +114,7 @@ class SqlStore implements Store {
       this.#reportRollback();
       this.#guard.check();
     };
-    this.#sql.onAsyncEnd = () => {
-      if (this.#isClosed || !this.#guard.isRolledBack()) return;
-      this.#reportRollback();
-      // The request that has rolled back may still succeed.
-      this.#isRestartDue = this.#canRestart;
-    };
+    this.#sql.onAsyncBegin = () => this.#beginTransaction();
     // If deleting values frees too little, only a restart can withdraw the replies of the turn.
     this.#canRestart = onRollback !== undefined;
     this.#table = new ObjectTable(this.#sql, this.#canRestart);
@@ -145,6 +141,25 @@ class SqlStore implements Store {
 
   onRolledBack(listener: (reason: string) => void): void {
     this.#onRolledBack = listener;
+  }
+
+  /** Returns the function that ends it. A nested transaction shares the outcome of the outermost one. */
+  #beginTransaction(): (isCommitted: boolean) => void {
+    let settle: ((isCommitted: boolean) => void) | undefined;
+    this.openTransaction ??= new Promise((resolve) => (settle = resolve));
+    return (isCommitted) => {
+      let isIntact = false;
+      try {
+        isIntact = this.#isClosed || !this.#guard.isRolledBack();
+      } finally {
+        if (settle) this.openTransaction = undefined;
+        settle?.(isCommitted && isIntact);
+      }
+      if (isIntact) return;
+      this.#reportRollback();
+      // The request that has rolled back may still succeed.
+      this.#isRestartDue = this.#canRestart;
+    };
   }
 
   #reportRollback(): void {

@@ -2,11 +2,12 @@
 // or a transaction publishes on the shard of its keys.
 //
 // The messages of one turn form a round, which costs one call for each shard that it addresses. The output gate holds
-// those calls until the turn's writes are durable. As in Redis, a message is delivered at most once and never stored.
+// those calls until the turn's writes are durable. In an asynchronous storage transaction, a round lasts until that ends.
+// As in Redis, a message is delivered at most once and never stored.
 import { keySlot } from "../../client/scatter.js";
 import type { Instance } from "../../database/instance.js";
 import { type Delivery, Slots } from "../../database/slots.js";
-import { later, soon } from "../../engine/timers.js";
+import { later } from "../../engine/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
@@ -40,6 +41,7 @@ interface Route {
 }
 
 export class MessageRouter {
+  readonly #instance: Instance;
   readonly #slots: Slots;
   readonly #shard: Shard;
   readonly #cluster: ClusterName;
@@ -56,6 +58,7 @@ export class MessageRouter {
   #delivering: Promise<void> = Promise.resolve();
 
   constructor(instance: Instance, shard: Shard, cluster: ClusterName, stubOf: (shard: number) => MemberStub) {
+    this.#instance = instance;
     this.#slots = new Slots(instance);
     this.#shard = shard;
     this.#cluster = cluster;
@@ -137,14 +140,16 @@ export class MessageRouter {
   #beginRound(): void {
     const round = this.#round;
     const { epoch } = this.#shard.table;
-    const send = async () => {
+    const send = async (isCommitted: boolean) => {
       const outboxes = this.#outboxes;
       this.#outboxes = new Map();
       this.#round++;
-      await Promise.all(Array.from(outboxes, ([owner, outbox]) => this.#send(owner, epoch, outbox)));
+      if (isCommitted) await Promise.all(Array.from(outboxes, ([owner, outbox]) => this.#send(owner, epoch, outbox)));
+      else for (const { bytes } of outboxes.values()) this.#backlogBytes -= bytes;
       this.#rounds.delete(round);
     };
-    this.#rounds.set(round, new Promise((resolve) => soon(() => resolve(send()))));
+    const outcome = this.#instance.persistence?.store.openTransaction ?? Promise.resolve(true);
+    this.#rounds.set(round, outcome.then(send));
   }
 
   /** Never rejects, because the publisher's writes have succeeded. A failed call may have arrived, so it is not repeated. */

@@ -393,7 +393,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   #openSession(transport: Transport): Connection {
     return (
-      this.#following?.attach(transport) ?? this.#guard(() => this.db.instance.connect(transport, { internal: true }))
+      this.#following?.attach(transport) ?? this.#guard(() => this.db.instance.connect(transport, { internal: true, remote: true }))
     );
   }
 

@@ -111,7 +111,8 @@ export class Sockets {
         socket.close(1000);
       },
     };
-    const open = () => this.#instance.connect(transport, { address: "", local: "", trusted: token !== undefined });
+    const peer = { address: "", local: "", trusted: token !== undefined, remote: true };
+    const open = () => this.#instance.connect(transport, peer);
     const connection = token === undefined ? open() : requireToken(token, transport, open);
     // A connection beyond `maxclients` has been closed by now.
     if (socket.readyState === OPEN) this.#clients.set(socket, { connection, saved: "" });

@@ -131,7 +131,7 @@ export class ScopedEngine {
     if (this.#keys.size + this.#channels.size === 0) return this.#disconnect();
     if (!this.#connection) {
       const transport = inbox(true, this.#receive, () => this.#disconnect());
-      const { id } = (this.#connection = this.#instance.connect(transport, { internal: true }));
+      const { id } = (this.#connection = this.#instance.connect(transport, { internal: true, remote: true }));
       this.#instance.door.rarely((engine) => engine.hide(id!));
     }
     this.#connection.receive(encodeCommand(args));

@@ -8,12 +8,13 @@ import type { Cursor, Sql } from "./object-table.js";
 const MAX_BYTES = 8 << 20;
 
 type Transact = <T>(work: () => T) => T;
+type AsyncWork = (transaction?: { rollback?(): void }) => unknown;
 type Statement = [query: string, ...bindings: unknown[]];
 
 interface SqlStorage {
   readonly sql: Sql;
   transactionSync: Transact;
-  transaction?(...args: unknown[]): Promise<unknown>;
+  transaction?(work: AsyncWork, ...options: unknown[]): Promise<unknown>;
 }
 
 const logs = new WeakMap<SqlStorage, RedoLog>();
@@ -21,8 +22,11 @@ const logs = new WeakMap<SqlStorage, RedoLog>();
 export class RedoLog implements Sql {
   /** Called after a rollback whose statements could not be repeated. */
   onLost: (() => void) | undefined;
-  /** Called when an asynchronous transaction ends. If it was rolled back, its statements are not repeated. */
-  onAsyncEnd: (() => void) | undefined;
+  /**
+   * Called when an asynchronous transaction begins. It returns a function to call when that has ended. If it was rolled
+   * back, its statements are not repeated.
+   */
+  onAsyncBegin: (() => (isCommitted: boolean) => void) | undefined;
   readonly #storage: SqlStorage;
   readonly #transact: Transact;
   /** The writes of the application's open transaction. Undefined stands for one beyond {@link MAX_BYTES}. */
@@ -42,9 +46,28 @@ export class RedoLog implements Sql {
     Reflect.set(storage, "transactionSync", (work: () => unknown) => this.#runForApplication(work));
     const { transaction } = storage;
     if (!transaction) return;
-    Reflect.set(storage, "transaction", (...args: unknown[]) =>
-      transaction.apply(storage, args).finally(() => this.onAsyncEnd?.()),
+    Reflect.set(storage, "transaction", (work: AsyncWork, ...options: unknown[]) =>
+      this.#watch(work, (watched) => transaction.call(storage, watched, ...options)),
     );
+  }
+
+  async #watch(work: AsyncWork, transact: (work: AsyncWork) => Promise<unknown>): Promise<unknown> {
+    let end: ((isCommitted: boolean) => void) | undefined;
+    let isCommitted = true;
+    try {
+      // The rest of the caller's turn is committed before the callback starts.
+      return await transact((opened) => {
+        end ??= this.onAsyncBegin?.();
+        const rollback = opened?.rollback;
+        if (rollback) Reflect.set(opened, "rollback", () => ((isCommitted = false), rollback.call(opened)));
+        return work(opened);
+      });
+    } catch (error) {
+      isCommitted = false;
+      throw error;
+    } finally {
+      end?.(isCommitted);
+    }
   }
 
   exec(query: string, ...bindings: unknown[]): Cursor {
