@@ -7,6 +7,8 @@ import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } fr
 import { isForeign, isSecret } from "./guard.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
 import { offeredProtocols, plainProtocol, type Subprotocol, upgraded } from "./subprotocol.js";
+import { countUnread } from "./unread-output.js";
+import { ACK_PROTOCOL } from "../resp/websocket-protocol.js";
 import { requireInProcess } from "../client/in-process.js";
 
 /** Who may open a WebSocket. */
@@ -69,7 +71,8 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeR
   const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
   if (status !== 0) return new Response(null, { status });
   if (isApart(db.instance, options.context)) return new Response(APART, { status: 501 });
-  const protocol = options.subprotocol?.name ?? plainProtocol(offeredProtocols((name) => request.headers.get(name)));
+  const offered = offeredProtocols((name) => request.headers.get(name));
+  const protocol = options.subprotocol?.name ?? plainProtocol(offered);
 
   // Asked now: an upgraded request tells nothing more.
   const local = request.headers.get("host") ?? "";
@@ -82,7 +85,7 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeR
   if (typeof WebSocketPair === "undefined") throw new TypeError("this platform has no built-in WebSocket server. Use serve() from cachelet/server");
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept?.();
-  bridge(server, db, local, open, options);
+  bridge(server, db, local, open, options, offered.includes(ACK_PROTOCOL));
   return upgraded(client, protocol);
 }
 
@@ -94,7 +97,7 @@ const LOOK = 20;
 
 const encoder = new TextEncoder();
 
-function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeRules): void {
+function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeRules, acknowledges = false): void {
   let connection: Connection | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const isHere = border();
@@ -135,7 +138,8 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   const start = () => {
     open.add(leave);
-    connection ??= (options.subprotocol ?? db.instance).connect(transport, { address: "", local, remote: true });
+    const connect = (output: Transport) => (options.subprotocol ?? db.instance).connect(output, { address: "", local, remote: true });
+    connection ??= acknowledges ? countUnread(transport, connect, (...unread) => reportBuffered(db.instance, ...unread)) : connect(transport);
     if (options.readOnly) makeReadOnly(db.instance, connection.id!);
     if (db.instance.persistence?.store.hold) return;
     rest = watchFor(() => isLost, () => {

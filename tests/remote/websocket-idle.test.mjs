@@ -45,6 +45,20 @@ describe("idle clients", { concurrency: true, timeout: 60_000 }, () => {
     await until(() => store.get().data === "new");
   });
 
+  test("a subscriber's acknowledgements count after hibernation", async (t) => {
+    const { client, peer, afterHibernation } = await setUp(t);
+    const news = await client.subscribe("news");
+    const publish = async (bytes) => {
+      await peer("PUBLISH", "news", "x".repeat(bytes));
+      assert.equal((await news.next()).value.message.length, bytes);
+    };
+    await peer("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0");
+    await publish(400_000);
+    await afterHibernation(() => publish(400_000));
+    for (let count = 0; count < 5; count++) await publish(400_000);
+    assert.match(await peer("INFO", "stats"), /client_output_buffer_limit_disconnections:0/);
+  });
+
   test("a live store sees a key expire during hibernation", async (t) => {
     const { client } = await setUp(t);
     await client.set("k", "v", { ex: IDLE_SECONDS });

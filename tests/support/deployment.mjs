@@ -1,4 +1,5 @@
 // A Worker that serves objects at /object/NAME and clusters at /cluster/NAME, for clients that connect from outside.
+// At /own/NAME, an object serves its WebSockets with upgradeWebSocket().
 import { readFileSync } from "node:fs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
@@ -6,12 +7,18 @@ export const TOKEN = "the-full-token-of-the-test-deployment";
 
 const SOURCE = `
 import { CacheletObject, cacheletClient, cluster } from "cachelet/durable-object";
+import { upgradeWebSocket } from "cachelet/http";
 
 export class Cache extends CacheletObject {
   token = "${TOKEN}";
   #instanceId = crypto.randomUUID();
   instanceId() { return this.#instanceId; }
   clients() { return this.db.call("INFO", "clients"); }
+  fetch(request) {
+    if (!request.url.includes("/own/")) return super.fetch(request);
+    this.db.call("CONFIG", "SET", "requirepass", this.token);
+    return upgradeWebSocket(request, this.db);
+  }
   async restart() {
     await this.ctx.storage.sync();
     this.ctx.abort("restarted by the test");
@@ -33,7 +40,7 @@ export default {
   },
 };`;
 
-/** Starts workerd. `database("object" | "cluster")` names a new database in it. */
+/** Starts workerd. `database("object" | "own" | "cluster")` names a new database in it. */
 export async function startDeployment() {
   const wasm = readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm")));
   const bundle = await bundleWorker(SOURCE, { directory: import.meta.dirname, wasm });

@@ -15,7 +15,8 @@ import { revokeOnShards } from "./scoped.js";
 import type { View } from "./view.js";
 
 /** Shards send messages without backpressure, so a subscriber that falls this far behind is disconnected. */
-const MAX_QUEUED_BYTES = 8 << 20;
+export const MAX_QUEUED_BYTES = 8 << 20;
+export const TOO_SLOW = `the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued`;
 
 /** Runs the commands of REST requests: in RESP2, and with the support for `@upstash/ratelimit`. */
 export class RestExecutor extends ClusterExecutor {
@@ -67,7 +68,7 @@ function feed(
 ): EventFeed {
   const send = (parts: Reply[]) => {
     if (sink.hasCapacity()) sink.send(eventOf(parts));
-    else sink.end(`ERR the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued`);
+    else sink.end(`ERR ${TOO_SLOW}`);
   };
   const end = (error?: unknown) =>
     sink.end(error instanceof ReplyError ? error.message : "ERR the cluster cannot be reached");

@@ -14,8 +14,10 @@ import { ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
 import type { Connection, Transport } from "../../database/connection.js";
 import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
+import { countUnread } from "../../http/unread-output.js";
 import { refusedUpgrade } from "../../http/websocket.js";
-import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
+import { ACK_PROTOCOL, TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
+import { MAX_QUEUED_BYTES, TOO_SLOW } from "./rest.js";
 
 type Args = readonly Arg[];
 
@@ -37,6 +39,8 @@ const isClientCommand = (args: Args, subcommand: string, argument: string): bool
  *   then a heartbeat, which the push `alive` answers even while a command blocks.
  */
 export class ClusterSession {
+  /** The output that the client is known not to have read. */
+  unreadBytes = 0;
   readonly #write: (bytes: Uint8Array) => void;
   readonly #close: () => void;
   readonly #executors: Executors;
@@ -246,7 +250,7 @@ export class ClusterSession {
     if (mode === "off") return "OK";
     let confirmations = 0;
     this.#tracking = this.#executor.listen(args, true, {
-      push: (items) => this.#push(items),
+      push: (items) => this.#relay(items),
       // Any key may have changed while a shard restarted or slots moved.
       subscribed: () => void (confirmations++ > 0 && this.#push([encode("invalidate"), null])),
       ended: () => this.#disconnect(),
@@ -309,7 +313,7 @@ export class ClusterSession {
       const subscription =
         this.#subscriptions.get(key) ??
         this.#executor.listen([name, channel], true, {
-          push: (items) => (early ? early.push(items) : this.#push(items)),
+          push: (items) => (early ? early.push(items) : this.#relay(items)),
           // As in Redis, a subscriber learns of a gap by being disconnected.
           subscribed: () => void (early || this.#fail(new Error("the subscription may have missed messages"))),
           ended: () => this.#disconnect(),
@@ -354,6 +358,12 @@ export class ClusterSession {
   #count = (kind: string) =>
     [...this.#subscriptions.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
+  /** Passes on a shard's push, unless the client is too far behind. */
+  #relay(items: Reply[]): void {
+    if (this.unreadBytes > MAX_QUEUED_BYTES) this.#fail(new Error(TOO_SLOW));
+    else this.#push(items);
+  }
+
   #push(items: Reply[]): void {
     if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));
   }
@@ -379,8 +389,13 @@ export function upgrade(
     close: () => server.close(1000),
   };
   const open = (): Connection => {
-    const opened = new ClusterSession(executors, transport.write, transport.close);
-    return { receive: (bytes) => opened.receive(bytes), drained() {}, close: () => opened.end() };
+    let opened: ClusterSession;
+    const connect = (output: Transport): Connection => {
+      opened = new ClusterSession(executors, output.write, output.close);
+      return { receive: (bytes) => opened.receive(bytes), drained() {}, close: () => opened.end() };
+    };
+    if (!offered.includes(ACK_PROTOCOL)) return connect(transport);
+    return countUnread(transport, connect, (_, bytes) => (opened.unreadBytes = bytes));
   };
   const session = sendsToken ? requireToken(token, transport, open) : open();
   server.binaryType = "arraybuffer";

@@ -3,11 +3,12 @@
 // A session's database, protocol, user, name and subscriptions are saved in its socket's attachment, and restored when the
 // object wakes. Transactions, watched keys and blocking commands cannot be saved, so such connections are closed with 1012.
 import type { Connection, Instance, Transport } from "../../database/instance.js";
-import { makeReadOnly } from "../../http/session-control.js";
-import { requireToken, upgraded } from "../../http/subprotocol.js";
+import { makeReadOnly, reportBuffered } from "../../http/session-control.js";
+import { plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
+import { countUnread } from "../../http/unread-output.js";
 import { isBytes } from "../../resp/bytes.js";
 import { encode } from "../../resp/text.js";
-import { STATE_LOST } from "../../resp/websocket-protocol.js";
+import { ACK_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 import type { ObjectContext } from "./context.js";
 
 /** The object's end of a WebSocket. */
@@ -61,22 +62,24 @@ export class Sockets {
 
   /** Restores the sessions of the sockets that stayed open during hibernation. */
   resume(): void {
+    const acknowledging = new Set(this.#ctx.getWebSockets(ACK_PROTOCOL));
     for (const socket of this.#ctx.getWebSockets(TAG) as ObjectSocket[]) {
       // A socket that was closed here stays listed until its peer responds.
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
-      if (!isBytes(state) || !this.#restore(socket, state)) closeLost(socket);
+      if (!isBytes(state) || !this.#restore(socket, state, acknowledging.has(socket))) closeLost(socket);
     }
   }
 
   /** Accepts an upgrade request that has passed the access checks, or whose first command must present `token`. */
-  accept(protocol: string | undefined, { isReadOnly, token }: { isReadOnly?: boolean; token?: string }): Response {
+  accept(offered: readonly string[], { isReadOnly, token }: { isReadOnly?: boolean; token?: string }): Response {
+    const acknowledges = offered.includes(ACK_PROTOCOL);
     const { 0: client, 1: server } = new WebSocketPair();
-    this.#ctx.acceptWebSocket(server, [TAG]);
-    const connection = this.#connect(server, token);
+    this.#ctx.acceptWebSocket(server, acknowledges ? [TAG, ACK_PROTOCOL] : [TAG]);
+    const connection = this.#connect(server, acknowledges, token);
     if (isReadOnly) makeReadOnly(this.#instance, connection.id!);
     this.#save(server);
-    return upgraded(client, protocol);
+    return upgraded(client, token === undefined ? plainProtocol(offered) : TOKEN_PROTOCOL);
   }
 
   /** Handles a message. Sockets of a subclass are ignored. */
@@ -96,7 +99,7 @@ export class Sockets {
     completeClose(socket as ObjectSocket, code);
   }
 
-  #connect(socket: ObjectSocket, token?: string): Connection {
+  #connect(socket: ObjectSocket, acknowledges: boolean, token?: string): Connection {
     const transport: Transport = {
       write: (bytes) => {
         // Sending would throw into the command that caused the output. The close event ends the session.
@@ -112,16 +115,21 @@ export class Sockets {
       },
     };
     const peer = { address: "", local: "", trusted: token !== undefined, remote: true };
-    const open = () => this.#instance.connect(transport, peer);
-    const connection = token === undefined ? open() : requireToken(token, transport, open);
+    const open = (output: Transport) => {
+      const connect = () => this.#instance.connect(output, peer);
+      return token === undefined ? connect() : requireToken(token, output, connect);
+    };
+    const connection = acknowledges
+      ? countUnread(transport, open, (...unread) => reportBuffered(this.#instance, ...unread))
+      : open(transport);
     // A connection beyond `maxclients` has been closed by now.
     if (socket.readyState === OPEN) this.#clients.set(socket, { connection, saved: "" });
     return connection;
   }
 
   /** Returns false if the session's user or database no longer exists. */
-  #restore(socket: ObjectSocket, state: Uint8Array): boolean {
-    const connection = this.#connect(socket);
+  #restore(socket: ObjectSocket, state: Uint8Array, acknowledges: boolean): boolean {
+    const connection = this.#connect(socket, acknowledges);
     // A connection beyond `maxclients` has already been told why it was closed.
     if (!this.#clients.has(socket)) return true;
     if (this.#instance.door.rarely((engine) => engine.resume(connection.id!, state))) return true;
