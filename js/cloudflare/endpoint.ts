@@ -208,7 +208,9 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   #lossOf(cause: StubError): Loss {
     // The next deploy may repair the object, so established subscriptions keep trying.
     if (isStartFailure(cause)) return { cause, error: cause, changedNothing: true, isPermanent: !this.#access.renews };
-    if (!isTransient(cause)) return { cause, error: cause, isPermanent: true };
+    // An object that was reset for exceeding a limit counts as overloaded, but its successor can serve those subscriptions.
+    const isRenewable = cause.durableObjectReset === true && this.#access.renews;
+    if (!isTransient(cause)) return { cause, error: cause, isPermanent: !isRenewable };
     return this.#brokenStub(cause);
   }
 

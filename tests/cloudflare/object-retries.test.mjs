@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { until } from "../support/wait.mjs";
 import { scenarioRunner } from "./cluster-worker.mjs";
 import { mockObject, platformError } from "./mock-object.mjs";
 
@@ -159,6 +160,23 @@ test("a write that waits for a retry is sent after its reply, even if the client
   await setImmediate();
   release();
   assert.deepEqual(await Promise.all([read, write, closed]), [null, 1, undefined]);
+});
+
+test("a subscription outlasts a reset for exceeding a limit, which Cloudflare reports as overload", async (t) => {
+  const object = await mockObject(t);
+  const db = object.client();
+  t.after(() => db.close());
+  const attach = t.mock.method(object.namespace.get(), "attach");
+  let confirmations = 0;
+  const subscription = await db.subscribe("news", undefined, { onSubscribe: () => confirmations++ });
+  const reset = platformError({ overloaded: true, durableObjectReset: true });
+  attach.mock.mockImplementationOnce(() => ({ receive: () => Promise.reject(reset), async close() {} }));
+  const [, endSession] = attach.mock.calls[0].arguments;
+  endSession();
+  await Promise.race([subscription.done, until(() => confirmations === 2)]);
+  assert.equal(attach.mock.callCount(), 3);
+  object.db.publish("news", "again");
+  assert.equal((await subscription.next()).value.message, "again");
 });
 
 for (const errors of ["marked", "plain"])
