@@ -7,6 +7,7 @@ import { ClosedError, EngineLostError } from "../errors/index.js";
 import type { Connection, Peer, Transport } from "./connection.js";
 import { type Dial, type Join, link } from "./links.js";
 import type { AttachedStore } from "./store/attached.js";
+import type { OpenTransaction } from "../storage/internal/open-transaction.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { clockTimer, later, nextTask, soon } from "../engine/timers.js";
 import { TICK_END } from "../generated/numbers.js";
@@ -373,7 +374,8 @@ class Session implements Connection {
   #full = false;
   /** The engine's session is gone. Its id may be another's by now, so nothing is done with it any more. */
   #ended = false;
-  #isWithheld = false;
+  /** The storage transactions in which its unsent output was made. */
+  #withheldBy: Set<OpenTransaction> | undefined;
 
   transport!: Transport;
 
@@ -403,26 +405,27 @@ class Session implements Connection {
   }
 
   /** The output may describe writes that are rolled back. It cannot be taken apart, so the session ends in that case. */
-  #flushAfter(transaction: Promise<boolean>): void {
-    this.#isWithheld = true;
+  async #flushAfter(transaction: OpenTransaction): Promise<void> {
+    if (this.#withheldBy) return void this.#withheldBy.add(transaction);
+    const transactions = (this.#withheldBy = new Set([transaction]));
+    await transaction.ended;
     const end = () => {
       if (this.#ended) return;
       this.transport.close();
       this.close();
     };
-    void transaction.then((isCommitted) => {
-      // Closing can restart the object, so the request that has rolled back gets to reply first.
-      if (!isCommitted) return this.instance.later(end, 0);
-      this.#isWithheld = false;
-      if (!this.#ended) this.instance.work(() => this.flush());
-    });
+    // Closing can restart the object, so the request that has rolled back gets to reply first.
+    if ([...transactions].some(({ isRolledBack }) => isRolledBack)) return this.instance.later(end, 0);
+    this.#withheldBy = undefined;
+    if (!this.#ended) this.instance.work(() => this.flush());
   }
 
   /** Writes what the transport takes; ends the session when the engine says so. */
   flush(): void {
-    if (this.#isWithheld || this.transport.gathers?.()) return;
+    if (this.transport.gathers?.()) return;
     const transaction = this.isRemote && this.instance.persistence?.store.openTransaction;
-    if (transaction) return this.#flushAfter(transaction);
+    if (transaction) void this.#flushAfter(transaction);
+    if (this.#withheldBy) return;
     const door = this.instance.door;
     for (let written = 0; !this.#full; ) {
       if (written >= TURN && this.instance.isShared) {

@@ -6,6 +6,7 @@
 //   put      a whole object, new or over an old one. Never torn: after a crash it is the old one or the new one.
 //   append   the end of an object, which it makes where there is none. May be torn: a crash can leave a part of it.
 //   delete   an object that may not be there.
+import type { OpenTransaction } from "./internal/open-transaction.js";
 
 /** An answer now, or the promise of one. A store that is {@link Store.synchronous} never promises. */
 export type Awaitable<T> = T | Promise<T>;
@@ -104,11 +105,8 @@ export interface Store {
   verify?(): void;
   /** @internal `listener` is called when the application has rolled back writes, after which the store takes no more. */
   onRolledBack?(listener: (reason: string) => void): void;
-  /**
-   * @internal Set during an asynchronous transaction of the application, in which the output gate holds nothing back. It resolves to
-   * whether that has been committed.
-   */
-  readonly openTransaction?: Promise<boolean> | undefined;
+  /** @internal The application's innermost asynchronous transaction, while one is open. */
+  readonly openTransaction?: OpenTransaction | undefined;
 
   /** The default of the `save` parameter. */
   readonly savePoints?: string;

@@ -21,6 +21,7 @@ import { StorageError } from "../errors/index.js";
 import type { InstantStorage, Limits, Operation, Reclaimer, Store } from "./adapter.js";
 import { check, closed, Owners } from "./internal/contract.js";
 import { HEAD, ObjectTable } from "./internal/object-table.js";
+import { OpenTransaction } from "./internal/open-transaction.js";
 import { RedoLog } from "./internal/redo-log.js";
 import { ROLLED_BACK, RollbackGuard } from "./internal/rollback-guard.js";
 import { RowReader } from "./internal/row-reader.js";
@@ -90,7 +91,7 @@ class SqlStore implements Store {
   readonly eventual = false;
   readonly values: ValueTable;
   readonly reclaimer: Reclaimer = { lacking: 0, objectBytes: () => this.#try(() => this.#table.totalBytes()), transaction: (work) => this.#reclaim(work) };
-  openTransaction: Promise<boolean> | undefined;
+  openTransaction: OpenTransaction | undefined;
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
   /** The last part of objects that were appended to. */
@@ -143,17 +144,16 @@ class SqlStore implements Store {
     this.#onRolledBack = listener;
   }
 
-  /** Returns the function that ends it. A nested transaction shares the outcome of the outermost one. */
+  /** Returns the function that ends it. */
   #beginTransaction(): (isCommitted: boolean) => void {
-    let settle: ((isCommitted: boolean) => void) | undefined;
-    this.openTransaction ??= new Promise((resolve) => (settle = resolve));
+    const transaction = (this.openTransaction = new OpenTransaction(this.openTransaction));
     return (isCommitted) => {
       let isIntact = false;
       try {
         isIntact = this.#isClosed || !this.#guard.isRolledBack();
       } finally {
-        if (settle) this.openTransaction = undefined;
-        settle?.(isCommitted && isIntact);
+        this.openTransaction = transaction.outer;
+        transaction.end(isCommitted && isIntact);
       }
       if (isIntact) return;
       this.#reportRollback();

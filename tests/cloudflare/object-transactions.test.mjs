@@ -27,6 +27,20 @@ export class Cache extends CacheletObject {
     if (ending === "commit" || commands.every(([name]) => name === "PUBLISH")) db.publish("news", "after");
   }
 
+  /** Publishes "before" and "after" in a transaction that commits, and "inside" in one that it contains. */
+  async nest(ending) {
+    const { db, ctx } = this;
+    await ctx.storage.transaction(async () => {
+      db.publish("news", "before");
+      await ctx.storage.transaction(async (transaction) => {
+        db.publish("news", "inside");
+        if (ending === "throw") throw new Error("on purpose");
+        if (ending === "rollback") transaction.rollback();
+      }).catch(() => {});
+      db.publish("news", "after");
+    });
+  }
+
   async listenInside() {
     using news = this.db.subscribe("news");
     return await this.ctx.storage.transaction(async () => {
@@ -114,6 +128,23 @@ const scenarios = {
     await cache.close();
   },
 
+  async nested(env, ending) {
+    const name = crypto.randomUUID();
+    const cache = cluster(env.CACHE, { name, shards: 4 });
+    await cache.set("a", 0);
+    const forwarded = await subscribers.rpc(undefined, cache);
+    await env.CACHE.getByName(name + ":3").nest(ending);
+    await until(() => messagesOf(forwarded).includes("after"));
+    same(messagesOf(forwarded), ending === "commit" ? ["before", "inside", "after"] : ["before", "after"]);
+    await cache.close();
+
+    const stub = env.CACHE.getByName(name);
+    const direct = await subscribers.webSocket(stub);
+    await stub.nest(ending);
+    await until(() => direct.hasGap || messagesOf(direct).includes("after"));
+    same(messagesOf(direct), ending === "commit" ? ["before", "inside", "after"] : []);
+  },
+
   async blockedClient(env, ending) {
     const name = crypto.randomUUID();
     const client = cacheletClient(env.CACHE, name);
@@ -141,6 +172,7 @@ for (const ending of ["commit", "rollback", "throw"]) {
       test(`${title} (${kind})`, () => run("subscriber", kind, ending, writes));
     test(`${title} (another shard)`, () => run("otherShard", ending, writes));
   }
+  test(`${ending} of a nested transaction: its message ${outcome}`, () => run("nested", ending));
   test(`${ending}: a blocked client gets only an element that is stored`, () => run("blockedClient", ending));
 }
 

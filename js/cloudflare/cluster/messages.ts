@@ -12,6 +12,7 @@ import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
+import type { OpenTransaction } from "../../storage/internal/open-transaction.js";
 import type { ClusterName, MemberStub } from "./peers.js";
 import type { Shard } from "./shard.js";
 import { ownerOf } from "./table.js";
@@ -28,9 +29,9 @@ const MAX_COPIES_BYTES = 1 << 20;
 
 const BACKLOG_FULL = `too many messages for channels on other shards: at most ${MAX_BUFFERED_BYTES >> 20} MB can wait for delivery`;
 
-/** The messages of one round for one shard, each as a RESP array. */
+/** The messages of one round for one shard, each as a RESP array, with the transaction in which it was published. */
 interface Outbox {
-  readonly frames: Uint8Array[];
+  readonly entries: [frame: Uint8Array, transaction: OpenTransaction | undefined][];
   bytes: number;
 }
 
@@ -125,11 +126,12 @@ export class MessageRouter {
     const [channel] = message;
     const bytes = queuedBytes(message);
     this.#backlogBytes += bytes;
-    if (this.#outboxes.size === 0) this.#beginRound();
+    const transaction = this.#instance.persistence?.store.openTransaction;
+    if (this.#outboxes.size === 0) this.#beginRound(transaction?.ended ?? Promise.resolve());
     const owner = ownerOf(this.#shard.table, keySlot(channel));
-    const outbox = this.#outboxes.get(owner) ?? { frames: [], bytes: 0 };
+    const outbox = this.#outboxes.get(owner) ?? { entries: [], bytes: 0 };
     this.#outboxes.set(owner, outbox);
-    outbox.frames.push(encodeCommand(message));
+    outbox.entries.push([encodeCommand(message), transaction]);
     outbox.bytes += bytes;
   }
 
@@ -137,26 +139,26 @@ export class MessageRouter {
    * A round does not wait for the previous one. A call continues the depth of the object's latest request, so two shards
    * that sent in response to each other's calls would exceed Cloudflare's limit on nested calls.
    */
-  #beginRound(): void {
+  #beginRound(due: Promise<void>): void {
     const round = this.#round;
     const { epoch } = this.#shard.table;
-    const send = async (isCommitted: boolean) => {
+    const send = async () => {
       const outboxes = this.#outboxes;
       this.#outboxes = new Map();
       this.#round++;
-      if (isCommitted) await Promise.all(Array.from(outboxes, ([owner, outbox]) => this.#send(owner, epoch, outbox)));
-      else for (const { bytes } of outboxes.values()) this.#backlogBytes -= bytes;
+      await Promise.all(Array.from(outboxes, ([owner, outbox]) => this.#send(owner, epoch, outbox)));
       this.#rounds.delete(round);
     };
-    const outcome = this.#instance.persistence?.store.openTransaction ?? Promise.resolve(true);
-    this.#rounds.set(round, outcome.then(send));
+    this.#rounds.set(round, due.then(send));
   }
 
   /** Never rejects, because the publisher's writes have succeeded. A failed call may have arrived, so it is not repeated. */
-  async #send(owner: number, epoch: number, { frames, bytes }: Outbox): Promise<void> {
+  async #send(owner: number, epoch: number, { entries, bytes }: Outbox): Promise<void> {
+    const frames = entries.splice(0).flatMap(([frame, transaction]) => (transaction?.isRolledBack ? [] : [frame]));
     const count = frames.length;
     let route = this.#routes.get(owner);
     try {
+      if (count === 0) return;
       route ??= { stub: this.#stubOf(owner), calls: 0 };
       this.#routes.set(owner, route);
       route.calls++;
