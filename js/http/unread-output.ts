@@ -1,7 +1,11 @@
 // Workers do not report how much a WebSocket has buffered, and buffer without limit for a client that has stopped reading.
 // A client that offers ACK_PROTOCOL says how much it has read, so that the limits for slow subscribers apply to it.
 import type { Connection, Transport } from "../database/connection.js";
+import { later } from "../engine/timers.js";
 import { ACK_BYTES } from "../resp/websocket-protocol.js";
+
+/** An object cannot hibernate while it watches unread output, so a client that owes an acknowledgement must send one in this time. */
+const ACK_TIMEOUT_MS = 30_000;
 
 /**
  * Opens a connection with `open`, and takes the acknowledgements out of its input. `report` receives each change of the
@@ -15,12 +19,29 @@ export function countUnread(
   let connection: Connection | undefined;
   let unread = 0;
   let isOpen = true;
+  let cancelTimeout: (() => void) | undefined;
+  const stopTimeout = () => {
+    cancelTimeout?.();
+    cancelTimeout = undefined;
+  };
+  /** The engine may give the session's ID to another client, so nothing is reported afterwards. */
+  const end = () => {
+    isOpen = false;
+    stopTimeout();
+  };
+  const disconnect = () => {
+    end();
+    transport.close();
+    connection?.close();
+  };
   const add = (bytes: number) => {
+    if (!isOpen) return;
     const before = Math.floor(unread / ACK_BYTES);
     // After hibernation, an acknowledgement can also cover output that was not counted.
     unread = Math.max(unread + bytes, 0);
     const blocks = Math.floor(unread / ACK_BYTES);
-    if (isOpen && blocks !== before) report(connection, blocks * ACK_BYTES);
+    if (blocks > 0) cancelTimeout ??= later(disconnect, ACK_TIMEOUT_MS);
+    if (blocks !== before) report(connection, blocks * ACK_BYTES);
   };
   const opened = open({
     write(bytes) {
@@ -29,8 +50,7 @@ export function countUnread(
       return hasRoom;
     },
     close() {
-      // The engine may give the session's ID to another client.
-      isOpen = false;
+      end();
       transport.close();
     },
   });
@@ -39,10 +59,14 @@ export function countUnread(
     get id() {
       return opened.id as number;
     },
-    receive: (bytes) => (bytes.length === 0 ? add(-ACK_BYTES) : opened.receive(bytes)),
+    receive(bytes) {
+      if (bytes.length > 0) return opened.receive(bytes);
+      stopTimeout();
+      add(-ACK_BYTES);
+    },
     drained: () => opened.drained(),
     close() {
-      isOpen = false;
+      end();
       opened.close();
     },
   };

@@ -1,7 +1,9 @@
 // Subscribers of Durable Objects that stop reading. Workers report no `bufferedAmount`, so the limits rely on acknowledgements.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { open } from "cachelet";
 import { connect } from "cachelet/remote";
+import { Sockets } from "../../dist/cloudflare/object/sockets.js";
 import { Proxy } from "../contract/proxy.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { until } from "../support/wait.mjs";
@@ -45,3 +47,26 @@ for (const [kind, limitInMegabytes] of Object.entries({ object: 32, own: 32, clu
     await until(() => stalled.messages === messages + 1);
   });
 }
+
+test("a closed socket is left alone after hibernation, although it appears open until its peer responds", async (t) => {
+  const [before, woken] = [await open(), await open()];
+  t.after(() => Promise.all([before.close(), woken.close()]));
+  const session = before.instance.connect({ write: () => true, close() {} });
+  let attachment = before.instance.door.rarely((engine) => engine.remember(session.id));
+  const socket = {
+    readyState: 1,
+    send() {},
+    close: t.mock.fn(),
+    serializeAttachment: (value) => (attachment = value),
+    deserializeAttachment: () => attachment,
+  };
+  const ctx = { getWebSockets: () => [socket] };
+  const sockets = new Sockets(ctx, before.instance);
+  sockets.resume();
+  sockets.receive(socket, "SUBSCRIBE news\r\n");
+  assert.equal(before.call("CLIENT", "KILL", "TYPE", "pubsub"), 1);
+
+  new Sockets(ctx, woken.instance).resume();
+  assert.equal(woken.publish("news", "hello"), 0);
+  assert.equal(socket.close.mock.callCount(), 1);
+});

@@ -9,7 +9,7 @@ import { isBytes } from "../../resp/bytes.js";
 import { HEARTBEAT, HEARTBEAT_REPLY, SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
 import { encode, readText } from "../../resp/text.js";
 import type { ObjectContext } from "./context.js";
-import { closeLost, completeClose, type ObjectSocket, OPEN } from "./sockets.js";
+import { CLOSED, closeLost, completeClose, type ObjectSocket, OPEN } from "./sockets.js";
 
 declare const WebSocketPair: new () => { 0: WebSocket; 1: ObjectSocket };
 declare const WebSocketRequestResponsePair: new (request: string, response: string) => object;
@@ -47,7 +47,7 @@ export class ScopedSockets {
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
       if (isBytes(state)) this.#restore(socket, readText(state, 0, state.length));
-      else closeLost(socket);
+      else if (state !== CLOSED) closeLost(socket);
     }
   }
 
@@ -90,7 +90,7 @@ export class ScopedSockets {
       save: (state) => socket.serializeAttachment(state === null ? null : encode(state)),
       close: () => {
         // A revoked client that ignores the close frame must not be restored.
-        socket.serializeAttachment(null);
+        socket.serializeAttachment(CLOSED);
         this.closed(socket, 1000);
       },
     };

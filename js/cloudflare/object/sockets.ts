@@ -36,6 +36,9 @@ export const OPEN = 1;
 /** The value of {@link Client.saved} while the session's state cannot be saved. */
 const UNSAVED = "null";
 
+/** The attachment of a socket that was closed here. If its peer never responds, it can appear open after hibernation. */
+export const CLOSED = "closed";
+
 /** Closes a socket whose state did not survive hibernation. */
 export function closeLost(socket: ObjectSocket): void {
   socket.close(1012, STATE_LOST);
@@ -67,6 +70,7 @@ export class Sockets {
       // A socket that was closed here stays listed until its peer responds.
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
+      if (state === CLOSED) continue;
       if (!isBytes(state) || !this.#restore(socket, state, acknowledging.has(socket))) closeLost(socket);
     }
   }
@@ -111,6 +115,7 @@ export class Sockets {
       },
       close: () => {
         this.#clients.delete(socket);
+        socket.serializeAttachment(CLOSED);
         socket.close(1000);
       },
     };
