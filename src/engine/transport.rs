@@ -51,6 +51,9 @@ impl Engine {
                 session.out.clear();
             }
             session.out_sent = 0;
+        } else if session.receives_pushes() && session.out_sent >= session.unsent() {
+            // This output may never be empty, and would otherwise grow with everything that the client has read.
+            session.out = session.take_output();
         }
         let resume = session.stalled && session.unsent() <= STALL_BYTES / 2;
         let (follows, is_replica) = (session.follower.is_some(), session.is_replica());

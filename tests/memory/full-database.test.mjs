@@ -7,6 +7,7 @@ import { attempt } from "../support/attempt.mjs";
 import { built } from "./support/build.mjs";
 import { nameOf, openFull, sendRaw } from "./support/full.mjs";
 import { Simulation } from "./support/simulation.mjs";
+import { slowClient } from "./support/slow-client.mjs";
 import { STORES } from "./support/stores.mjs";
 import { MB, range } from "./support/values.mjs";
 
@@ -152,6 +153,41 @@ test("a subscriber that does not read is disconnected, instead of blocking all p
   stalled.receive(Buffer.from("SUBSCRIBE news\r\n"));
   range(200, () => db.publish("news", "x".repeat(100_000)));
   assert.equal(isClosed, true);
+});
+
+for (const request of ["SUBSCRIBE news", "PSUBSCRIBE n*", "MONITOR"])
+  for (const count of [3, 50])
+    test(`${count} slow clients of ${request} are closed only when a write needs their memory`, async (t) => {
+      const db = await new Simulation(t).open({ memoryLimit: 16 * MB });
+      const reading = sendRaw(db, "SUBSCRIBE news\r\n");
+      const slow = range(count, () => slowClient(db, request));
+      const closed = () => slow.filter(({ isClosed }) => isClosed).length;
+      range(Math.floor((5 * MB) / count / 1000), () => db.publish("news", "x".repeat(1000)));
+      assert.equal(attempt(db, "SETRANGE", "huge", 20 * MB, "x"), false);
+      assert.equal(closed(), 0);
+      range(120, (index) => db.call("SETRANGE", `key:${index}`, 100_000, "x"));
+      assert.ok(closed() > 0);
+      assert.equal(reading.isClosed, false);
+    });
+
+test("a slow subscriber with CLIENT NO-EVICT is not closed for a write", async (t) => {
+  const db = await new Simulation(t).open({ memoryLimit: 16 * MB });
+  const slow = slowClient(db, "CLIENT NO-EVICT on\r\nSUBSCRIBE news");
+  range(30, () => db.publish("news", "x".repeat(100_000)));
+  for (let index = 0; attempt(db, "SETRANGE", `key:${index}`, 100_000, "x");) index++;
+  assert.equal(slow.isClosed, false);
+});
+
+test("a subscriber that is always a little behind does not retain the messages that it has read", async (t) => {
+  const db = await new Simulation(t).open({ memoryLimit: 8 * MB });
+  const slow = slowClient(db, "SUBSCRIBE news");
+  const block = "x".repeat(256 << 10);
+  db.publish("news", block);
+  for (let count = 0; count < 100; count++) {
+    db.publish("news", block);
+    slow.connection.drained();
+  }
+  assert.equal(slow.isClosed, false);
 });
 
 test("a large message needs no memory for copies that nobody gets", async (t) => {

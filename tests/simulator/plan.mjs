@@ -30,6 +30,7 @@ import { scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./s
  * @property {"redis" | "redis8" | null} reference
  * @property {"socket" | "in-process"} transport
  * @property {2 | 3} resp
+ * @property {boolean} [hasSlowSubscriber] whether a client subscribes to all events, and never reads them
  * @property {Record<string, string | number>} config further parameters of the database under test
  *
  * @typedef {{ kind: string } & Record<string, any>} Step steps.mjs runs each kind
@@ -122,6 +123,7 @@ function settingsOf(seed, random, featured) {
     transport: isShared || random.percent(30) ? "in-process" : "socket",
     resp: isShared ? 3 : random.pick([2, 3]),
     config: isShared || random.percent(60) ? {} : { "auto-aof-rewrite-min-size": random.pick(["16kb", "256kb"]) },
+    ...(seed % 10 === 8 && { hasSlowSubscriber: true }),
     ...(startsWithTurnover(seed, memoryLimit) && {
       maxmemory: 0,
       policy: random.pick(POLICIES.filter((name) => name.startsWith("allkeys"))),

@@ -1,6 +1,7 @@
 // The database under test: one engine with the seed's limits and store.
 import assert from "node:assert/strict";
 import { built } from "../memory/support/build.mjs";
+import { slowClient } from "../memory/support/slow-client.mjs";
 import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
@@ -64,6 +65,7 @@ export class Subject {
     this.control = connect();
     this.#listener = connect();
     await ask(this.#listener, "PSUBSCRIBE", "__keyevent@*:evicted");
+    if (this.#settings.hasSlowSubscriber) slowClient(db, "PSUBSCRIBE __key*");
   }
 
   /** Takes effect in the next {@link open}. */

@@ -7,6 +7,7 @@ use super::piece::{relies_on_reserve, Effort, UNWIELDY};
 use super::room::LARGE;
 use super::rule::Cause;
 use super::state::{GARBAGE_BATCH, MAX_SPILL};
+use crate::engine::session::Session;
 use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS, STORES_VALUES};
@@ -69,6 +70,11 @@ fn blocks_above(bytes: usize, entries: &mut dyn Iterator<Item = &Entry>) -> Vec<
     blocks
 }
 
+/// Whether the events of an eviction may have filled a session's output.
+fn is_large_receiver(session: &Session) -> bool {
+    (session.receives_pushes() || session.killed) && session.out.capacity() > UNCHECKED
+}
+
 impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
@@ -109,7 +115,8 @@ impl Engine {
             || self.keyspace.trim_strings() && self.make_fit(need, None, None)
             || self.loading.is_recovering() && self.keyspace.pack_sorted_sets() && self.make_fit(need, None, None)
             || self.restart_snapshots_for(&all, eviction) && self.make_fit(need, None, None)
-            || self.discard_snapshot_for(&all) && self.make_fit(need, None, None);
+            || self.discard_snapshot_for(&all) && self.make_fit(need, None, None)
+            || self.close_slow_receivers_for(need);
         self.keyspace.spare(Vec::new());
         fits
     }
@@ -156,6 +163,23 @@ impl Engine {
         }
         let has_restarted = self.persist.snapshots.position().is_some() && self.restart_snapshots();
         self.persist.snapshots.discard_if_lost(&self.keyspace) || has_restarted
+    }
+
+    /// Closes clients that have left messages unread, largest first, if that makes a need fit. Returns whether it does.
+    /// Otherwise they could block all writes while each stays below its own limit.
+    fn close_slow_receivers_for(&mut self, without_buffers: &Need) -> bool {
+        loop {
+            let need = self.supply().with_buffers(without_buffers);
+            let slow = self.sessions.iter().filter(|(_, session)| session.is_slow_receiver());
+            let held: usize = slow.map(|(_, session)| session.out.capacity()).sum();
+            if held == 0 || self.memory.lacking(&self.keyspace, &need, 0) > held {
+                return false;
+            }
+            self.close_largest_output(Session::is_slow_receiver);
+            if self.make_fit(without_buffers, None, None) {
+                return true;
+            }
+        }
     }
 
     /// Frees memory and compacts, in turns. Each turn frees more `extra` memory, because some holes are too small for the
@@ -301,7 +325,7 @@ impl Engine {
             let evicted = before.data.saturating_sub(self.levels(false).data);
             let freed = self.memory.free_bytes().saturating_sub(was_free);
             if evicted.saturating_sub(before.slack()) / MIN_YIELD_SHARE > freed {
-                if self.sessions.buffer_bytes() > was_output + freed && self.close_largest_receiver() {
+                if self.sessions.buffer_bytes() > was_output + freed && self.close_largest_output(is_large_receiver) {
                     continue;
                 }
                 return false;
@@ -347,12 +371,10 @@ impl Engine {
         has_evicted
     }
 
-    /// Closes the subscriber or tracking client with the largest output, and frees that. Returns whether there was one.
-    fn close_largest_receiver(&mut self) -> bool {
-        let receivers =
-            self.sessions.iter().filter(|(_, one)| one.subscribed_bytes > 0 || one.tracks.is_some() || one.killed);
-        let largest = receivers.max_by_key(|(_, session)| session.out.capacity());
-        let Some((id, _)) = largest.filter(|(_, session)| session.out.capacity() > UNCHECKED) else { return false };
+    /// Closes the candidate with the largest output, and frees that. Returns whether there was one.
+    fn close_largest_output(&mut self, is_candidate: fn(&Session) -> bool) -> bool {
+        let candidates = self.sessions.iter().filter(|(_, session)| is_candidate(session));
+        let Some((id, _)) = candidates.max_by_key(|(_, session)| session.out.capacity()) else { return false };
         self.metrics.stats.output_limit_closed += 1;
         self.kill(id);
         self.sessions.get_mut(id).into_iter().for_each(|session| drop(session.take_output()));

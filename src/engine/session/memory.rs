@@ -54,6 +54,16 @@ impl Session {
         self.unsent() + self.host_buffer.bytes + self.follower.as_ref().map_or(0, |follower| follower.waiting())
     }
 
+    /// Whether other clients' commands add to its output.
+    pub(in crate::engine) fn receives_pushes(&self) -> bool {
+        self.subscribed_bytes > 0 || self.tracks.is_some() || self.monitor
+    }
+
+    /// Whether pushes wait in the engine because its connection is full, and it may be closed to free them.
+    pub(in crate::engine) fn is_slow_receiver(&self) -> bool {
+        self.receives_pushes() && self.host_buffer.bytes > 0 && self.unsent() > 0 && self.evictable_bytes() > 0
+    }
+
     /// Bytes that count towards `maxmemory-clients`. Sessions that cannot be evicted count nothing.
     pub(super) fn evictable_bytes(&self) -> usize {
         if self.no_evict || self.internal || self.killed || self.is_replica() {
