@@ -5,6 +5,11 @@ export interface Transport {
   /** Sends bytes. Returns false to pause the output until {@link Connection.drained} is called. */
   write(bytes: Uint8Array): boolean;
   /**
+   * Whether paused output may continue now, in which case {@link Connection.drained} is not called. A transport that polls
+   * has it, because its timer would fall behind a burst.
+   */
+  hasDrained?(): boolean;
+  /**
    * Sends as many bytes as it can at once, and returns their number. A copy of the rest goes to {@link write}. The bytes are in
    * the engine's memory, so it must neither retain them nor call the engine.
    */

@@ -426,6 +426,7 @@ class Session implements Connection {
     const transaction = this.isRemote && this.instance.persistence?.store.openTransaction;
     if (transaction) void this.#flushAfter(transaction);
     if (this.#withheldBy) return;
+    if (this.#full && this.transport.hasDrained?.()) this.#full = false;
     const door = this.instance.door;
     for (let written = 0; !this.#full; ) {
       if (written >= TURN && this.instance.isShared) {

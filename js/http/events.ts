@@ -8,11 +8,9 @@ import { FrameReader } from "../resp/frames.js";
 import { soon, timer } from "../engine/timers.js";
 import type { Access } from "./backend.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
+import { HIGH_WATER_BYTES } from "./socket-sender.js";
 
 const encoder = new TextEncoder();
-
-/** Bytes that a stream queues before further output stays in the engine. */
-const HIGH_WATER_BYTES = 256 << 10;
 
 /** Clients and proxies drop a silent response: Node's fetch after 300 seconds, and many load balancers after 60. */
 const HEARTBEAT_MS = 15_000;
@@ -24,10 +22,10 @@ const HEARTBEAT = ": heartbeat\n\n";
 export interface EventSink {
   /** Whether the stream's queue is below its high-water mark. */
   hasCapacity(): boolean;
-  /** The size of the stream's queue, in the unit of its queuing strategy. */
+  /** The bytes in the stream's queue. */
   queued(): number;
   /** Sends one or more events made by {@link eventOf}. */
-  send(events: string): void;
+  send(events: string | Uint8Array): void;
   /** Ends the stream, after an error event if `error` is given. */
   end(error?: string): void;
 }
@@ -41,10 +39,7 @@ export interface EventFeed {
 }
 
 /** Creates a response body from the events that `subscribe` sends, and adds heartbeats. */
-export function eventStream(
-  subscribe: (sink: EventSink) => EventFeed,
-  strategy: QueuingStrategy<Uint8Array>,
-): ReadableStream<Uint8Array> {
+export function eventStream(subscribe: (sink: EventSink) => EventFeed): ReadableStream<Uint8Array> {
   let feed: EventFeed | undefined;
   let isOver = false;
   let cancelHeartbeat: (() => void) | undefined;
@@ -59,9 +54,9 @@ export function eventStream(
       start(controller) {
         feed = subscribe({
           hasCapacity: () => (controller.desiredSize ?? 0) > 0,
-          queued: () => (strategy.highWaterMark ?? 1) - (controller.desiredSize ?? 0),
+          queued: () => HIGH_WATER_BYTES - (controller.desiredSize ?? 0),
           send(events) {
-            if (!isOver) controller.enqueue(encoder.encode(events));
+            if (!isOver) controller.enqueue(typeof events === "string" ? encoder.encode(events) : events);
           },
           end(error) {
             if (isOver) return;
@@ -79,7 +74,7 @@ export function eventStream(
         cancelHeartbeat ??= timer(
           () => {
             cancelHeartbeat = undefined;
-            if (controller.desiredSize === strategy.highWaterMark) controller.enqueue(encoder.encode(HEARTBEAT));
+            if (controller.desiredSize === HIGH_WATER_BYTES) controller.enqueue(encoder.encode(HEARTBEAT));
           },
           HEARTBEAT_MS,
           true,
@@ -87,7 +82,7 @@ export function eventStream(
       },
       cancel: stop,
     },
-    strategy,
+    { highWaterMark: HIGH_WATER_BYTES, size: (bytes) => bytes.length },
   );
 }
 
@@ -108,9 +103,9 @@ export function engineEvents(
     let isFull = false;
     let stopWatching = () => {};
     let text = "";
-    const decoder = new Decoder();
     const reader = new FrameReader((bytes, start, end) => {
-      const message = decoder.reset(bytes, start, end).read();
+      // A decoder that is reused would retain the last message.
+      const message = new Decoder().reset(bytes, start, end).read();
       if (Array.isArray(message)) text += eventOf(message);
       else if (message instanceof ReplyError) {
         text += errorOf(message.message);
@@ -160,7 +155,7 @@ export function engineEvents(
       },
     };
   };
-  return eventStream(subscribe, { highWaterMark: HIGH_WATER_BYTES, size: (bytes) => bytes.length });
+  return eventStream(subscribe);
 }
 
 const errorOf = (message: string) => `event: error\ndata: ${message}\n\n`;

@@ -6,9 +6,8 @@ import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
 import { isForeign, isSecret } from "./guard.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
+import { type BufferingSocket, socketSender } from "./socket-sender.js";
 import { offeredProtocols, plainProtocol, type Subprotocol, upgraded } from "./subprotocol.js";
-import { countUnread } from "./unread-output.js";
-import { ACK_PROTOCOL } from "../resp/websocket-protocol.js";
 import { requireInProcess } from "../client/in-process.js";
 
 /** Who may open a WebSocket. */
@@ -42,11 +41,9 @@ export function refusedUpgrade(header: (name: string) => string | null, url: URL
 }
 
 /** A server's end of a WebSocket, as far as Workers and Deno agree. */
-interface ServerSocket {
+interface ServerSocket extends BufferingSocket {
   binaryType?: string;
-  readonly bufferedAmount?: number;
   accept?(): void;
-  send(bytes: Uint8Array): void;
   close(code?: number, reason?: string): void;
   addEventListener(type: string, listener: (event: { data?: unknown }) => void): void;
 }
@@ -71,8 +68,7 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeR
   const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
   if (status !== 0) return new Response(null, { status });
   if (isApart(db.instance, options.context)) return new Response(APART, { status: 501 });
-  const offered = offeredProtocols((name) => request.headers.get(name));
-  const protocol = options.subprotocol?.name ?? plainProtocol(offered);
+  const protocol = options.subprotocol?.name ?? plainProtocol(offeredProtocols((name) => request.headers.get(name)));
 
   // Asked now: an upgraded request tells nothing more.
   const local = request.headers.get("host") ?? "";
@@ -85,31 +81,17 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeR
   if (typeof WebSocketPair === "undefined") throw new TypeError("this platform has no built-in WebSocket server. Use serve() from cachelet/server");
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept?.();
-  bridge(server, db, local, open, options, offered.includes(ACK_PROTOCOL));
+  bridge(server, db, local, open, options);
   return upgraded(client, protocol);
 }
 
-/** Bytes a socket may hold before the engine keeps the rest. */
-const HIGH_WATER = 1 << 20;
-
-/** Between two looks at a socket that holds too much, in milliseconds: there is no event that says it sent some. */
-const LOOK = 20;
-
 const encoder = new TextEncoder();
 
-function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeRules, acknowledges = false): void {
+function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeRules): void {
   let connection: Connection | undefined;
-  let timer: ReturnType<typeof setTimeout> | undefined;
   const isHere = border();
   let isLost = false;
-  const look = () => {
-    if ((socket.bufferedAmount ?? 0) > HIGH_WATER) {
-      timer = setTimeout(look, LOOK);
-      return;
-    }
-    reportBuffered(db.instance, connection, 0);
-    connection?.drained();
-  };
+  const sender = socketSender(socket, () => connection?.drained(), (bytes) => reportBuffered(db.instance, connection, bytes));
   const transport: Transport = {
     write(bytes) {
       if (!isHere()) {
@@ -117,16 +99,12 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
         isLost = true;
         return false;
       }
-      socket.send(bytes);
-      if ((socket.bufferedAmount ?? 0) <= HIGH_WATER) return true;
-      clearTimeout(timer);
-      timer = setTimeout(look, LOOK);
-      reportBuffered(db.instance, connection, socket.bufferedAmount!);
-      return false;
+      return sender.write(bytes);
     },
+    hasDrained: () => isHere() && sender.hasDrained(),
     close() {
       connection = undefined;
-      clearTimeout(timer);
+      sender.stop();
       open.delete(leave);
       rest();
       if (isHere()) socket.close(1000);
@@ -138,8 +116,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   const start = () => {
     open.add(leave);
-    const connect = (output: Transport) => (options.subprotocol ?? db.instance).connect(output, { address: "", local, remote: true });
-    connection ??= acknowledges ? countUnread(transport, connect, (...unread) => reportBuffered(db.instance, ...unread)) : connect(transport);
+    connection ??= (options.subprotocol ?? db.instance).connect(transport, { address: "", local, remote: true });
     if (options.readOnly) makeReadOnly(db.instance, connection.id!);
     if (db.instance.persistence?.store.hold) return;
     rest = watchFor(() => isLost, () => {
@@ -149,7 +126,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   let rest = () => {};
   const end = () => {
-    clearTimeout(timer);
+    sender.stop();
     rest();
     open.delete(leave);
     connection?.close();

@@ -10,7 +10,7 @@ import { textOf } from "../client/subscription.js";
 import { ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 import type { WebSocketUrl } from "../resp/url.js";
-import { ACK_BYTES, ACK_PROTOCOL, RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
+import { RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
 import type { RemoteEndpoint } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
 
@@ -72,7 +72,6 @@ class WebSocketConnection implements Connection {
   #socket!: WebSocketStream;
   #resp: RespConnection | undefined;
   #batches = 0;
-  #unacknowledgedBytes = 0;
   /** Whether a cluster has accepted CLIENT CAPA, and so answers empty messages. */
   #hasExtensions = false;
   /** How long empty messages have been unanswered. */
@@ -123,31 +122,21 @@ class WebSocketConnection implements Connection {
       this.#hasExtensions && textOf(items[0]) === "reconnect"
         ? events.lost({ cause: new Error(textOf(items[1])) })
         : events.push(items, size);
-    const protocols = [token ? TOKEN_PROTOCOL : RESP_PROTOCOL];
-    // Other connections receive little that they have not asked for.
-    const acknowledges = this.#role === "subscription";
-    if (acknowledges) protocols.push(ACK_PROTOCOL);
     let wasHeard = false;
     this.#resp = new RespConnection({ ...events, push }, (onData) => {
       const message = (bytes: Uint8Array) => {
         wasHeard = true;
         this.#silenceMs = 0;
-        if (acknowledges) this.#acknowledge(bytes.length);
         onData(bytes);
         if (this.#isRetiring) this.#retireIfIdle();
       };
       const closed = (cause: Error) => this.#lost(wasHeard || token ? cause : withTokenHint(cause));
-      return (this.#socket = openWebSocket(url, protocols, { message, closed }));
+      return (this.#socket = openWebSocket(url, [token ? TOKEN_PROTOCOL : RESP_PROTOCOL], { message, closed }));
     });
     if (!token) return;
     this.#sendOwn(["AUTH", "default", token], ([reply]) => {
       if (reply instanceof ReplyError) events.lost({ error: reply, isPermanent: reply.code === "WRONGPASS" });
     });
-  }
-
-  #acknowledge(bytes: number): void {
-    this.#unacknowledgedBytes += bytes;
-    for (; this.#unacknowledgedBytes >= ACK_BYTES; this.#unacknowledgedBytes -= ACK_BYTES) this.#socket.send("");
   }
 
   #sendOwn(args: Args, resolve: (replies: Reply[]) => void = () => {}): void {

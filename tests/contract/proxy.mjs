@@ -131,6 +131,12 @@ export class Proxy {
     for (const step of held) step();
   }
 
+  /** Stops reading from the server on the open connections, so that its buffers fill. Returns a function that resumes. */
+  stall() {
+    const servers = Array.from(this.#links, ({ server }) => server.pause());
+    return () => servers.forEach((server) => server.resume());
+  }
+
   close() {
     this.#server.close();
     for (const { client, server } of this.#links) {

@@ -3,12 +3,10 @@ import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
 import { liveKey } from "cachelet/live";
 import { connect } from "cachelet/remote";
-import { Proxy } from "../contract/proxy.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
 const IDLE_SECONDS = 15;
-const ACK_TIMEOUT_SECONDS = 30;
 
 const deployment = await startDeployment();
 after(deployment.stop);
@@ -27,7 +25,7 @@ async function setUp(t, kind = "object") {
   return { client, peer, afterHibernation };
 }
 
-describe("idle clients", { concurrency: true, timeout: 90_000 }, () => {
+describe("idle clients", { concurrency: true, timeout: 60_000 }, () => {
   test("a write that wakes the object runs once", async (t) => {
     const { client, afterHibernation } = await setUp(t);
     await client.get("n");
@@ -47,35 +45,13 @@ describe("idle clients", { concurrency: true, timeout: 90_000 }, () => {
     await until(() => store.get().data === "new");
   });
 
-  test("a subscriber's acknowledgements count after hibernation", async (t) => {
+  test("a subscriber that has fallen behind and caught up survives hibernation", async (t) => {
     const { client, peer, afterHibernation } = await setUp(t);
     const news = await client.subscribe("news");
-    const publish = async (bytes) => {
-      await peer("PUBLISH", "news", "x".repeat(bytes));
-      assert.equal((await news.next()).value.message.length, bytes);
-    };
-    await peer("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0");
-    await publish(400_000);
-    await afterHibernation(() => publish(400_000));
-    for (let count = 0; count < 5; count++) await publish(400_000);
-    assert.match(await peer("INFO", "stats"), /client_output_buffer_limit_disconnections:0/);
-  });
-
-  test("a subscriber that has stopped reading does not keep the object awake", async (t) => {
-    const { ask, peer, port, path } = deployment.database("object");
-    const proxy = await Proxy.start(port);
-    t.after(() => proxy.close());
-    const client = await connect(`ws://127.0.0.1:${proxy.port}${path}`, { token: TOKEN });
-    t.after(() => client.close());
-    let confirmations = 0;
-    await client.subscribe("news", () => {}, { onSubscribe: () => confirmations++ });
-    proxy.freeze();
-    await peer("PUBLISH", "news", "x".repeat(400_000));
-    const before = await ask("each", "instanceId");
-    await sleep((ACK_TIMEOUT_SECONDS + IDLE_SECONDS) * 1000);
-    assert.notDeepEqual(await ask("each", "instanceId"), before, "the object has hibernated");
-    proxy.thaw();
-    await until(() => confirmations === 2);
+    await peer("PUBLISH", "news", "x".repeat(3_000_000));
+    assert.equal((await news.next()).value.message.length, 3_000_000);
+    assert.equal(await afterHibernation(() => peer("PUBLISH", "news", "hello")), 1);
+    assert.equal((await news.next()).value.message, "hello");
   });
 
   test("a live store sees a key expire during hibernation", async (t) => {

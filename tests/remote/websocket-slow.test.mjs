@@ -1,61 +1,173 @@
-// Subscribers of Durable Objects that stop reading. Workers report no `bufferedAmount`, so the limits rely on acknowledgements.
+// Clients of Durable Objects that stop reading. Their output must neither fill the isolate's memory nor be lost silently.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { once } from "node:events";
+import { get } from "node:http";
+import { describe, test } from "node:test";
 import { open } from "cachelet";
 import { connect } from "cachelet/remote";
+import WebSocket from "ws";
 import { Sockets } from "../../dist/cloudflare/object/sockets.js";
+import { STATE_LOST } from "../../dist/resp/websocket-protocol.js";
 import { Proxy } from "../contract/proxy.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
-import { until } from "../support/wait.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
-const MESSAGE = "x".repeat(1_000_000);
+const MEGABYTE = "x".repeat(1_000_000);
+const LIMIT_MB = 32;
 
-const deployment = await startDeployment();
-after(deployment.stop);
+/** More than the operating system buffers for a connection. */
+const KERNEL_MB = 16;
 
-async function subscriber(t, url) {
-  const client = await connect(url, { token: TOKEN });
-  t.after(() => client.close());
-  const seen = { messages: 0, confirmations: 0 };
-  await client.subscribe("news", () => seen.messages++, { onSubscribe: () => seen.confirmations++ });
+const sequence = (length) => Array.from({ length }, (_, index) => index);
+
+/** Collects the text that `source` receives, without the padding. Messages are numbered as `<1>`. */
+function record(source, event) {
+  const seen = { text: "", isClosed: false };
+  source.on(event, (bytes) => (seen.text += bytes.toString("latin1").replaceAll(/x{100,}/g, "")));
+  source.on("close", () => (seen.isClosed = true));
+  seen.numbers = () => Array.from(seen.text.matchAll(/<(\d+)>/g), ([, number]) => Number(number));
   return seen;
 }
 
-for (const [kind, limitInMegabytes] of Object.entries({ object: 32, own: 32, cluster: 8 })) {
-  test(`${kind}: a subscriber that stops reading is disconnected, and one that reads is not`, async (t) => {
-    const { url, port, path } = deployment.database(kind);
-    const proxy = await Proxy.start(port);
-    t.after(() => proxy.close());
-    const publisher = await connect(url, { token: TOKEN });
-    t.after(() => publisher.close());
-    const reading = await subscriber(t, url);
-    const stalled = await subscriber(t, `ws://127.0.0.1:${proxy.port}${path}`);
-    proxy.freeze();
-    const count = limitInMegabytes + 10;
-    for (let sent = 1; sent <= count; sent++) {
-      await publisher.publish("news", MESSAGE);
-      await until(() => reading.messages === sent);
-    }
-    await until(async () => (await publisher.publish("news", "")) === 1);
-    assert.equal(reading.confirmations, 1);
+async function setUp(t, kind) {
+  // Each object has the default memoryLimit, and so needs an isolate of its own.
+  const deployment = await startDeployment();
+  const database = deployment.database(kind);
+  const client = await connect(database.url, { token: TOKEN });
+  t.after(() => client.close());
+  t.after(deployment.stop);
 
-    proxy.thaw();
-    await until(() => stalled.confirmations === 2);
-    const { messages } = stalled;
-    assert.ok(messages >= limitInMegabytes && messages <= limitInMegabytes + 2, `${messages} messages were buffered`);
-    assert.equal(await publisher.publish("news", "again"), 2);
-    await until(() => stalled.messages === messages + 1);
+  /** Opens a third-party WebSocket, which stops reading after the reply to `command`. */
+  async function stalledSocket(command, reply) {
+    // Compressed, the padding would fill no buffer.
+    const socket = new WebSocket(database.url, ["cachelet.token"], { perMessageDeflate: false });
+    t.after(() => socket.terminate());
+    const seen = record(socket, "message");
+    await once(socket, "open");
+    socket.send(`*3\r\n$4\r\nAUTH\r\n$7\r\ndefault\r\n$${TOKEN.length}\r\n${TOKEN}\r\n${command}\r\n`);
+    await until(() => seen.text.includes(reply));
+    socket.pause();
+    return { seen, socket, resume: () => socket.resume() };
+  }
+
+  async function stalledEventStream() {
+    const path = database.path.replace("?", "/subscribe/news?");
+    const request = get(`http://127.0.0.1:${database.port}${path}`, { headers: { authorization: `Bearer ${TOKEN}` } });
+    t.after(() => request.destroy());
+    const [response] = await once(request, "response");
+    const seen = record(response, "data");
+    await until(() => seen.text.includes("subscribe,news"));
+    response.pause();
+    return { seen, resume: () => response.resume() };
+  }
+
+  /** Publishes `count` megabytes, at the pace of a subscriber that reads. That one must stay connected. */
+  async function publish(count) {
+    let confirmations = 0;
+    let onMessage;
+    const news = await client.subscribe("news", ({ message }) => onMessage(message), {
+      onSubscribe: () => confirmations++,
+    });
+    for (const number of sequence(count)) {
+      const received = new Promise((resolve) => (onMessage = resolve));
+      await client.publish("news", `<${number}>${MEGABYTE}`);
+      assert.ok((await received).startsWith(`<${number}>`));
+    }
+    assert.equal(confirmations, 1);
+    await news.unsubscribe();
+  }
+
+  const subscribers = { socket: () => stalledSocket("SUBSCRIBE news", ":1"), events: stalledEventStream };
+  return { database, client, stalledSocket, subscribers, publish };
+}
+
+for (const [kind, transport] of [
+  ["object", "socket"],
+  ["object", "events"],
+  ["own", "socket"],
+  ["cluster", "socket"],
+  ["cluster", "events"],
+])
+  describe(`a subscriber of ${kind} over ${transport}`, () => {
+    test("gets every message if it catches up in time", async (t) => {
+      const { subscribers, publish } = await setUp(t, kind);
+      const { seen, resume } = await subscribers[transport]();
+      await publish(KERNEL_MB);
+      resume();
+      await until(() => seen.numbers().length >= KERNEL_MB);
+      assert.deepEqual(seen.numbers(), sequence(KERNEL_MB));
+      assert.equal(seen.isClosed, false);
+    });
+
+    test("is disconnected at the limit, and its backlog is dropped", async (t) => {
+      const { client, subscribers, publish } = await setUp(t, kind);
+      const { seen, resume } = await subscribers[transport]();
+      await publish(LIMIT_MB + KERNEL_MB);
+      await until(async () => (await client.publish("news", "")) === 0);
+      resume();
+      await until(() => seen.isClosed);
+      const numbers = seen.numbers();
+      assert.deepEqual(numbers, sequence(numbers.length));
+      assert.ok(numbers.length < KERNEL_MB, `${numbers.length} MB stayed in buffers`);
+      if (kind === "cluster") assert.match(seen.text, /ERR the subscriber is too slow/);
+    });
+
+    test("shares the limit with other stalled ones, and writes continue", async (t) => {
+      const { client, subscribers, publish } = await setUp(t, kind);
+      const stalled = await Promise.all(sequence(16).map(subscribers[transport]));
+      await publish(KERNEL_MB + 4);
+      const remaining = await client.publish("news", "");
+      assert.ok(remaining < stalled.length / 2, `${remaining} subscribers hold their backlog`);
+      for (const key of sequence(20)) await client.set(`key:${key}`, MEGABYTE);
+    });
+  });
+
+for (const kind of ["object", "own", "cluster"]) {
+  test(`${kind}: commands wait for a client that does not read their replies`, async (t) => {
+    const { client, stalledSocket } = await setUp(t, kind);
+    const count = LIMIT_MB + KERNEL_MB;
+    await client.set("large", MEGABYTE);
+    const { seen, socket, resume } = await stalledSocket("PING", "PONG");
+    for (const number of sequence(count)) socket.send(`GET large\r\nINCR ran\r\nECHO <${number}>\r\n`);
+    socket.send("QUIT\r\n");
+    await until(() => client.get("ran"));
+    await sleep(500);
+    const ran = Number(await client.get("ran"));
+    assert.ok(ran < KERNEL_MB, `${ran} commands ran`);
+    resume();
+    await until(() => seen.isClosed);
+    assert.deepEqual(seen.numbers(), sequence(count));
+    assert.equal(await client.get("ran"), String(count));
+  });
+
+  test(`${kind}: connect() renews a subscription that fell behind`, async (t) => {
+    const { database, client, publish } = await setUp(t, kind);
+    const proxy = await Proxy.start(database.port);
+    t.after(() => proxy.close());
+    const slow = await connect(`ws://127.0.0.1:${proxy.port}${database.path}`, { token: TOKEN });
+    t.after(() => slow.close());
+    let confirmations = 0;
+    let last;
+    await slow.subscribe("news", ({ message }) => (last = message), { onSubscribe: () => confirmations++ });
+    const resume = proxy.stall();
+    await publish(LIMIT_MB + KERNEL_MB);
+    resume();
+    await until(() => confirmations === 2);
+    await client.publish("news", "again");
+    await until(() => last === "again");
   });
 }
 
-test("a closed socket is left alone after hibernation, although it appears open until its peer responds", async (t) => {
+/** An object's socket with an open session, and a function that wakes the object in another engine. */
+async function hibernatingSocket(t) {
   const [before, woken] = [await open(), await open()];
   t.after(() => Promise.all([before.close(), woken.close()]));
   const session = before.instance.connect({ write: () => true, close() {} });
   let attachment = before.instance.door.rarely((engine) => engine.remember(session.id));
   const socket = {
     readyState: 1,
-    send() {},
+    bufferedAmount: 0,
+    send: (bytes) => (socket.bufferedAmount += bytes.length),
     close: t.mock.fn(),
     serializeAttachment: (value) => (attachment = value),
     deserializeAttachment: () => attachment,
@@ -63,10 +175,50 @@ test("a closed socket is left alone after hibernation, although it appears open 
   const ctx = { getWebSockets: () => [socket] };
   const sockets = new Sockets(ctx, before.instance);
   sockets.resume();
-  sockets.receive(socket, "SUBSCRIBE news\r\n");
-  assert.equal(before.call("CLIENT", "KILL", "TYPE", "pubsub"), 1);
+  const wake = () => {
+    new Sockets(ctx, woken.instance).resume();
+    return woken;
+  };
+  return { db: before, socket, send: (text) => sockets.receive(socket, text), wake };
+}
 
-  new Sockets(ctx, woken.instance).resume();
-  assert.equal(woken.publish("news", "hello"), 0);
+test("a closed socket is left alone after hibernation, although it appears open until its peer responds", async (t) => {
+  const { db, socket, send, wake } = await hibernatingSocket(t);
+  send("SUBSCRIBE news\r\n");
+  assert.equal(db.call("CLIENT", "KILL", "TYPE", "pubsub"), 1);
+  assert.equal(wake().publish("news", "hello"), 0);
   assert.equal(socket.close.mock.callCount(), 1);
+});
+
+test("an object that has lost unsent replies does not tell the client to resend its writes", async (t) => {
+  const { db, socket, send, wake } = await hibernatingSocket(t);
+  db.set("large", MEGABYTE);
+  send("GET large\r\n");
+  send("INCR ran\r\n");
+  assert.equal(db.get("ran"), "1");
+  wake();
+  const [code, reason] = socket.close.mock.calls[0].arguments;
+  assert.equal(code, 1012);
+  assert.ok(!reason.startsWith(STATE_LOST));
+});
+
+test("a subscriber that reads a burst keeps up without timers, and can hibernate afterwards", async (t) => {
+  const { db, socket, send, wake } = await hibernatingSocket(t);
+  send("SUBSCRIBE news\r\n");
+  for (const bytes of [100_000, 100_000, 10]) {
+    socket.bufferedAmount = 0;
+    db.publish("news", "x".repeat(bytes));
+    assert.ok(socket.bufferedAmount > bytes);
+  }
+  assert.equal(wake().publish("news", "hello"), 1);
+});
+
+test("a client that has read a large reply may resend its writes if its state is lost", async (t) => {
+  const { db, socket, send, wake } = await hibernatingSocket(t);
+  db.set("large", "x".repeat(100_000));
+  send("WATCH large\r\nGET large\r\n");
+  socket.bufferedAmount = 0;
+  send("PING\r\n");
+  wake();
+  assert.deepEqual(socket.close.mock.calls[0].arguments, [1012, STATE_LOST]);
 });

@@ -6,7 +6,7 @@ import { bundleWorker, startWorker } from "./workerd.mjs";
 export const TOKEN = "the-full-token-of-the-test-deployment";
 
 const SOURCE = `
-import { CacheletObject, cacheletClient, cluster } from "cachelet/durable-object";
+import { CacheletObject, cacheletClient, cluster, stripPrefix } from "cachelet/durable-object";
 import { upgradeWebSocket } from "cachelet/http";
 
 export class Cache extends CacheletObject {
@@ -32,7 +32,9 @@ export default {
     const shards = Number(searchParams.get("shards") ?? 2);
     const isCluster = kind === "cluster";
     const client = isCluster ? cluster(env.CACHE, { name, shards, token: "${TOKEN}" }) : cacheletClient(env.CACHE, name);
-    if (request.method === "GET") return (isCluster ? client : env.CACHE.getByName(name)).fetch(request);
+    const target = isCluster ? client : env.CACHE.getByName(name);
+    if (request.headers.has("upgrade")) return target.fetch(request);
+    if (request.method === "GET") return target.fetch(stripPrefix("/" + kind + "/" + name, request));
     const [method, ...args] = await request.json();
     if (method !== "each") return Response.json((await client[method](...args)) ?? null);
     const names = isCluster ? (await client.status()).shards.map(({ shard }) => name + ":" + shard) : [name];

@@ -9,14 +9,13 @@ import { Router } from "../../http/router.js";
 import { type Commands, type RunBatch, RunnerRequest, subscribeForEvents } from "../../http/runner-request.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
+import { Backlog, TOO_SLOW } from "./backlog.js";
 import { ClusterExecutor } from "./executor.js";
 import { explained, runWithDynamicLimits } from "./ratelimit.js";
 import { revokeOnShards } from "./scoped.js";
 import type { View } from "./view.js";
 
-/** Shards send messages without backpressure, so a subscriber that falls this far behind is disconnected. */
-export const MAX_QUEUED_BYTES = 8 << 20;
-export const TOO_SLOW = `the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued`;
+const encoder = new TextEncoder();
 
 /** Runs the commands of REST requests: in RESP2, and with the support for `@upstash/ratelimit`. */
 export class RestExecutor extends ClusterExecutor {
@@ -51,10 +50,7 @@ export function answerRest(call: Call, token: string | null, executor: Backend, 
     }
   };
   const subscribe: BackendRequest["subscribe"] = (command, channels) =>
-    eventStream((sink) => feed(new AsyncClient<Uint8Array>(executor, true), command, channels, sink), {
-      highWaterMark: MAX_QUEUED_BYTES,
-      size: (bytes) => bytes.length,
-    });
+    eventStream((sink) => feed(new AsyncClient<Uint8Array>(executor, true), command, channels, sink));
   const backend = { open: () => new RunnerRequest(batch, subscribe) };
   return new Router(backend, { token }, (revocation) => revokeOnShards(revocation, view)).answer(call);
 }
@@ -66,17 +62,24 @@ function feed(
   channels: readonly Arg[],
   sink: EventSink,
 ): EventFeed {
-  const send = (parts: Reply[]) => {
-    if (sink.hasCapacity()) sink.send(eventOf(parts));
-    else sink.end(`ERR ${TOO_SLOW}`);
+  let reason = "ERR the cluster cannot be reached";
+  const write = (bytes: Uint8Array) => {
+    sink.send(bytes);
+    return sink.hasCapacity();
   };
-  const end = (error?: unknown) =>
-    sink.end(error instanceof ReplyError ? error.message : "ERR the cluster cannot be reached");
-  // The listener never falls behind. The stream's queue has the limit, and it admits one message of any size.
+  const backlog = new Backlog({ write, close: () => sink.end(reason) }, () => sink.end(`ERR ${TOO_SLOW}`));
+  const send = (parts: Reply[]) => backlog.push(encoder.encode(eventOf(parts)));
+  const end = (error?: unknown) => {
+    if (error instanceof ReplyError) reason = error.message;
+    backlog.close();
+  };
+  // The listener never falls behind, because the backlog has the limit.
   const subscribed = subscribeForEvents(client, command, channels, send, { limit: Number.MAX_SAFE_INTEGER });
   subscribed.then((subscription) => subscription.done).then(end, end);
   return {
+    resume: () => backlog.drained(),
     close() {
+      backlog.discard();
       subscribed.then((subscription) => subscription.unsubscribe()).catch(() => {});
       client.close().catch(() => {});
     },

@@ -13,11 +13,11 @@ import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
 import type { Connection, Transport } from "../../database/connection.js";
+import { type BufferingSocket, socketSender } from "../../http/socket-sender.js";
 import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
-import { countUnread } from "../../http/unread-output.js";
 import { refusedUpgrade } from "../../http/websocket.js";
-import { ACK_PROTOCOL, TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
-import { MAX_QUEUED_BYTES, TOO_SLOW } from "./rest.js";
+import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
+import { Backlog, TOO_SLOW } from "./backlog.js";
 
 type Args = readonly Arg[];
 
@@ -38,11 +38,8 @@ const isClientCommand = (args: Args, subcommand: string, argument: string): bool
  *   `reconnect REASON`. An error reply would wrongly tell the client that its write has not run. An empty message is
  *   then a heartbeat, which the push `alive` answers even while a command blocks.
  */
-export class ClusterSession {
-  /** The output that the client is known not to have read. */
-  unreadBytes = 0;
-  readonly #write: (bytes: Uint8Array) => void;
-  readonly #close: () => void;
+export class ClusterSession implements Connection {
+  readonly #backlog: Backlog;
   readonly #executors: Executors;
   readonly #requests = new RequestReader(MAX_REQUEST_BYTES);
   #executor: Backend;
@@ -56,13 +53,14 @@ export class ClusterSession {
   #canReconnect = false;
   /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
+  /** Defined if the last reply had to wait for a slow client. Further commands wait for it. */
+  #replySent: Promise<void> | undefined;
   #isOpen = true;
 
-  constructor(executors: Executors, write: (bytes: Uint8Array) => void, close: () => void) {
+  constructor(executors: Executors, transport: Transport) {
     this.#executors = executors;
     this.#executor = executors(true);
-    this.#write = write;
-    this.#close = close;
+    this.#backlog = new Backlog(transport, () => this.#fail(new Error(TOO_SLOW)));
   }
 
   /** Parses at once, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
@@ -82,6 +80,15 @@ export class ClusterSession {
     }
   }
 
+  drained(): void {
+    this.#backlog.drained();
+  }
+
+  close(): void {
+    this.#end();
+    this.#backlog.discard();
+  }
+
   #enqueue(work: () => Promise<void>): void {
     this.#done = this.#done.then(work).catch((error: unknown) => this.#fail(error as Error));
   }
@@ -95,12 +102,12 @@ export class ClusterSession {
   }
 
   #disconnect(): void {
-    this.end();
-    this.#close();
+    this.#end();
+    this.#backlog.close();
   }
 
   /** Releases the session's subscriptions and connections. */
-  end(): void {
+  #end(): void {
     this.#isOpen = false;
     this.#tracking?.close();
     for (const subscription of this.#subscriptions.values()) subscription.close();
@@ -109,7 +116,11 @@ export class ClusterSession {
   }
 
   #reply(replies: readonly Reply[]): void {
-    if (this.#isOpen) this.#write(concat(replies.flatMap((reply) => encodeReply(reply, this.#resp2))));
+    this.#send(replies.flatMap((reply) => encodeReply(reply, this.#resp2)));
+  }
+
+  #send(reply: Uint8Array[]): void {
+    if (this.#isOpen) this.#replySent = this.#backlog.reply(concat(reply));
   }
 
   async #serve(requests: readonly [Args, AbortSignal][]): Promise<void> {
@@ -120,6 +131,7 @@ export class ClusterSession {
       if (commands.length > 0) this.#reply((await this.#executor.batch(commands, false, true))!);
     };
     for (const [args, signal] of requests) {
+      if (this.#replySent) await this.#replySent;
       if (!this.#isOpen) return;
       const own = this.#localHandler(args);
       if (!own && !mayBlock(args)) {
@@ -358,18 +370,17 @@ export class ClusterSession {
   #count = (kind: string) =>
     [...this.#subscriptions.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
-  /** Passes on a shard's push, unless the client is too far behind. */
+  /** Passes on a shard's push, which a slow client can lose together with its connection. */
   #relay(items: Reply[]): void {
-    if (this.unreadBytes > MAX_QUEUED_BYTES) this.#fail(new Error(TOO_SLOW));
-    else this.#push(items);
+    if (this.#isOpen) this.#backlog.push(concat(encodePush(items, this.#resp2)));
   }
 
   #push(items: Reply[]): void {
-    if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));
+    this.#send(encodePush(items, this.#resp2));
   }
 }
 
-declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket & { accept(): void } };
+declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket & BufferingSocket & { accept(): void } };
 
 /** Handles a WebSocket upgrade request in a Worker. The connection closes when the Worker instance stops. */
 export function upgrade(
@@ -384,27 +395,28 @@ export function upgrade(
   if (status !== 0) return new Response(null, { status });
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept();
+  const sender = socketSender(server, () => session.drained());
   const transport: Transport = {
-    write: (bytes) => (server.send(bytes as Uint8Array<ArrayBuffer>), true),
-    close: () => server.close(1000),
+    write: sender.write,
+    hasDrained: sender.hasDrained,
+    close() {
+      sender.stop();
+      server.close(1000);
+    },
   };
-  const open = (): Connection => {
-    let opened: ClusterSession;
-    const connect = (output: Transport): Connection => {
-      opened = new ClusterSession(executors, output.write, output.close);
-      return { receive: (bytes) => opened.receive(bytes), drained() {}, close: () => opened.end() };
-    };
-    if (!offered.includes(ACK_PROTOCOL)) return connect(transport);
-    return countUnread(transport, connect, (_, bytes) => (opened.unreadBytes = bytes));
+  const open = () => new ClusterSession(executors, transport);
+  const session: Connection = sendsToken ? requireToken(token, transport, open) : open();
+  const end = () => {
+    sender.stop();
+    session.close();
   };
-  const session = sendsToken ? requireToken(token, transport, open) : open();
   server.binaryType = "arraybuffer";
   server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) =>
     session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)),
   );
-  server.addEventListener("error", () => session.close());
+  server.addEventListener("error", end);
   server.addEventListener("close", () => {
-    session.close();
+    end();
     // Unless this end closes too, workerd reports the request as hung.
     if (server.readyState !== WebSocket.CLOSED) server.close(1000);
   });

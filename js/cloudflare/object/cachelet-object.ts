@@ -16,7 +16,7 @@ import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
 import { streamedAnswer } from "../../http/streamed-answer.js";
-import { offeredProtocols } from "../../http/subprotocol.js";
+import { offeredProtocols, plainProtocol } from "../../http/subprotocol.js";
 import { SYNC_HEADER } from "../../http/sync-header.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { openSync } from "../../platform/workerd.js";
@@ -456,13 +456,13 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   #upgrade(request: Request, token: string | undefined): Response {
     const offered = offeredProtocols((name) => request.headers.get(name));
-    if (token !== undefined && offered.includes(TOKEN_PROTOCOL)) return this.#sockets.accept(offered, { token });
+    if (token !== undefined && offered.includes(TOKEN_PROTOCOL)) return this.#sockets.accept(TOKEN_PROTOCOL, { token });
     const isGuarded = token !== undefined || !isOpen(this.db);
     // If there is a password, clients send it with AUTH or HELLO, as over TCP.
     const options = { anyOrigin: isGuarded, ...(token !== undefined && isOpen(this.db) ? { token } : {}) };
     const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
     return status === 0
-      ? this.#sockets.accept(offered, { isReadOnly: Boolean(this.readOnlyToken) && !isGuarded })
+      ? this.#sockets.accept(plainProtocol(offered), { isReadOnly: Boolean(this.readOnlyToken) && !isGuarded })
       : new Response(null, { status });
   }
 

@@ -4,17 +4,16 @@
 // object wakes. Transactions, watched keys and blocking commands cannot be saved, so such connections are closed with 1012.
 import type { Connection, Instance, Transport } from "../../database/instance.js";
 import { makeReadOnly, reportBuffered } from "../../http/session-control.js";
-import { plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
-import { countUnread } from "../../http/unread-output.js";
+import { type BufferingSocket, type SocketSender, socketSender } from "../../http/socket-sender.js";
+import { requireToken, upgraded } from "../../http/subprotocol.js";
 import { isBytes } from "../../resp/bytes.js";
 import { encode } from "../../resp/text.js";
-import { ACK_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
+import { STATE_LOST } from "../../resp/websocket-protocol.js";
 import type { ObjectContext } from "./context.js";
 
 /** The object's end of a WebSocket. */
-export interface ObjectSocket {
+export interface ObjectSocket extends BufferingSocket {
   readonly readyState: number;
-  send(bytes: Uint8Array): void;
   close(code?: number, reason?: string): void;
   serializeAttachment(value: unknown): void;
   deserializeAttachment(): unknown;
@@ -24,6 +23,7 @@ declare const WebSocketPair: new () => { 0: WebSocket; 1: ObjectSocket };
 
 interface Client {
   readonly connection: Connection;
+  readonly sender: SocketSender;
   /** The attachment as a string, which avoids saving the same state again. */
   saved: string;
 }
@@ -38,6 +38,12 @@ const UNSAVED = "null";
 
 /** The attachment of a socket that was closed here. If its peer never responds, it can appear open after hibernation. */
 export const CLOSED = "closed";
+
+/**
+ * The attachment while the socket is full, and output may wait in the engine. A waking object has lost that output, so it
+ * must not close the socket with {@link STATE_LOST}: the client would resend writes that have run.
+ */
+const FULL = "full";
 
 /** Closes a socket whose state did not survive hibernation. */
 export function closeLost(socket: ObjectSocket): void {
@@ -65,25 +71,24 @@ export class Sockets {
 
   /** Restores the sessions of the sockets that stayed open during hibernation. */
   resume(): void {
-    const acknowledging = new Set(this.#ctx.getWebSockets(ACK_PROTOCOL));
     for (const socket of this.#ctx.getWebSockets(TAG) as ObjectSocket[]) {
       // A socket that was closed here stays listed until its peer responds.
       if (socket.readyState !== OPEN) continue;
       const state = socket.deserializeAttachment();
       if (state === CLOSED) continue;
-      if (!isBytes(state) || !this.#restore(socket, state, acknowledging.has(socket))) closeLost(socket);
+      if (state === FULL) socket.close(1012, "the object restarted before this client had read its output");
+      else if (!isBytes(state) || !this.#restore(socket, state)) closeLost(socket);
     }
   }
 
   /** Accepts an upgrade request that has passed the access checks, or whose first command must present `token`. */
-  accept(offered: readonly string[], { isReadOnly, token }: { isReadOnly?: boolean; token?: string }): Response {
-    const acknowledges = offered.includes(ACK_PROTOCOL);
+  accept(protocol: string | undefined, { isReadOnly, token }: { isReadOnly?: boolean; token?: string }): Response {
     const { 0: client, 1: server } = new WebSocketPair();
-    this.#ctx.acceptWebSocket(server, acknowledges ? [TAG, ACK_PROTOCOL] : [TAG]);
-    const connection = this.#connect(server, acknowledges, token);
+    this.#ctx.acceptWebSocket(server, [TAG]);
+    const connection = this.#connect(server, token);
     if (isReadOnly) makeReadOnly(this.#instance, connection.id!);
     this.#save(server);
-    return upgraded(client, token === undefined ? plainProtocol(offered) : TOKEN_PROTOCOL);
+    return upgraded(client, protocol);
   }
 
   /** Handles a message. Sockets of a subclass are ignored. */
@@ -99,42 +104,59 @@ export class Sockets {
     const client = this.#clients.get(socket);
     if (!client) return;
     this.#clients.delete(socket);
+    client.sender.stop();
     client.connection.close();
     completeClose(socket as ObjectSocket, code);
   }
 
-  #connect(socket: ObjectSocket, acknowledges: boolean, token?: string): Connection {
+  #connect(socket: ObjectSocket, token?: string): Connection {
+    const sender = socketSender(
+      socket,
+      () => this.#drained(socket),
+      (bytes) => this.#buffered(socket, bytes),
+    );
     const transport: Transport = {
       write: (bytes) => {
         // Sending would throw into the command that caused the output. The close event ends the session.
         if (socket.readyState !== OPEN) return true;
-        socket.send(bytes);
+        const hasRoom = sender.write(bytes);
         // Another client or a timeout may have ended the blocking command that prevented saving.
         if (this.#clients.get(socket)?.saved === UNSAVED) this.#save(socket);
-        return true;
+        return hasRoom;
       },
+      hasDrained: sender.hasDrained,
       close: () => {
         this.#clients.delete(socket);
+        sender.stop();
         socket.serializeAttachment(CLOSED);
         socket.close(1000);
       },
     };
     const peer = { address: "", local: "", trusted: token !== undefined, remote: true };
-    const open = (output: Transport) => {
-      const connect = () => this.#instance.connect(output, peer);
-      return token === undefined ? connect() : requireToken(token, output, connect);
-    };
-    const connection = acknowledges
-      ? countUnread(transport, open, (...unread) => reportBuffered(this.#instance, ...unread))
-      : open(transport);
+    const connect = () => this.#instance.connect(transport, peer);
+    const connection = token === undefined ? connect() : requireToken(token, transport, connect);
     // A connection beyond `maxclients` has been closed by now.
-    if (socket.readyState === OPEN) this.#clients.set(socket, { connection, saved: "" });
+    if (socket.readyState === OPEN) this.#clients.set(socket, { connection, sender, saved: "" });
     return connection;
   }
 
+  /** Handles a socket that has become full, or that has room again if `bytes` is 0. */
+  #buffered(socket: ObjectSocket, bytes: number): void {
+    const client = this.#clients.get(socket);
+    if (!client) return;
+    client.saved = bytes > 0 ? FULL : UNSAVED;
+    socket.serializeAttachment(bytes > 0 ? FULL : null);
+    reportBuffered(this.#instance, client.connection, bytes);
+  }
+
+  #drained(socket: ObjectSocket): void {
+    this.#clients.get(socket)?.connection.drained();
+    this.#save(socket);
+  }
+
   /** Returns false if the session's user or database no longer exists. */
-  #restore(socket: ObjectSocket, state: Uint8Array, acknowledges: boolean): boolean {
-    const connection = this.#connect(socket, acknowledges);
+  #restore(socket: ObjectSocket, state: Uint8Array): boolean {
+    const connection = this.#connect(socket);
     // A connection beyond `maxclients` has already been told why it was closed.
     if (!this.#clients.has(socket)) return true;
     if (this.#instance.door.rarely((engine) => engine.resume(connection.id!, state))) return true;
@@ -145,7 +167,7 @@ export class Sockets {
 
   #save(socket: ObjectSocket): void {
     const client = this.#clients.get(socket);
-    if (client?.connection.id === undefined) return;
+    if (client?.connection.id === undefined || client.saved === FULL) return;
     const state = this.#instance.door.rarely((engine) => engine.remember(client.connection.id!)) ?? null;
     const saved = String(state);
     if (saved === client.saved) return;
