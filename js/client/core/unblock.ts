@@ -14,6 +14,9 @@ import { after, afterTicks } from "./watchdog.js";
 /** The pause before CLIENT UNBLOCK is repeated for a command that had not arrived. */
 const RETRY_MS = 5;
 
+/** The abort reason of a caller that could not use a reply any more. Its connection is closed at once. */
+export const ABANDONED = Symbol("abandoned");
+
 /**
  * Runs a blocking command on a pooled session. After an abort, it resolves if the command had already succeeded, rejects
  * with the signal's reason if the command changed nothing, and rejects with an InterruptedError if that is unknown.
@@ -59,7 +62,7 @@ export async function blockUntilAborted(
   const abort = () => {
     pool.flush();
     // MIGRATE waits for another server, and cannot be taken back.
-    if (!mayHaveWritten() || !mayBlock(args)) return giveUp();
+    if (!mayHaveWritten() || !mayBlock(args) || signal.reason === ABANDONED) return giveUp();
     cancelTimeout = afterTicks(CONFIRM_TIMEOUT_MS, giveUp);
     tryToUnblock();
   };

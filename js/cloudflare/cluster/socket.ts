@@ -5,6 +5,7 @@ import { takesOver } from "../../client/arguments.js";
 import { word } from "../../client/marks.js";
 import type { Backend, SubscriptionHandle } from "../../client/backend.js";
 import { mayBlock } from "../../client/core/traits.js";
+import { ABANDONED } from "../../client/core/unblock.js";
 import { textOf } from "../../client/subscription.js";
 import { concat, type Reply } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
@@ -109,6 +110,8 @@ export class ClusterSession implements Connection {
   /** Releases the session's subscriptions and connections. */
   #end(): void {
     this.#isOpen = false;
+    // The request ends with the socket. A cancellation that takes a round trip could leave the command blocked on its shard.
+    this.#unblock.abort(ABANDONED);
     this.#tracking?.close();
     for (const subscription of this.#subscriptions.values()) subscription.close();
     this.#subscriptions.clear();
