@@ -170,6 +170,25 @@ for (const request of ["SUBSCRIBE news", "PSUBSCRIBE n*", "MONITOR"])
       assert.equal(reading.isClosed, false);
     });
 
+test("clients that have stopped reading their replies are closed for a write, but not one that still reads", async (t) => {
+  const simulation = new Simulation(t);
+  const db = await simulation.open({ memoryLimit: 16 * MB });
+  db.call("SETRANGE", "large", MB, "x");
+  const stalled = range(7, () => slowClient(db, "GET large"));
+  const reading = slowClient(db, "GET large");
+  const fill = () => range(200).findIndex((index) => !attempt(db, "SETRANGE", `key:${index}`, 100_000, "x"));
+  const before = fill();
+  assert.ok(stalled.every(({ isClosed }) => !isClosed));
+  for (let second = 0; second < 2; second++) {
+    simulation.now += 1000;
+    reading.connection.drained();
+    await simulation.step();
+  }
+  assert.ok(fill() > before + 50);
+  assert.ok(stalled.every(({ isClosed }) => isClosed));
+  assert.equal(reading.isClosed, false);
+});
+
 test("a slow subscriber with CLIENT NO-EVICT is not closed for a write", async (t) => {
   const db = await new Simulation(t).open({ memoryLimit: 16 * MB });
   const slow = slowClient(db, "CLIENT NO-EVICT on\r\nSUBSCRIBE news");

@@ -116,7 +116,7 @@ impl Engine {
             || self.loading.is_recovering() && self.keyspace.pack_sorted_sets() && self.make_fit(need, None, None)
             || self.restart_snapshots_for(&all, eviction) && self.make_fit(need, None, None)
             || self.discard_snapshot_for(&all) && self.make_fit(need, None, None)
-            || self.close_slow_receivers_for(need);
+            || self.close_slow_readers_for(need);
         self.keyspace.spare(Vec::new());
         fits
     }
@@ -165,17 +165,17 @@ impl Engine {
         self.persist.snapshots.discard_if_lost(&self.keyspace) || has_restarted
     }
 
-    /// Closes clients that have left messages unread, largest first, if that makes a need fit. Returns whether it does.
+    /// Closes clients that have left output unread, largest first, if that makes a need fit. Returns whether it does.
     /// Otherwise they could block all writes while each stays below its own limit.
-    fn close_slow_receivers_for(&mut self, without_buffers: &Need) -> bool {
+    fn close_slow_readers_for(&mut self, without_buffers: &Need) -> bool {
         loop {
             let need = self.supply().with_buffers(without_buffers);
-            let slow = self.sessions.iter().filter(|(_, session)| session.is_slow_receiver());
-            let held: usize = slow.map(|(_, session)| session.out.capacity()).sum();
+            let slow = self.sessions.iter().filter(|(_, session)| session.is_slow_reader());
+            let held: usize = slow.map(|(_, session)| session.buffer_bytes()).sum();
             if held == 0 || self.memory.lacking(&self.keyspace, &need, 0) > held {
                 return false;
             }
-            self.close_largest_output(Session::is_slow_receiver);
+            self.close_largest(Session::is_slow_reader);
             if self.make_fit(without_buffers, None, None) {
                 return true;
             }
@@ -325,7 +325,7 @@ impl Engine {
             let evicted = before.data.saturating_sub(self.levels(false).data);
             let freed = self.memory.free_bytes().saturating_sub(was_free);
             if evicted.saturating_sub(before.slack()) / MIN_YIELD_SHARE > freed {
-                if self.sessions.buffer_bytes() > was_output + freed && self.close_largest_output(is_large_receiver) {
+                if self.sessions.buffer_bytes() > was_output + freed && self.close_largest(is_large_receiver) {
                     continue;
                 }
                 return false;
@@ -371,10 +371,10 @@ impl Engine {
         has_evicted
     }
 
-    /// Closes the candidate with the largest output, and frees that. Returns whether there was one.
-    fn close_largest_output(&mut self, is_candidate: fn(&Session) -> bool) -> bool {
+    /// Closes the candidate with the largest buffers, and frees them. Returns whether there was one.
+    fn close_largest(&mut self, is_candidate: fn(&Session) -> bool) -> bool {
         let candidates = self.sessions.iter().filter(|(_, session)| is_candidate(session));
-        let Some((id, _)) = candidates.max_by_key(|(_, session)| session.out.capacity()) else { return false };
+        let Some((id, _)) = candidates.max_by_key(|(_, session)| session.buffer_bytes()) else { return false };
         self.metrics.stats.output_limit_closed += 1;
         self.kill(id);
         self.sessions.get_mut(id).into_iter().for_each(|session| drop(session.take_output()));

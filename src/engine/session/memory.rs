@@ -37,7 +37,7 @@ impl Session {
     }
 
     /// The memory of its input, output, names and waiting commands. Replication accounts for a replica's output.
-    pub(super) fn buffer_bytes(&self) -> usize {
+    pub(in crate::engine) fn buffer_bytes(&self) -> usize {
         let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
         let input = self.pending.capacity() + self.parser.as_ref().map_or(0, |parser| parser.heap_bytes());
         let blocked = self.blocked.as_ref().map_or(0, |blocked| super::Blocked::COPIES * blocked.args.size());
@@ -59,9 +59,10 @@ impl Session {
         self.subscribed_bytes > 0 || self.tracks.is_some() || self.monitor
     }
 
-    /// Whether pushes wait in the engine because its connection is full, and it may be closed to free them.
-    pub(in crate::engine) fn is_slow_receiver(&self) -> bool {
-        self.receives_pushes() && self.host_buffer.bytes > 0 && self.unsent() > 0 && self.evictable_bytes() > 0
+    /// Whether it may be closed to free its buffers: its connection is full, and it is not just busy reading a reply.
+    pub(in crate::engine) fn is_slow_reader(&self) -> bool {
+        let is_full = self.host_buffer.bytes > 0 && self.unsent() > 0;
+        is_full && (self.receives_pushes() || self.host_buffer.is_stuck) && self.evictable_bytes() > 0
     }
 
     /// Bytes that count towards `maxmemory-clients`. Sessions that cannot be evicted count nothing.
