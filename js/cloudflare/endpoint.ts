@@ -38,6 +38,8 @@ export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
   closedError?: ClosedError;
   readonly commandTimeout?: Duration | undefined;
   readonly resp2?: boolean;
+  /** Called as replies arrive. If it throws a ReplyError, the rest is not read, and the connection fails for good. */
+  readonly onReplyBytes?: ((bytes: number) => void) | undefined;
   /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
   onError?(error: ReplyError, stub: S, commands?: readonly Args[]): void;
 }
@@ -151,6 +153,11 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
     this.#session?.connection.close(abort);
   }
 
+  readonly #onChunk = (bytes: number): void => {
+    this.#events.active();
+    this.#access.onReplyBytes?.(bytes);
+  };
+
   async #execute(batch: readonly Exchange[], database = this.#database): Promise<void> {
     const { atomic, isStateful } = batch[0]!;
     const preamble = this.#preamble;
@@ -168,7 +175,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       }
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
-      await readReplies(body, sent, this.#events, (replies, position) => {
+      await readReplies(body, sent, this.#onChunk, (replies, position) => {
         const at = position - preamble.length;
         if (at < 0) return;
         const exchange = batch[at]!;
@@ -233,7 +240,11 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       const ended = () => void received.then(() => events.lost({ cause: new Error("the object ended the session") }));
       // The runtime disposes of the callback if the object restarts, which is the only sign of that.
       const onEnd = Object.assign(ended, { [Symbol.dispose]: ended });
-      const session = (stub as VersionedStub).attach(onData, onEnd, RPC_VERSION) as SessionStub;
+      const write = (bytes: Uint8Array) => {
+        this.#access.onReplyBytes?.(bytes.length);
+        onData(bytes);
+      };
+      const session = (stub as VersionedStub).attach(write, onEnd, RPC_VERSION) as SessionStub;
       return {
         send: (bytes) => {
           received = session.receive(bytes).catch((error: StubError) => {

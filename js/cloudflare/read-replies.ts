@@ -1,17 +1,21 @@
 // Decodes the result of `execute`. A stream is decoded as it arrives, so that the caller never holds all of its bytes.
-import type { ConnectionEvents, Exchange } from "../client/core/endpoint.js";
+import type { Exchange } from "../client/core/endpoint.js";
+import { ReplyError } from "../errors/index.js";
 import { Decoder, type Reply } from "../resp/codec.js";
 import { FrameReader } from "../resp/frames.js";
 import { decodeReplies, type RpcReplies } from "./rpc.js";
 
-/** Passes the replies of each exchange in turn to `onReplies`. */
+/** Passes the replies of each exchange in turn to `onReplies`, and first the size of each chunk to `onChunk`. */
 export async function readReplies(
   body: RpcReplies,
   batch: readonly Exchange[],
-  events: ConnectionEvents,
+  onChunk: (bytes: number) => void,
   onReplies: (replies: Reply[], at: number) => void,
 ): Promise<void> {
-  if (typeof body === "string" || body instanceof Uint8Array) return decodeReplies(body, batch).forEach(onReplies);
+  if (typeof body === "string" || body instanceof Uint8Array) {
+    onChunk(body.length);
+    return decodeReplies(body, batch).forEach(onReplies);
+  }
   const replies: Reply[] = [];
   let at = 0;
   const frames = new FrameReader((bytes, start, end) => {
@@ -22,10 +26,11 @@ export async function readReplies(
   let cause: unknown;
   try {
     for await (const chunk of body as unknown as AsyncIterable<Uint8Array>) {
-      events.active();
+      onChunk(chunk.length);
       frames.write(chunk);
     }
   } catch (error) {
+    if (error instanceof ReplyError) throw error;
     cause = error;
   }
   // A stream's error may lack the properties by which Cloudflare reports a restart.

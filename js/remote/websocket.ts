@@ -1,6 +1,7 @@
 // The WebSocket transport of a client that has the full token or a password. The peer is `cachelet serve`, a Durable
 // Object that may hibernate, or the Worker in front of a cluster of objects.
 import type { Args, Connection, ConnectionEvents, Exchange, Role } from "../client/core/endpoint.js";
+import { commandsIn, sizeOf } from "../client/core/pipelining.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import { serverSettings } from "../client/core/tcp.js";
 import { after, timeoutError } from "../client/core/watchdog.js";
@@ -22,6 +23,9 @@ const KEEP_AWAKE_MS = 5_000;
 
 /** A cluster's socket is one Worker invocation, which may make 1,000 subrequests. A batch takes one for each of its shards. */
 const BATCHES_PER_CLUSTER_SOCKET = 200;
+
+/** A cluster's Worker holds the requests that wait for a shard, and disconnects a client that has too many. */
+const MAX_CLUSTER_WINDOW_BYTES = 8 << 20;
 
 /** The state that the connections to one URL share. */
 interface Peer {
@@ -72,6 +76,8 @@ class WebSocketConnection implements Connection {
   #socket!: WebSocketStream;
   #resp: RespConnection | undefined;
   #batches = 0;
+  /** The size of the requests to a cluster since all were last answered. */
+  #windowBytes = 0;
   /** Whether a cluster has accepted CLIENT CAPA, and so answers empty messages. */
   #hasExtensions = false;
   /** How long empty messages have been unanswered. */
@@ -91,6 +97,11 @@ class WebSocketConnection implements Connection {
     this.ready = token.then((known) => void (this.#isClosed || this.#open(peer.url, known)));
   }
 
+  /** A blocking command's cancellation must never wait. */
+  get isPaused(): boolean {
+    return this.#windowBytes > MAX_CLUSTER_WINDOW_BYTES && this.#role !== "blocking";
+  }
+
   send(batch: readonly Exchange[]): void {
     if (this.#batches++ === 0) return this.#sendHandshake(batch[0]!);
     this.#isRetiring ||= this.#isUsedUp;
@@ -98,6 +109,8 @@ class WebSocketConnection implements Connection {
     const { isStateful, commands } = batch[0]!;
     for (const name of isStateful ? commands.map((args) => word(args[0])) : [])
       if (/^(?:watch|unwatch|exec|discard)$/.test(name)) this.#isWatching = name === "watch";
+    if (!this.#resp!.isBusy) this.#windowBytes = 0;
+    if (this.#peer.isCluster) for (const args of commandsIn(batch)) this.#windowBytes += sizeOf(args);
     this.#resp!.send(batch);
   }
 

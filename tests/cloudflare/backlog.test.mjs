@@ -1,93 +1,98 @@
-// The output that waits in a Worker for the slow clients of a cluster, under random reads, messages and disconnects.
+// What waits in a Worker for the slow clients of a cluster, under random reads, messages and disconnects.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Backlog } from "../../dist/cloudflare/cluster/backlog.js";
+import { Backlog, blocksOf } from "../../dist/cloudflare/cluster/backlog.js";
 import { Random } from "../simulator/random.mjs";
+import { until } from "../support/wait.mjs";
 
-const LIMIT_BYTES = 32 << 20;
+const MB = 1 << 20;
+const LIMIT_BYTES = 48 * MB;
+const BLOCK_BYTES = 256 << 10;
 
-/** A client whose socket is full after `room` writes. Only the length of its output matters to the backlog. */
-function createClient() {
-  const client = { produced: [], received: [], room: 0, overflowed: false, closes: 0, isOpen: true };
+const endOfTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+/** A client whose socket is full after each write. Only the length of its output matters to the backlog. */
+function createClient(t) {
+  const client = { produced: [], received: [], overflows: 0, hasDrained: false };
   const write = (output) => {
-    assert.equal(client.closes, 0);
     client.received.push(output);
-    return --client.room > 0;
+    return (client.hasDrained = false);
   };
-  client.end = () => {
-    if (!client.isOpen) return;
-    client.isOpen = false;
-    client.backlog.close();
-  };
-  client.backlog = new Backlog({ write, close: () => client.closes++ }, () => {
-    client.overflowed = true;
-    client.end();
-  });
-  client.read = (room) => {
-    client.room = room;
-    client.backlog.drained();
+  client.backlog = new Backlog({ write, hasDrained: () => client.hasDrained }, () => client.overflows++);
+  t.after(() => client.backlog.discard());
+  client.write = (length) => {
+    const output = { length, number: client.produced.length };
+    client.produced.push(output);
+    client.backlog.write(output);
   };
   return client;
 }
 
+const bytesOf = (outputs) => outputs.reduce((sum, { length }) => sum + length, 0);
+
 for (let seed = 1; seed <= 20; seed++)
-  test(`seed ${seed}: replies always arrive, and messages are lost only with the connection`, () => {
+  test(`seed ${seed}: output stays in order and within the limit, and is lost only with the connection`, async (t) => {
     const random = new Random(seed);
-    const clients = Array.from({ length: 8 }, createClient);
+    const clients = Array.from({ length: 8 }, () => createClient(t));
     for (let step = 0; step < 1000; step++) {
       const client = random.pick(clients);
-      const action = random.weighted({ push: 80, reply: 10, read: 9.8, end: 0.2 });
-      if (action === "read") client.read(random.pick([1, 1, 5]));
-      else if (action === "end") client.end();
-      else if (client.isOpen) {
-        const output = { action, length: random.pick([10, 10_000, 1_000_000]) };
-        client.produced.push(output);
-        client.backlog[action](output);
-      }
+      const action = random.weighted({ write: 80, read: 10, wait: 10 });
+      if (action === "write") client.write(random.pick([10, 10_000, MB]));
+      else if (action === "read") client.backlog.drained();
+      else await endOfTurn();
     }
     let waitingBytes = 0;
     for (const client of clients) {
-      const sent = client.received.length;
-      client.read(Infinity);
-      const { produced, received, overflowed, closes, isOpen } = client;
-      for (const { action, length } of received.slice(sent)) waitingBytes += action === "push" ? length : 0;
-      const firstLost = produced.findIndex((output) => !received.includes(output));
-      const expected = produced.filter(({ action }, at) => action === "reply" || firstLost < 0 || at < firstLost);
-      assert.deepEqual(
-        received.map((output) => produced.indexOf(output)),
-        expected.map((output) => produced.indexOf(output)),
-      );
-      // A connection that was already ending needs no second reason.
-      if (isOpen || overflowed) assert.equal(overflowed, firstLost >= 0);
-      assert.equal(closes, isOpen ? 0 : 1);
+      const { produced, received, backlog } = client;
+      const sent = received.length;
+      produced.forEach(() => backlog.drained());
+      backlog.count(0);
+      waitingBytes += bytesOf(received.slice(sent));
+      assert.deepEqual(received, produced.slice(0, received.length));
+      assert.equal(client.overflows, Number(received.length < produced.length));
     }
     assert.ok(waitingBytes <= LIMIT_BYTES);
-    assert.ok(clients.some(({ overflowed }) => overflowed));
+    assert.ok(clients.some(({ overflows }) => overflows > 0));
   });
 
-test("the largest backlog is dropped, even if its request has vanished", () => {
-  const [vanished, small] = [createClient(), createClient()];
-  for (let count = 0; count < 30; count++) vanished.backlog.push({ length: 1 << 20 });
-  for (let count = 0; count < 10; count++) small.backlog.push({ length: 1 << 20 });
-  small.read(Infinity);
-  assert.deepEqual([small.received.length, small.overflowed], [10, false]);
-  assert.equal(vanished.overflowed, false, "another request must not use its socket");
-  vanished.read(Infinity);
-  assert.deepEqual([vanished.received.length, vanished.closes], [1, 1]);
+test("the largest backlog is dropped, and its own request finds out", async (t) => {
+  const [large, small] = [createClient(t), createClient(t)];
+  large.backlog.count(40 * MB);
+  assert.equal(small.backlog.count(10 * MB), true);
+  assert.equal(large.overflows, 0, "another request must not use its socket");
+  await until(() => large.overflows === 1);
+  assert.equal(small.overflows, 0);
 });
 
-test("a client that reads each block of a burst keeps up without a timer", () => {
-  let bufferedBytes = 0;
-  let writes = 0;
-  const write = ({ length }) => {
-    writes++;
-    return (bufferedBytes += length) < 16_000;
-  };
-  const backlog = new Backlog({ write, hasDrained: () => bufferedBytes === 0 }, assert.fail);
-  for (let block = 0; block < 100; block++) {
-    for (let count = 0; count < 200; count++) backlog.push({ length: 1000 });
-    bufferedBytes = 0;
+test("a client that reads each block of a burst keeps up without a timer", async (t) => {
+  const client = createClient(t);
+  for (let block = 0; block < 10; block++) {
+    for (let count = 0; count < 200; count++) client.write(1000);
+    await endOfTurn();
+    assert.equal(client.received.length, client.produced.length);
+    client.hasDrained = true;
   }
-  assert.ok(writes >= 99 * 200);
-  backlog.discard();
+});
+
+test("a client that has stopped reading gets nothing more, and sent() waits for it", async (t) => {
+  const client = createClient(t);
+  client.write(1000);
+  await client.backlog.sent();
+  client.write(1000);
+  const sent = client.backlog.sent();
+  assert.equal(await Promise.race([sent.then(() => "sent"), endOfTurn()]), undefined);
+  assert.equal(client.received.length, 1);
+  client.backlog.drained();
+  await sent;
+});
+
+test("blocks hold the same bytes as their parts", () => {
+  const random = new Random(1);
+  const sizes = [0, 1, 1000, BLOCK_BYTES - 1, BLOCK_BYTES, 2 * BLOCK_BYTES + 1];
+  for (let round = 0; round < 50; round++) {
+    const parts = Array.from({ length: 5 }, (_, index) => Buffer.alloc(random.pick(sizes), `part ${index}`));
+    const blocks = [...blocksOf(parts)];
+    assert.ok(blocks.every(({ length }) => length <= BLOCK_BYTES));
+    assert.ok(Buffer.concat(blocks).equals(Buffer.concat(parts)));
+  }
 });

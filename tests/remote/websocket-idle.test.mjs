@@ -50,7 +50,7 @@ describe("idle clients", { concurrency: true, timeout: 60_000 }, () => {
     const news = await client.subscribe("news");
     await peer("PUBLISH", "news", "x".repeat(3_000_000));
     assert.equal((await news.next()).value.message.length, 3_000_000);
-    assert.equal(await afterHibernation(() => peer("PUBLISH", "news", "hello")), 1);
+    await afterHibernation(async () => assert.equal(await peer("PUBLISH", "news", "hello"), 1));
     assert.equal((await news.next()).value.message, "hello");
   });
 

@@ -13,7 +13,9 @@ import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
 const MEGABYTE = "x".repeat(1_000_000);
-const LIMIT_MB = 32;
+
+/** The limit of a cluster. That of an object is lower. */
+const LIMIT_MB = 48;
 
 /** More than the operating system buffers for a connection. */
 const KERNEL_MB = 16;
@@ -24,7 +26,7 @@ const sequence = (length) => Array.from({ length }, (_, index) => index);
 function record(source, event) {
   const seen = { text: "", isClosed: false };
   source.on(event, (bytes) => (seen.text += bytes.toString("latin1").replaceAll(/x{100,}/g, "")));
-  source.on("close", () => (seen.isClosed = true));
+  source.on("close", (_code, reason = "") => Object.assign(seen, { isClosed: true, reason: String(reason) }));
   seen.numbers = () => Array.from(seen.text.matchAll(/<(\d+)>/g), ([, number]) => Number(number));
   return seen;
 }
@@ -109,7 +111,7 @@ for (const [kind, transport] of [
       const numbers = seen.numbers();
       assert.deepEqual(numbers, sequence(numbers.length));
       assert.ok(numbers.length < KERNEL_MB, `${numbers.length} MB stayed in buffers`);
-      if (kind === "cluster") assert.match(seen.text, /ERR the subscriber is too slow/);
+      if (kind === "cluster") assert.match(seen.reason || seen.text, /are queued/);
     });
 
     test("shares the limit with other stalled ones, and writes continue", async (t) => {
@@ -140,6 +142,30 @@ for (const kind of ["object", "own", "cluster"]) {
     assert.equal(await client.get("ran"), String(count));
   });
 
+  test(`${kind}: many clients that leave their replies unread do not stop others`, async (t) => {
+    const { client, stalledSocket } = await setUp(t, kind);
+    await client.set("large", MEGABYTE);
+    for (let count = 0; count < 40; count++) {
+      const { socket } = await stalledSocket("PING", "PONG");
+      socket.send("GET large\r\n".repeat(KERNEL_MB));
+    }
+    // An object closes them once they have read nothing for a second.
+    const write = (key) => client.set(`key:${key}`, MEGABYTE).catch((error) => assert.equal(error.code, "OOM"));
+    for (const key of sequence(20)) await until(() => write(key));
+  });
+
+  test(`${kind}: a client that keeps sending without reading is disconnected`, async (t) => {
+    const { client, stalledSocket } = await setUp(t, kind);
+    await client.set("large", MEGABYTE);
+    const { seen, socket, resume } = await stalledSocket("PING", "PONG");
+    socket.send("GET large\r\n".repeat(KERNEL_MB));
+    const request = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${MEGABYTE.length}\r\n${MEGABYTE}\r\n`;
+    for (let count = 0; count < 150; count++) await new Promise((sent) => socket.send(request, sent));
+    resume();
+    await until(() => seen.isClosed);
+    assert.equal(await client.strlen("large"), MEGABYTE.length);
+  });
+
   test(`${kind}: connect() renews a subscription that fell behind`, async (t) => {
     const { database, client, publish } = await setUp(t, kind);
     const proxy = await Proxy.start(database.port);
@@ -157,6 +183,27 @@ for (const kind of ["object", "own", "cluster"]) {
     await until(() => last === "again");
   });
 }
+
+test("cluster: a pipeline whose replies exceed the limit ends its connection with the reason", async (t) => {
+  const { client, stalledSocket } = await setUp(t, "cluster");
+  await client.set("large", MEGABYTE);
+  for (const start of ["PING", "WATCH large"]) {
+    const { seen, socket, resume } = await stalledSocket(start, start === "PING" ? "PONG" : "+OK\r\n+OK");
+    resume();
+    socket.send("GET large\r\n".repeat(300));
+    await until(() => seen.isClosed);
+    assert.match(seen.reason, /send smaller pipelines/);
+  }
+  const read = (count) => Promise.all(sequence(count).map(() => client.get("large")));
+  await assert.rejects(read(300), /send smaller pipelines/);
+  assert.ok((await read(40)).every((value) => value === MEGABYTE));
+});
+
+test("cluster: connect() sends any amount of concurrent writes", async (t) => {
+  const { client } = await setUp(t, "cluster");
+  await Promise.all(sequence(150).map((number) => client.set("key", `${MEGABYTE}${number}`)));
+  assert.equal(await client.getrange("key", MEGABYTE.length, -1), "149");
+});
 
 /** An object's socket with an open session, and a function that wakes the object in another engine. */
 async function hibernatingSocket(t) {

@@ -1,102 +1,122 @@
 // Holds a cluster's output in the Worker while its client reads too slowly.
 //
-// Shards send messages without backpressure, so the waiting messages of all clients in an isolate share one limit. As with
-// `maxmemory-clients`, the client with the most is disconnected first. Replies do not count, because commands wait for them.
+// Neither shards nor WebSockets can be made to wait, so all clients of an isolate share one limit for their requests, replies
+// and messages. As with `maxmemory-clients`, the client with the most is disconnected first.
 import type { Transport } from "../../database/connection.js";
+import { soon, timer } from "../../engine/timers.js";
+import { concat } from "../../resp/codec.js";
 
-const MAX_QUEUED_BYTES = 32 << 20;
+/** The same as the working space of a default object. A reply exists twice while it is encoded. */
+export const MAX_QUEUED_BYTES = 48 << 20;
 
-/** The memory that a waiting message takes besides its bytes. */
-const ENTRY_OVERHEAD_BYTES = 256;
-
-/** A shard sends up to this much at once, so a drained transport must take as much to keep up. */
+/** A shard sends up to this much at once, so a transport that has room must take as much to keep up. */
 const BLOCK_BYTES = 256 << 10;
 
-export const TOO_SLOW = `the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued in this Worker`;
+/** The memory that waiting output takes besides its bytes. */
+const ENTRY_OVERHEAD_BYTES = 256;
 
-interface Entry {
-  readonly bytes: Uint8Array;
-  /** Only a reply has it. */
-  readonly onSent?: () => void;
-}
+/** One request cannot use another's connection, so each checks at this interval whether its backlog was dropped. */
+const CHECK_MS = 1_000;
 
-/** The bytes of waiting messages. If a request is cancelled without notice, its entry stays until it is the largest. */
+/** If a request is cancelled without notice, its entry stays until it is the largest. */
 const queuedBytes = new Map<Backlog, number>();
 let totalBytes = 0;
 
-export class Backlog {
-  readonly #transport: Transport;
-  readonly #onOverflow: () => void;
-  #entries: Entry[] = [];
-  #isFull = false;
-  #hasLostMessages = false;
-  #isClosing = false;
+type Outlet = Pick<Transport, "write" | "hasDrained">;
 
-  /** `onOverflow` is called once messages have been dropped, and must end the connection. */
-  constructor(transport: Transport, onOverflow: () => void) {
+export class Backlog {
+  readonly #transport: Outlet;
+  #onOverflow: (() => void) | undefined;
+  /** Output, and the callbacks of {@link sent}. */
+  #entries: (Uint8Array | (() => void))[] = [];
+  #isFull = false;
+  #isFlushDue = false;
+  #isDropped = false;
+  #cancelCheck: (() => void) | undefined;
+
+  /** `onOverflow` is called if the backlog was dropped for the limit, and must end the connection. */
+  constructor(transport: Outlet, onOverflow: () => void) {
     this.#transport = transport;
     this.#onOverflow = onOverflow;
   }
 
-  /** Sends a reply. If it has to wait, returns a promise that resolves once it has been sent. */
-  reply(bytes: Uint8Array): Promise<void> | undefined {
-    if (this.#isFull) return new Promise((onSent) => this.#entries.push({ bytes, onSent }));
-    this.#write(bytes);
-    return undefined;
+  /** Adds output, which leaves at the end of this turn if the transport has room. */
+  write(bytes: Uint8Array): void {
+    if (this.count(bytes.length + ENTRY_OVERHEAD_BYTES)) this.#add(bytes);
   }
 
-  /** Sends output that the client has not asked for. */
-  push(bytes: Uint8Array): void {
-    if (this.#isFull && !this.#hasLostMessages && this.#transport.hasDrained?.()) this.drained();
-    if (!this.#isFull) return this.#write(bytes);
-    if (!this.#hasLostMessages) {
-      this.#entries.push({ bytes });
-      this.#count(bytes.length + ENTRY_OVERHEAD_BYTES);
-      while (totalBytes > MAX_QUEUED_BYTES) largestBacklog().#dropMessages();
+  /** Resolves when the output so far has been passed to the transport. It never does if that was dropped. */
+  sent(): Promise<void> {
+    return new Promise((resolve) => this.#isDropped || this.#add(resolve));
+  }
+
+  /** Counts memory that is held for the client, or releases it if `bytes` is negative. Returns false if the backlog was dropped. */
+  count(bytes: number): boolean {
+    if (!this.#isDropped) {
+      this.#adjust(bytes);
+      while (totalBytes > MAX_QUEUED_BYTES) largestBacklog().#drop();
     }
-    if (this.#hasLostMessages) this.#onOverflow();
+    if (this.#isDropped) {
+      const onOverflow = this.#onOverflow;
+      this.discard();
+      onOverflow?.();
+    } else if (queuedBytes.has(this)) this.#cancelCheck ??= timer(this.#check, CHECK_MS, true);
+    return !this.#isDropped;
   }
 
   /** Continues, because the transport has room again. */
   drained(): void {
-    if (this.#hasLostMessages && !this.#isClosing) this.#onOverflow();
     this.#isFull = false;
-    let sent = 0;
-    for (let written = 0; sent < this.#entries.length && (!this.#isFull || written < BLOCK_BYTES);) {
-      const { bytes, onSent } = this.#entries[sent++]!;
-      if (onSent) onSent();
-      else this.#count(-bytes.length - ENTRY_OVERHEAD_BYTES);
-      this.#write(bytes);
-      written += bytes.length;
-    }
-    this.#entries.splice(0, sent);
-    if (this.#isClosing) this.close();
+    this.#flush();
   }
 
-  /** Closes the transport after the remaining output. */
-  close(): void {
-    this.#isClosing = this.#entries.length > 0;
-    if (!this.#isClosing) this.#transport.close();
-  }
-
-  /** Drops all output, because the client has disconnected. */
+  /** Drops all output, because the connection has ended. */
   discard(): void {
-    this.#dropMessages();
+    this.#onOverflow = undefined;
+    this.#cancelCheck?.();
+    this.#drop();
+  }
+
+  readonly #check = (): void => {
+    this.#cancelCheck = undefined;
+    this.count(0);
+  };
+
+  #add(entry: Uint8Array | (() => void)): void {
+    this.#entries.push(entry);
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    soon(() => {
+      this.#isFlushDue = false;
+      if (!this.#isFull || this.#transport.hasDrained?.()) this.drained();
+    });
+  }
+
+  #flush(): void {
+    const entries = this.#entries;
+    // A stream may ask for more while it is being written to.
     this.#entries = [];
+    let at = 0;
+    for (let written = 0; at < entries.length; at++) {
+      const entry = entries[at]!;
+      if (typeof entry === "function") entry();
+      else if (this.#isFull && written >= BLOCK_BYTES) break;
+      else {
+        this.#adjust(-entry.length - ENTRY_OVERHEAD_BYTES);
+        this.#isFull = !this.#transport.write(entry);
+        written += entry.length;
+      }
+    }
+    this.#entries = entries.slice(at);
   }
 
-  #write(bytes: Uint8Array): void {
-    this.#isFull = !this.#transport.write(bytes);
+  #drop(): void {
+    this.#isDropped = true;
+    this.#entries = [];
+    this.#adjust(-(queuedBytes.get(this) ?? 0));
   }
 
-  /** Another request may call this, and cannot use this one's transport. The next message or drain reports the loss. */
-  #dropMessages(): void {
-    this.#hasLostMessages = true;
-    this.#entries = this.#entries.filter(({ onSent }) => onSent);
-    this.#count(-(queuedBytes.get(this) ?? 0));
-  }
-
-  #count(change: number): void {
+  #adjust(change: number): void {
     const bytes = (queuedBytes.get(this) ?? 0) + change;
     totalBytes += change;
     if (bytes > 0) queuedBytes.set(this, bytes);
@@ -106,4 +126,21 @@ export class Backlog {
 
 function largestBacklog(): Backlog {
   return [...queuedBytes].reduce((largest, entry) => (entry[1] > largest[1] ? entry : largest))[0];
+}
+
+/** Joins and divides `parts` into blocks, so that a full socket holds no more than one of them. */
+export function* blocksOf(parts: readonly Uint8Array[]): Generator<Uint8Array> {
+  let block: Uint8Array[] = [];
+  let room = BLOCK_BYTES;
+  for (let part of parts) {
+    while (part.length > room) {
+      yield concat([...block, part.subarray(0, room)]);
+      part = part.subarray(room);
+      block = [];
+      room = BLOCK_BYTES;
+    }
+    block.push(part);
+    room -= part.length;
+  }
+  yield concat(block);
 }

@@ -17,7 +17,7 @@ import { checkPrefix } from "./ratelimit-keys.js";
 import { type Region, regionOf } from "./regions.js";
 import { answerRest, RestExecutor } from "./rest.js";
 import { upgradeScoped } from "./scoped.js";
-import { upgrade } from "./socket.js";
+import { type Executors, upgrade } from "./socket.js";
 import { restoredWithoutMap } from "./restore-messages.js";
 import { checkShards, rangesOf, shardsOf } from "./table.js";
 import { type ClusterCost, View } from "./view.js";
@@ -111,9 +111,7 @@ export class Cluster extends AsyncClient {
       new SyncableExecutor((sync, isDerived) => {
         const own = isDerived ? view.fork() : view;
         return (_role, _like, isForRest) =>
-          isForRest
-            ? restExecutorOf(own, sync)
-            : withReadCache(new ClusterExecutor(own, false, sync), own, limits, sync);
+          isForRest ? restExecutorOf(own, sync) : withReadCache(new ClusterExecutor(own, {}, sync), own, limits, sync);
       }),
     );
     this.#view = view;
@@ -130,7 +128,8 @@ export class Cluster extends AsyncClient {
       });
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
-    const executors = (resp2: boolean) => withReadCache(new ClusterExecutor(this.#view, resp2), this.#view);
+    const executors: Executors = (resp2, onReplyBytes) =>
+      withReadCache(new ClusterExecutor(this.#view, { resp2, onReplyBytes }), this.#view);
     if (header("upgrade")?.toLowerCase() === "websocket") {
       const offered = offeredProtocols(header);
       if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);

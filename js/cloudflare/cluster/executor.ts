@@ -12,7 +12,7 @@ import { READS } from "../../generated/reads.js";
 import type { Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
 import { taggedCommand } from "./ratelimit-keys.js";
-import type { Replicas, View } from "./view.js";
+import type { Replicas, ShardOptions, View } from "./view.js";
 
 /** Commands that a replica can answer. */
 const reads = new Set([...READS.split(" "), "mget", "exists"]);
@@ -41,7 +41,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */
   readonly sendsSource = true;
   readonly #view: View;
-  readonly #resp2: boolean;
+  readonly #options: ShardOptions;
   readonly #sync: SyncState | undefined;
   readonly #replicas = new Map<number, SessionExecutor>();
   /** With state on a shard, such as watched keys, reads must go to the shards. */
@@ -49,18 +49,18 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   /** Resolves when the outstanding commands for the whole cluster will not be repeated any more, or are blocked. */
   #barrier: Promise<unknown> | undefined;
 
-  constructor(view: View, resp2 = false, sync?: SyncState) {
+  constructor(view: View, options: ShardOptions, sync?: SyncState) {
     super({
       owner: (slot) => view.known.owners[slot]!,
       all: () => view.known.shards,
       layout: () => view.known.layout,
       moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
-      pool: (shard) => new Pool(view.endpoint(shard, { resp2 })),
+      pool: (shard) => new Pool(view.endpoint(shard, options)),
       subscription: (args) => view.subscription(args),
       pipelines: new Map(),
     });
     this.#view = view;
-    this.#resp2 = resp2;
+    this.#options = options;
     this.#sync = sync;
   }
 
@@ -87,7 +87,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     const replica =
       this.#replicas.get(shard) ??
       new SessionExecutor(
-        new Pool(view.endpoint(shard, { resp2: this.#resp2, replicas: sync ? limitedBy(sync, replicas) : replicas })),
+        new Pool(view.endpoint(shard, { ...this.#options, replicas: sync ? limitedBy(sync, replicas) : replicas })),
       );
     this.#replicas.set(shard, replica);
     return replica.batch(commands, false, binary);
@@ -168,6 +168,6 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   }
 
   client(): ClusterExecutor {
-    return new ClusterExecutor(this.#view, this.#resp2, this.#sync);
+    return new ClusterExecutor(this.#view, this.#options, this.#sync);
   }
 }

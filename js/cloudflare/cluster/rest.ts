@@ -9,11 +9,13 @@ import { Router } from "../../http/router.js";
 import { type Commands, type RunBatch, RunnerRequest, subscribeForEvents } from "../../http/runner-request.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
-import { Backlog, TOO_SLOW } from "./backlog.js";
+import { Backlog, MAX_QUEUED_BYTES } from "./backlog.js";
 import { ClusterExecutor } from "./executor.js";
 import { explained, runWithDynamicLimits } from "./ratelimit.js";
 import { revokeOnShards } from "./scoped.js";
 import type { View } from "./view.js";
+
+const TOO_SLOW = `ERR the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued in this Worker`;
 
 const encoder = new TextEncoder();
 
@@ -22,7 +24,7 @@ export class RestExecutor extends ClusterExecutor {
   readonly #view: View;
 
   constructor(view: View, sync: SyncState) {
-    super(view, true, sync);
+    super(view, { resp2: true }, sync);
     this.#view = view;
   }
 
@@ -62,17 +64,16 @@ function feed(
   channels: readonly Arg[],
   sink: EventSink,
 ): EventFeed {
-  let reason = "ERR the cluster cannot be reached";
   const write = (bytes: Uint8Array) => {
     sink.send(bytes);
     return sink.hasCapacity();
   };
-  const backlog = new Backlog({ write, close: () => sink.end(reason) }, () => sink.end(`ERR ${TOO_SLOW}`));
-  const send = (parts: Reply[]) => backlog.push(encoder.encode(eventOf(parts)));
-  const end = (error?: unknown) => {
-    if (error instanceof ReplyError) reason = error.message;
-    backlog.close();
-  };
+  const backlog = new Backlog({ write, hasDrained: sink.hasCapacity }, () => sink.end(TOO_SLOW));
+  const send = (parts: Reply[]) => backlog.write(encoder.encode(eventOf(parts)));
+  const end = (error?: unknown) =>
+    backlog
+      .sent()
+      .then(() => sink.end(error instanceof ReplyError ? error.message : "ERR the cluster cannot be reached"));
   // The listener never falls behind, because the backlog has the limit.
   const subscribed = subscribeForEvents(client, command, channels, send, { limit: Number.MAX_SAFE_INTEGER });
   subscribed.then((subscription) => subscription.done).then(end, end);

@@ -7,7 +7,7 @@ import type { Backend, SubscriptionHandle } from "../../client/backend.js";
 import { mayBlock } from "../../client/core/traits.js";
 import { ABANDONED } from "../../client/core/unblock.js";
 import { textOf } from "../../client/subscription.js";
-import { concat, type Reply } from "../../resp/codec.js";
+import type { Reply } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
@@ -18,15 +18,18 @@ import { type BufferingSocket, socketSender } from "../../http/socket-sender.js"
 import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
-import { Backlog, TOO_SLOW } from "./backlog.js";
+import { Backlog, blocksOf, MAX_QUEUED_BYTES } from "./backlog.js";
 
 type Args = readonly Arg[];
 
 /** The largest request, in bytes. */
 const MAX_REQUEST_BYTES = 32 << 20;
 
-/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. */
-export type Executors = (resp2: boolean) => Backend;
+/** The reason in a close frame, which may have 123 bytes. */
+const OVERFLOW = `over ${MAX_QUEUED_BYTES >> 20} MB are queued for this Worker's clients. Read faster, or send smaller pipelines`;
+
+/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. It reports the size of replies as they arrive. */
+export type Executors = (resp2: boolean, onReplyBytes: (bytes: number) => void) => Backend;
 
 const isClientCommand = (args: Args, subcommand: string, argument: string): boolean =>
   args.length === 3 && word(args[0]) === "client" && word(args[1]) === subcommand && word(args[2]) === argument;
@@ -40,6 +43,7 @@ const isClientCommand = (args: Args, subcommand: string, argument: string): bool
  *   then a heartbeat, which the push `alive` answers even while a command blocks.
  */
 export class ClusterSession implements Connection {
+  readonly #transport: Transport;
   readonly #backlog: Backlog;
   readonly #executors: Executors;
   readonly #requests = new RequestReader(MAX_REQUEST_BYTES);
@@ -54,21 +58,26 @@ export class ClusterSession implements Connection {
   #canReconnect = false;
   /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
-  /** Defined if the last reply had to wait for a slow client. Further commands wait for it. */
+  /** Further commands wait for the last reply to leave, in case the client does not read. */
   #replySent: Promise<void> | undefined;
+  /** What has arrived from the shards for the next reply. */
+  #replyBytes = 0;
   #isOpen = true;
 
-  constructor(executors: Executors, transport: Transport) {
+  constructor(executors: Executors, transport: Transport, onOverflow: () => void) {
     this.#executors = executors;
-    this.#executor = executors(true);
-    this.#backlog = new Backlog(transport, () => this.#fail(new Error(TOO_SLOW)));
+    this.#executor = executors(true, this.#countReply);
+    this.#transport = transport;
+    this.#backlog = new Backlog(transport, onOverflow);
   }
 
   /** Parses at once, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
   receive(bytes: Uint8Array): void {
     if (bytes.length === 0 && this.#canReconnect) return this.#push([encode("alive")]);
+    const size = bytes.length;
+    if (!this.#backlog.count(size)) return;
     const requests: [Args, AbortSignal][] = [];
-    this.#enqueue(() => this.#serve(requests));
+    this.#enqueue(() => this.#serve(requests).finally(() => this.#backlog.count(-size)));
     try {
       for (const args of this.#requests.take(bytes)) {
         requests.push([args, this.#unblock.signal]);
@@ -104,7 +113,7 @@ export class ClusterSession implements Connection {
 
   #disconnect(): void {
     this.#end();
-    this.#backlog.close();
+    void this.#backlog.sent().then(() => this.#transport.close());
   }
 
   /** Releases the session's subscriptions and connections. */
@@ -118,12 +127,21 @@ export class ClusterSession implements Connection {
     void this.#executor.close();
   }
 
+  /** Throwing makes the executor stop reading. */
+  readonly #countReply = (bytes: number): void => {
+    this.#replyBytes += bytes;
+    if (!this.#backlog.count(bytes)) throw new ReplyError(`ERR ${OVERFLOW}`);
+  };
+
   #reply(replies: readonly Reply[]): void {
+    this.#backlog.count(-this.#replyBytes);
+    this.#replyBytes = 0;
     this.#send(replies.flatMap((reply) => encodeReply(reply, this.#resp2)));
+    this.#replySent = this.#backlog.sent();
   }
 
-  #send(reply: Uint8Array[]): void {
-    if (this.#isOpen) this.#replySent = this.#backlog.reply(concat(reply));
+  #send(parts: Uint8Array[]): void {
+    if (this.#isOpen) for (const block of blocksOf(parts)) this.#backlog.write(block);
   }
 
   async #serve(requests: readonly [Args, AbortSignal][]): Promise<void> {
@@ -132,9 +150,9 @@ export class ClusterSession implements Connection {
       const commands = together;
       together = [];
       if (commands.length > 0) this.#reply((await this.#executor.batch(commands, false, true))!);
+      await this.#replySent;
     };
     for (const [args, signal] of requests) {
-      if (this.#replySent) await this.#replySent;
       if (!this.#isOpen) return;
       const own = this.#localHandler(args);
       if (!own && !mayBlock(args)) {
@@ -142,6 +160,7 @@ export class ClusterSession implements Connection {
         continue;
       }
       await send();
+      if (!this.#isOpen) return;
       try {
         const reply = own ? await own() : this.#toProtocol(await this.#executor.wait(args, true, signal));
         if (reply !== undefined) this.#reply([reply]);
@@ -265,7 +284,7 @@ export class ClusterSession implements Connection {
     if (mode === "off") return "OK";
     let confirmations = 0;
     this.#tracking = this.#executor.listen(args, true, {
-      push: (items) => this.#relay(items),
+      push: (items) => this.#push(items),
       // Any key may have changed while a shard restarted or slots moved.
       subscribed: () => void (confirmations++ > 0 && this.#push([encode("invalidate"), null])),
       ended: () => this.#disconnect(),
@@ -285,7 +304,7 @@ export class ClusterSession implements Connection {
     this.#queue = undefined;
     this.#resp2 = resp2;
     void this.#executor.close();
-    this.#executor = this.#executors(resp2);
+    this.#executor = this.#executors(resp2, this.#countReply);
   }
 
   async #hello(args: Args): Promise<Reply> {
@@ -328,7 +347,7 @@ export class ClusterSession implements Connection {
       const subscription =
         this.#subscriptions.get(key) ??
         this.#executor.listen([name, channel], true, {
-          push: (items) => (early ? early.push(items) : this.#relay(items)),
+          push: (items) => (early ? early.push(items) : this.#push(items)),
           // As in Redis, a subscriber learns of a gap by being disconnected.
           subscribed: () => void (early || this.#fail(new Error("the subscription may have missed messages"))),
           ended: () => this.#disconnect(),
@@ -373,11 +392,6 @@ export class ClusterSession implements Connection {
   #count = (kind: string) =>
     [...this.#subscriptions.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
-  /** Passes on a shard's push, which a slow client can lose together with its connection. */
-  #relay(items: Reply[]): void {
-    if (this.#isOpen) this.#backlog.push(concat(encodePush(items, this.#resp2)));
-  }
-
   #push(items: Reply[]): void {
     this.#send(encodePush(items, this.#resp2));
   }
@@ -403,11 +417,16 @@ export function upgrade(
     write: sender.write,
     hasDrained: sender.hasDrained,
     close() {
-      sender.stop();
+      end();
       server.close(1000);
     },
   };
-  const open = () => new ClusterSession(executors, transport);
+  // An error reply could follow half of another reply, or be taken for that of a write that has run.
+  const overflow = () => {
+    end();
+    server.close(1008, OVERFLOW);
+  };
+  const open = () => new ClusterSession(executors, transport, overflow);
   const session: Connection = sendsToken ? requireToken(token, transport, open) : open();
   const end = () => {
     sender.stop();

@@ -213,6 +213,7 @@ export class View {
       renews: true,
       commandTimeout: this.commandTimeout,
       resp2: options.resp2 ?? false,
+      onReplyBytes: options.onReplyBytes,
       onError(error, stub, commands) {
         const table = stub.tableOf(commands);
         if (table) tableOfError.set(error, table);
@@ -257,7 +258,8 @@ export class View {
 
 const isRan = (result: Ran | RpcReplies): result is Ran => typeof result === "object" && "replies" in result;
 
-interface ShardOptions {
+export interface ShardOptions {
+  readonly onReplyBytes?: ((bytes: number) => void) | undefined;
   readonly resp2?: boolean;
   readonly replicas?: Replicas | undefined;
   /** The shard ends the session when one of these slots moves away. */
