@@ -100,6 +100,13 @@ export class Proxy {
     return this.#requests.split(`\r\n${command}\r\n`).length - 1;
   }
 
+  /** Resolves when the clients have closed all connections that are open now. */
+  closed() {
+    return Promise.all(
+      Array.from(this.#links, ({ client }) => new Promise((resolve) => client.once("close", resolve))),
+    );
+  }
+
   /** Closes every connection, and resolves when the clients have noticed. */
   async cut() {
     this.#trap = undefined;

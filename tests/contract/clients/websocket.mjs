@@ -33,19 +33,22 @@ export const server = {
 
 const restartObjects = ({ ask }) => ask("each", "restart");
 
-const restart = {
-  "abort() between requests": between(restartObjects),
+/** An object's sockets close with it. A write that is sent before the client notices that is rightly interrupted. */
+const restartAndDisconnect = (database) => Promise.all([database.proxy.closed(), restartObjects(database)]);
+
+const restartsOf = (kind) => ({
+  "abort() between requests": between(kind === "object" ? restartAndDisconnect : restartObjects),
   "a deploy before the reply arrives": inFlight("reply", async (database) => {
     await restartObjects(database);
     await database.proxy.cut();
   }),
-};
+});
 
 /** The fixture for an "object" or a "cluster" of `startDeployment()`. */
 export const deployed = (deployment, kind) => ({
   name: `websocket-${kind}`,
   capabilities: kind === "object" ? ["databases"] : [],
-  events: { disconnect, silence, restart, ...(kind === "cluster" && { reshard: RESHARDS }) },
+  events: { disconnect, silence, restart: restartsOf(kind), ...(kind === "cluster" && { reshard: RESHARDS }) },
   async open(context) {
     const database = deployment.database(kind, context.injection.shards);
     // A restart frees the engine's memory.
