@@ -1,8 +1,10 @@
 // Idle WebSocket clients of a Durable Object. These tests wait for workerd's own hibernation, which polling would prevent.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { after, describe, test } from "node:test";
 import { liveKey } from "cachelet/live";
 import { connect } from "cachelet/remote";
+import WebSocket from "ws";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
@@ -53,6 +55,22 @@ describe("idle clients", { concurrency: true, timeout: 60_000 }, () => {
     await afterHibernation(async () => assert.equal(await peer("PUBLISH", "news", "hello"), 1));
     assert.equal((await news.next()).value.message, "hello");
   });
+
+  for (const request of ["WATCH k\r\nMULTI\r\nINCR k\r\nEXEC", "WATCH k\r\nUNWATCH", "WATCH k\r\nMULTI\r\nDISCARD"])
+    test(`a cluster's shard hibernates after ${request.replaceAll("\r\n", ", ")}`, async (t) => {
+      const { url, ask } = deployment.database("cluster", 1);
+      const socket = new WebSocket(url, { headers: { authorization: `Bearer ${TOKEN}` } });
+      t.after(() => socket.terminate());
+      let replies = "";
+      socket.on("message", (bytes) => (replies += bytes));
+      await once(socket, "open");
+      socket.send(`${request}\r\nECHO done\r\n`);
+      await until(() => replies.includes("done"));
+      assert.doesNotMatch(replies, /^-/m);
+      const before = await ask("each", "instanceId");
+      await sleep(IDLE_SECONDS * 1000);
+      assert.notDeepEqual(await ask("each", "instanceId"), before);
+    });
 
   test("a live store sees a key expire during hibernation", async (t) => {
     const { client } = await setUp(t);

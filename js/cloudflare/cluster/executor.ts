@@ -76,14 +76,14 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   ): Promise<Reply[] | null> {
     const view = this.#view;
     const { replicas } = view;
-    if (!replicas) return super.send(shard, commands, atomic, binary);
+    if (!replicas) return this.#sendToShard(shard, commands, atomic, binary);
     this.#hasState ||= commands.some((args) => isMarked(args, "state"));
     if (!commands.every((args) => reads.has(word(args[0]))))
-      return view.writing(shard, super.send(shard, commands, atomic, binary));
+      return view.writing(shard, this.#sendToShard(shard, commands, atomic, binary));
     const sync = this.#sync;
     const isTokenTooRecent = sync !== undefined && sync.maxAge < Math.min(replicas.maxStale, MIN_SYNCED_AGE_MS);
     if (atomic || this.#hasState || isTokenTooRecent || view.isAhead(shard) || view.isUnreplicated(shard))
-      return super.send(shard, commands, atomic, binary);
+      return this.#sendToShard(shard, commands, atomic, binary);
     const replica =
       this.#replicas.get(shard) ??
       new SessionExecutor(
@@ -91,6 +91,14 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       );
     this.#replicas.set(shard, replica);
     return replica.batch(commands, false, binary);
+  }
+
+  /** The session that WATCH opens would keep its shard awake, so it is closed when the transaction ends. */
+  #sendToShard(shard: number, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    const replies = super.send(shard, commands, atomic, binary);
+    const session = this.executors.get(shard)?.session;
+    const mayUnwatch = session?.state.isInTransaction || commands.some((args) => commandName(args) === "unwatch");
+    return mayUnwatch ? replies.finally(() => session?.disconnectIfIdle()) : replies;
   }
 
   protected override waitAt(shard: number, ...wait: [Args, boolean, AbortSignal | undefined]): Promise<Reply> {
