@@ -24,8 +24,8 @@ const KEEP_AWAKE_MS = 5_000;
 /** A cluster's socket is one Worker invocation, which may make 1,000 subrequests. A batch takes one for each of its shards. */
 const BATCHES_PER_CLUSTER_SOCKET = 200;
 
-/** A cluster's Worker holds the requests that wait for a shard, and disconnects a client that has too many. */
-const MAX_CLUSTER_WINDOW_BYTES = 8 << 20;
+/** A cluster's Worker holds the requests that wait for a shard, within a limit that all of its clients share. */
+const MAX_CLUSTER_WINDOW_BYTES = 1 << 20;
 
 /** The state that the connections to one URL share. */
 interface Peer {

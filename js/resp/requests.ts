@@ -22,6 +22,10 @@ export class RequestReader {
     return this.#parts.length > 0;
   }
 
+  get partialBytes(): number {
+    return this.#size;
+  }
+
   /** The blocks of the request that is not complete yet. */
   get partialRequest(): readonly Uint8Array[] {
     return this.#parts;

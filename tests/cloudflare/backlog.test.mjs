@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Backlog, blocksOf } from "../../dist/cloudflare/cluster/backlog.js";
 import { Random } from "../simulator/random.mjs";
-import { until } from "../support/wait.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const MB = 1 << 20;
 const LIMIT_BYTES = 48 * MB;
@@ -62,6 +62,18 @@ test("the largest backlog is dropped, and its own request finds out", async (t) 
   assert.equal(large.overflows, 0, "another request must not use its socket");
   await until(() => large.overflows === 1);
   assert.equal(small.overflows, 0);
+});
+
+test("a client that has stopped reading is dropped before a larger one", async (t) => {
+  const [stuck, large] = [createClient(t), createClient(t)];
+  stuck.write(MB);
+  stuck.write(10 * MB);
+  const sent = stuck.backlog.sent();
+  await sleep(1100);
+  await sleep(1100);
+  assert.equal(large.backlog.count(40 * MB), true);
+  await until(() => stuck.overflows === 1);
+  await sent;
 });
 
 test("a client that reads each block of a burst keeps up without a timer", async (t) => {

@@ -199,6 +199,23 @@ test("cluster: a pipeline whose replies exceed the limit ends its connection wit
   assert.ok((await read(40)).every((value) => value === MEGABYTE));
 });
 
+for (const [what, header] of [
+  ["requests", (size) => `*2\r\n$4\r\nECHO\r\n$${size}\r\n`],
+  ["partial requests", (size, count) => (count === 0 ? `*2\r\n$4\r\nECHO\r\n$${31 * size}\r\n` : "")],
+])
+  test(`cluster: the ${what} of disconnected clients are released`, async (t) => {
+    const { client, stalledSocket } = await setUp(t, "cluster");
+    await client.set("large", MEGABYTE);
+    // The deployment fails the test if the isolate exceeds its memory limit.
+    for (let clients = 0; clients < 7; clients++) {
+      const { socket } = await stalledSocket("PING", "PONG");
+      socket.send("GET large\r\n".repeat(KERNEL_MB));
+      for (const count of sequence(30))
+        await new Promise((sent) => socket.send(`${header(MEGABYTE.length, count)}${MEGABYTE}\r\n`, sent));
+      await until(() => client.strlen("large"));
+    }
+  });
+
 test("cluster: connect() sends any amount of concurrent writes", async (t) => {
   const { client } = await setUp(t, "cluster");
   await Promise.all(sequence(150).map((number) => client.set("key", `${MEGABYTE}${number}`)));

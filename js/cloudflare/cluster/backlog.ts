@@ -1,7 +1,7 @@
 // Holds a cluster's output in the Worker while its client reads too slowly.
 //
 // Neither shards nor WebSockets can be made to wait, so all clients of an isolate share one limit for their requests, replies
-// and messages. As with `maxmemory-clients`, the client with the most is disconnected first.
+// and messages. Beyond it, clients that have stopped reading are disconnected first, and then those with the most.
 import type { Transport } from "../../database/connection.js";
 import { soon, timer } from "../../engine/timers.js";
 import { concat } from "../../resp/codec.js";
@@ -15,7 +15,7 @@ const BLOCK_BYTES = 256 << 10;
 /** The memory that waiting output takes besides its bytes. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
-/** One request cannot use another's connection, so each checks at this interval whether its backlog was dropped. */
+/** One request cannot use another's connection, so each checks at this interval whether its backlog was dropped or is stuck. */
 const CHECK_MS = 1_000;
 
 /** If a request is cancelled without notice, its entry stays until it is the largest. */
@@ -32,6 +32,8 @@ export class Backlog {
   #isFull = false;
   #isFlushDue = false;
   #isDropped = false;
+  /** The number of checks since the full transport last had room. */
+  #checksWhileFull = 0;
   #cancelCheck: (() => void) | undefined;
 
   /** `onOverflow` is called if the backlog was dropped for the limit, and must end the connection. */
@@ -45,28 +47,27 @@ export class Backlog {
     if (this.count(bytes.length + ENTRY_OVERHEAD_BYTES)) this.#add(bytes);
   }
 
-  /** Resolves when the output so far has been passed to the transport. It never does if that was dropped. */
+  /** Resolves when the output so far has been passed to the transport. It also does once that was discarded. */
   sent(): Promise<void> {
-    return new Promise((resolve) => this.#isDropped || this.#add(resolve));
+    return new Promise((resolve) => (this.count(0) ? this.#add(resolve) : resolve()));
   }
 
   /** Counts memory that is held for the client, or releases it if `bytes` is negative. Returns false if the backlog was dropped. */
   count(bytes: number): boolean {
     if (!this.#isDropped) {
       this.#adjust(bytes);
-      while (totalBytes > MAX_QUEUED_BYTES) largestBacklog().#drop();
+      while (totalBytes > MAX_QUEUED_BYTES) Backlog.#victim().#drop();
     }
-    if (this.#isDropped) {
-      const onOverflow = this.#onOverflow;
-      this.discard();
-      onOverflow?.();
-    } else if (queuedBytes.has(this)) this.#cancelCheck ??= timer(this.#check, CHECK_MS, true);
+    if (this.#isDropped) this.#overflow();
+    else if (queuedBytes.has(this)) this.#cancelCheck ??= timer(this.#check, CHECK_MS, true);
     return !this.#isDropped;
   }
 
   /** Continues, because the transport has room again. */
   drained(): void {
+    if (this.#isDropped) return this.#overflow();
     this.#isFull = false;
+    this.#checksWhileFull = 0;
     this.#flush();
   }
 
@@ -75,10 +76,25 @@ export class Backlog {
     this.#onOverflow = undefined;
     this.#cancelCheck?.();
     this.#drop();
+    // Whatever waits for these callbacks would otherwise stay in memory for as long as the socket does.
+    for (const resolve of this.#entries.splice(0)) (resolve as () => void)();
+  }
+
+  #overflow(): void {
+    const onOverflow = this.#onOverflow;
+    this.discard();
+    onOverflow?.();
+  }
+
+  static #victim(): Backlog {
+    const all = [...queuedBytes];
+    const stuck = all.filter(([backlog]) => backlog.#checksWhileFull > 1);
+    return (stuck.length > 0 ? stuck : all).reduce((largest, entry) => (entry[1] > largest[1] ? entry : largest))[0];
   }
 
   readonly #check = (): void => {
     this.#cancelCheck = undefined;
+    if (this.#isFull) this.#checksWhileFull++;
     this.count(0);
   };
 
@@ -112,20 +128,17 @@ export class Backlog {
 
   #drop(): void {
     this.#isDropped = true;
-    this.#entries = [];
+    this.#entries = this.#entries.filter((entry) => typeof entry === "function");
     this.#adjust(-(queuedBytes.get(this) ?? 0));
   }
 
   #adjust(change: number): void {
-    const bytes = (queuedBytes.get(this) ?? 0) + change;
-    totalBytes += change;
+    const before = queuedBytes.get(this) ?? 0;
+    const bytes = Math.max(before + change, 0);
+    totalBytes += bytes - before;
     if (bytes > 0) queuedBytes.set(this, bytes);
     else queuedBytes.delete(this);
   }
-}
-
-function largestBacklog(): Backlog {
-  return [...queuedBytes].reduce((largest, entry) => (entry[1] > largest[1] ? entry : largest))[0];
 }
 
 /** Joins and divides `parts` into blocks, so that a full socket holds no more than one of them. */

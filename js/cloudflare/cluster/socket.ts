@@ -11,7 +11,7 @@ import type { Reply } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
-import { ReplyError } from "../../errors/index.js";
+import { InterruptedError, ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
 import type { Connection, Transport } from "../../database/connection.js";
 import { type BufferingSocket, socketSender } from "../../http/socket-sender.js";
@@ -31,6 +31,10 @@ const OVERFLOW = `over ${MAX_QUEUED_BYTES >> 20} MB are queued for this Worker's
 /** Creates the backend that runs a connection's commands, for RESP2 or RESP3. It reports the size of replies as they arrive. */
 export type Executors = (resp2: boolean, onReplyBytes: (bytes: number) => void) => Backend;
 
+/** The client says itself which command was interrupted. */
+const causeOf = (error: Error): Error =>
+  error instanceof InterruptedError && error.cause instanceof Error ? error.cause : error;
+
 const isClientCommand = (args: Args, subcommand: string, argument: string): boolean =>
   args.length === 3 && word(args[0]) === "client" && word(args[1]) === subcommand && word(args[2]) === argument;
 
@@ -46,7 +50,7 @@ export class ClusterSession implements Connection {
   readonly #transport: Transport;
   readonly #backlog: Backlog;
   readonly #executors: Executors;
-  readonly #requests = new RequestReader(MAX_REQUEST_BYTES);
+  #requests = new RequestReader(MAX_REQUEST_BYTES);
   #executor: Backend;
   #resp2 = true;
   #queue: Args[] | undefined;
@@ -74,8 +78,9 @@ export class ClusterSession implements Connection {
   /** Parses at once, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
   receive(bytes: Uint8Array): void {
     if (bytes.length === 0 && this.#canReconnect) return this.#push([encode("alive")]);
-    const size = bytes.length;
-    if (!this.#backlog.count(size)) return;
+    if (!this.#backlog.count(bytes.length)) return;
+    // A request counts from its first byte until it has been served.
+    let size = this.#requests.partialBytes + bytes.length;
     const requests: [Args, AbortSignal][] = [];
     this.#enqueue(() => this.#serve(requests).finally(() => this.#backlog.count(-size)));
     try {
@@ -85,6 +90,7 @@ export class ClusterSession implements Connection {
         this.#unblock.abort();
         this.#unblock = new AbortController();
       }
+      size -= this.#requests.partialBytes;
     } catch (error) {
       this.#enqueue(() => Promise.reject(error));
     }
@@ -97,6 +103,8 @@ export class ClusterSession implements Connection {
   close(): void {
     this.#end();
     this.#backlog.discard();
+    // A socket whose client does not read can outlive its session.
+    this.#requests = new RequestReader(MAX_REQUEST_BYTES);
   }
 
   #enqueue(work: () => Promise<void>): void {
@@ -106,7 +114,7 @@ export class ClusterSession implements Connection {
   #fail(error: Error): void {
     if (!this.#isOpen) return;
     if (error instanceof ReplyError) this.#reply([error]);
-    else if (this.#canReconnect) this.#push([encode("reconnect"), encode(error.message)]);
+    else if (this.#canReconnect) this.#push([encode("reconnect"), encode(causeOf(error).message)]);
     else this.#reply([new ReplyError(`ERR ${error.message}`)]);
     this.#disconnect();
   }
