@@ -286,3 +286,15 @@ test("a client that has read a large reply may resend its writes if its state is
   wake();
   assert.deepEqual(socket.close.mock.calls[0].arguments, [1012, STATE_LOST]);
 });
+
+test("cluster: a client that vanishes leaves no blocked command on its shard", async (t) => {
+  const { database, client, stalledSocket } = await setUp(t, "cluster");
+  const blockedClients = async () =>
+    Array.from((await database.info()).matchAll(/^blocked_clients:(\d+)/gm)).reduce((sum, [, n]) => sum + Number(n), 0);
+  const sockets = await Promise.all(sequence(20).map(() => stalledSocket("PING\r\nBLPOP jobs 0", "PONG")));
+  await until(async () => (await blockedClients()) === sockets.length);
+  for (const { socket } of sockets) socket.terminate();
+  await until(async () => (await blockedClients()) === 0, { timeoutMs: 20_000 });
+  await client.rpush("jobs", "job");
+  assert.equal(await client.llen("jobs"), 1);
+});
