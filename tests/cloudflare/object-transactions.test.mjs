@@ -98,6 +98,12 @@ const subscribers = {
 const messagesOf = ({ text }) => text.match(/before|inside|after/g) ?? [];
 /** The first command after a rollback can fail, because it restarts the object. */
 const afterRestart = (read) => read().catch(read);
+/** After its writes were rolled back, the object's timer can restart it while the reply still waits for storage. */
+const transact = (stub, ending, commands) =>
+  stub.transact(ending, commands).catch((error) => {
+    const hasLostWrites = ending !== "commit" && commands.some(([name]) => name !== "PUBLISH");
+    if (!hasLostWrites || !error.message.includes("an earlier write was rolled back")) throw error;
+  });
 const ANNOUNCE = ["PUBLISH", "news", "inside"];
 
 const scenarios = {
@@ -106,7 +112,7 @@ const scenarios = {
     const stub = env.CACHE.getByName(name);
     const client = cacheletClient(env.CACHE, name);
     const seen = await subscribers[kind](stub, client);
-    await stub.transact(ending, writes ? [["SET", "order", 1], ANNOUNCE] : [ANNOUNCE]);
+    await transact(stub, ending, writes ? [["SET", "order", 1], ANNOUNCE] : [ANNOUNCE]);
     await until(() => seen.hasGap || messagesOf(seen).includes(ending === "commit" ? "after" : "inside"));
     same(messagesOf(seen), ending === "commit" ? ["before", "inside", "after"] : ["before"]);
     same(seen.hasGap, ending !== "commit");
@@ -120,7 +126,7 @@ const scenarios = {
     // The key "a" is on shard 3, and the channel on shard 1.
     await cache.set("a", 0);
     const seen = await subscribers.rpc(undefined, cache);
-    await env.CACHE.getByName(name + ":3").transact(ending, writes ? [["SET", "a", 1], ANNOUNCE] : [ANNOUNCE]);
+    await transact(env.CACHE.getByName(name + ":3"), ending, writes ? [["SET", "a", 1], ANNOUNCE] : [ANNOUNCE]);
     same(await afterRestart(() => cache.get("a")), ending === "commit" && writes ? "1" : "0");
     await cache.call("EVAL", "redis.call('PUBLISH', 'news', 'end')", 1, "a");
     await until(() => seen.text.includes("end"));
@@ -150,7 +156,7 @@ const scenarios = {
     const client = cacheletClient(env.CACHE, name);
     const pop = client.blpop("jobs", 0).catch((error) => error.name);
     await until(async () => (await client.call("INFO", "clients")).includes("blocked_clients:1"));
-    await env.CACHE.getByName(name).transact(ending, [["RPUSH", "jobs", "first", "second"]]);
+    await transact(env.CACHE.getByName(name), ending, [["RPUSH", "jobs", "first", "second"]]);
     same(await pop, ending === "commit" ? ["jobs", "first"] : "InterruptedError");
     same(await afterRestart(() => client.lrange("jobs", 0, -1)), ending === "commit" ? ["second"] : []);
     await client.close();
