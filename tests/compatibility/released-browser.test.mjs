@@ -9,6 +9,8 @@ import { check } from "../js/released/check.mjs";
 import { RELEASES, STORE_SETS } from "../js/released/releases.mjs";
 import { fixture, helper, load, readCompressed, readJson } from "../js/released/workspace.mjs";
 
+const { withScopedServer } = await load(fixture("d66b8d7/scenarios/scoped-server.mjs"));
+
 after(() => browser.close());
 
 for (const { name, directory, isSynchronous, expected } of STORE_SETS) {
@@ -31,26 +33,44 @@ for (const release of RELEASES) {
 
 check("05911d7: an IndexedDB store that is deleted while open", () => callInPage(helper("deleted-store.mjs")));
 
-const scenario = (name) => fixture("d66b8d7/scenarios", `${name}.mjs`);
-const dump = (name) => readCompressed(fixture("d66b8d7/stores", `${name}.json.br`));
-
+const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`);
+const dump = (release, name) => readCompressed(fixture(release, "stores", `${name}.json.br`));
 check("d66b8d7: maxstorage in OPFS", () => {
-  const { opfs, contents } = dump("maxstorage");
-  return callInPage(scenario("values-opfs"), "verify", opfs, contents);
+  const { opfs, contents } = dump("d66b8d7", "maxstorage");
+  return callInPage(scenario("d66b8d7", "values-opfs"), "verify", opfs, contents);
 });
 
-check("d66b8d7: offline values", async () => {
-  const { withScopedServer } = await load(scenario("scoped-server"));
-  return withScopedServer((server) => callInPage(scenario("offline"), "verify", server, dump("offline")));
+check("ac7ca0e9: pages in OPFS", () => {
+  const { opfs, contents } = dump("ac7ca0e9", "pages");
+  return callInPage(scenario("ac7ca0e9", "pages-opfs"), "verify", opfs, contents);
 });
 
-check("d66b8d7: a signed-in session", () => callInPage(scenario("session"), "verify", dump("session")));
+check("ac7ca0e9: a session that was signed in without an engine", () =>
+  callInPage(scenario("ac7ca0e9", "lazy-session"), "verify", dump("ac7ca0e9", "lazy-session")),
+);
 
-check("d66b8d7: its scoped client uses a current server", async () => {
-  const source = brotliDecompressSync(readFileSync(fixture("builds/d66b8d7.remote.js.br"))).toString();
-  const { withScopedServer } = await load(scenario("scoped-server"));
-  return withScopedServer((server, db) => {
-    const writer = setInterval(() => db.pipeline().incr("user:7:count").publish("news", "hello").exec(), 50);
-    return callInPage(helper("scoped-page.mjs"), source, server).finally(() => clearInterval(writer));
+check("ac7ca0e9: offline values in a session", () =>
+  withScopedServer((server) =>
+    callInPage(scenario("ac7ca0e9", "session-values"), "verify", server, dump("ac7ca0e9", "session-values")),
+  ),
+);
+
+for (const release of ["d66b8d7", "ac7ca0e9"]) {
+  check(`${release}: offline values`, () => {
+    return withScopedServer((server) =>
+      callInPage(scenario("d66b8d7", "offline"), "verify", server, dump(release, "offline")),
+    );
   });
-});
+
+  check(`${release}: a signed-in session`, () =>
+    callInPage(scenario("d66b8d7", "session"), "verify", dump(release, "session")),
+  );
+
+  check(`${release}: its scoped client uses a current server`, () => {
+    const source = brotliDecompressSync(readFileSync(fixture(`builds/${release}.remote.js.br`))).toString();
+    return withScopedServer((server, db) => {
+      const writer = setInterval(() => db.pipeline().incr("user:7:count").publish("news", "hello").exec(), 50);
+      return callInPage(helper("scoped-page.mjs"), source, server).finally(() => clearInterval(writer));
+    });
+  });
+}

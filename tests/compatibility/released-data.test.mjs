@@ -106,7 +106,7 @@ const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`)
 const recorded = (release) => readJson(fixture(release, "recorded.json"));
 
 /** For each release, the one whose scenarios it ran. */
-const SCENARIO_SOURCES = { "05911d7": "05911d7", "371eb1d": "371eb1d", d66b8d7: "371eb1d" };
+const SCENARIO_SOURCES = { "05911d7": "05911d7", "371eb1d": "371eb1d", d66b8d7: "371eb1d", ac7ca0e9: "371eb1d" };
 
 for (const [release, source] of Object.entries(SCENARIO_SOURCES)) {
   check(`${release}: cache, Keyv, unstorage, Next.js and Hono entries`, () =>
@@ -165,7 +165,7 @@ check("05911d7: Durable Object cluster", async () => {
 const inDeno = (name, release, file, ...args) =>
   callIn("Deno", scenario("371eb1d", "deno"), name, fixture(release, "stores", file), ...args);
 
-for (const release of ["371eb1d", "d66b8d7"]) {
+for (const release of ["371eb1d", "d66b8d7", "ac7ca0e9"]) {
   check(`${release}: Durable Object settings and cluster`, async () => {
     const state = emptyDirectory();
     await requestOnce(
@@ -186,33 +186,65 @@ check("371eb1d: cachelet/deno opens a snapshot with a hash of 100,000 fields", (
   inDeno("verifyLargeHash", "371eb1d", "shared-large-hash.json.br"),
 );
 
-const compressedStore = (name) => readCompressed(fixture("d66b8d7/stores", `${name}.json.br`));
+const compressedStore = (release, name) => readCompressed(fixture(release, "stores", `${name}.json.br`));
 
 check("d66b8d7: maxstorage in files", async () => {
-  const { files, contents } = compressedStore("maxstorage");
+  const { files, contents } = compressedStore("d66b8d7", "maxstorage");
   const { verify } = await load(scenario("d66b8d7", "values-files"));
   return verify(emptyDirectory(), files, contents);
 });
 
 check("d66b8d7: a full pack of stored values", async () => {
   const { verifyFullPack } = await load(scenario("d66b8d7", "values-files"));
-  return verifyFullPack(emptyDirectory(), compressedStore("full-pack"));
+  return verifyFullPack(emptyDirectory(), compressedStore("d66b8d7", "full-pack"));
 });
 
 check("d66b8d7: maxstorage in a Durable Object", () => {
-  const { object, contents } = compressedStore("maxstorage");
+  const { object, contents } = compressedStore("d66b8d7", "maxstorage");
   return requestOnce(scenario("d66b8d7", "values-object"), undefined, "/verify", { dumps: object, contents });
 });
 
-check("d66b8d7: the witness of a restored cluster, and Better Auth entries", async () => {
-  const { objects, epochs } = compressedStore("witness");
-  const state = emptyDirectory();
-  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", objects);
-  return requestOnce(scenario("d66b8d7", "witness"), state, "/verify", epochs);
+for (const release of ["d66b8d7", "ac7ca0e9"]) {
+  check(`${release}: the witness of a restored cluster, and Better Auth entries`, async () => {
+    const { objects, epochs } = compressedStore(release, "witness");
+    const state = emptyDirectory();
+    await requestOnce(helper("restore-worker.mjs"), state, "/cluster", objects);
+    return requestOnce(scenario("d66b8d7", "witness"), state, "/verify", epochs);
+  });
+
+  check(`${release}: NextCacheObject`, async () => {
+    const state = emptyDirectory();
+    await requestOnce(helper("restore-worker.mjs"), state, "/object", {
+      name: "next",
+      ...compressedStore(release, "open-next"),
+    });
+    return requestOnce(scenario("d66b8d7", "open-next"), state, "/verify");
+  });
+}
+
+const pages = compressedStore("ac7ca0e9", "pages");
+
+check("ac7ca0e9: pages in files", async () => {
+  const { verify } = await load(scenario("ac7ca0e9", "pages-files"));
+  return verify(emptyDirectory(), pages.files, pages.contents);
 });
 
-check("d66b8d7: NextCacheObject", async () => {
+check("ac7ca0e9: pages in a Durable Object", () =>
+  requestOnce(scenario("ac7ca0e9", "pages-object"), undefined, "/verify", {
+    dumps: pages.object,
+    contents: pages.contents,
+  }),
+);
+
+check("ac7ca0e9: a CacheletObject with more sessions than memory", async () => {
   const state = emptyDirectory();
-  await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "next", ...compressedStore("open-next") });
-  return requestOnce(scenario("d66b8d7", "open-next"), state, "/verify");
+  const verify = (contents) => requestOnce(scenario("ac7ca0e9", "paged-object"), state, "/verify", contents);
+  await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "app", tables: pages.cacheletObject });
+  const asReleased = await verify(pages.contents.sessions);
+  const afterWrites = await verify(asReleased.contents);
+  return [...asReleased.problems, ...afterWrites.problems];
 });
+
+check("ac7ca0e9: rate limit counters and a lock", () =>
+  callIn("Node", scenario("ac7ca0e9", "counters"), "verify", store("ac7ca0e9", "counters")),
+);

@@ -159,14 +159,16 @@ test("instances of release 371eb1d and current ones read and replace each other'
   assert.deepEqual([await current.incr("n"), await old.incr("n"), await (await fleet.open()).dbsize()], [4, 5, 2]);
 });
 
-test("instances of release d66b8d7 and current ones read each other's logs and snapshots", async (t) => {
-  const fleet = new Fleet(t);
-  const builds = [await loadRelease("d66b8d7"), undefined];
-  const instances = [await fleet.open(builds[0]), await fleet.open(builds[1])];
-  let count = 0;
-  for (const compactor of instances) {
-    for (const db of instances) assert.equal(await db.incr("n"), ++count);
-    await compactor.compact();
-    for (const build of builds) assert.equal(await (await fleet.open(build)).incr("n"), ++count);
-  }
-});
+for (const release of ["d66b8d7", "ac7ca0e9"]) {
+  test(`instances of release ${release} and current ones read each other's logs and snapshots`, async (t) => {
+    const fleet = new Fleet(t);
+    const builds = [await loadRelease(release), undefined];
+    const instances = [await fleet.open(builds[0]), await fleet.open(builds[1])];
+    let count = 0;
+    for (const compactor of instances) {
+      for (const db of instances) assert.equal(await db.incr("n"), ++count);
+      await compactor.compact();
+      for (const build of builds) assert.equal(await (await fleet.open(build)).incr("n"), ++count);
+    }
+  });
+}

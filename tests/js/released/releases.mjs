@@ -3,7 +3,7 @@ import { replies } from "../../released/371eb1d/scenarios/data.mjs";
 import { fixture, readJson } from "./workspace.mjs";
 
 /** Releases with declarations and programs. */
-export const RELEASES = ["653a8b7", "05911d7", "371eb1d", "d66b8d7"];
+export const RELEASES = ["653a8b7", "05911d7", "371eb1d", "d66b8d7", "ac7ca0e9"];
 
 const contents = readJson(fixture("05911d7/contents.json"));
 const functions = { in_snapshot: "snapshot", replaced: "new", added: "added" };
@@ -45,8 +45,8 @@ export const STORE_SETS = [
     exports: [],
     expected: { format: 4, hasLog: true, contents, functions },
   },
-  // Both releases wrote the same data.
-  ...["371eb1d", "d66b8d7"].flatMap((release) => [
+  // These releases wrote the same data.
+  ...["371eb1d", "d66b8d7", "ac7ca0e9"].flatMap((release) => [
     {
       name: release,
       directory: fixture(release, "stores/plain"),

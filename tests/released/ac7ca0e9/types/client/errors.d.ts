@@ -1,0 +1,2 @@
+export * from "../errors/index.js";
+export { LaggedError } from "./subscription.js";

@@ -1,0 +1,1 @@
+export declare function stripPrefix(prefix: string, request: Request): Request | undefined;

@@ -1,0 +1,2 @@
+export type { Connection, Peer, Transport } from "./connection.js";
+export { Instance } from "cachelet";

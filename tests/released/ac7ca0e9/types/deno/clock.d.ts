@@ -1,0 +1,6 @@
+export declare class SharedClock {
+    constructor(read?: () => number);
+    readonly now: () => number;
+    elapsed(): number;
+    observe(time: number): void;
+}

@@ -1,0 +1,1 @@
+export { type LocalServer, serverAt } from "./server.js";

@@ -1,0 +1,3 @@
+export declare class Slab {
+    copy(source: Uint8Array, at: number, length: number): Uint8Array;
+}

@@ -1,0 +1,13 @@
+import * as own from "./classes.js";
+export declare const ReplyError: typeof own.ReplyError;
+export type ReplyError = own.ReplyError;
+export declare const ClosedError: typeof own.ClosedError;
+export type ClosedError = own.ClosedError;
+export declare const InterruptedError: typeof own.InterruptedError;
+export type InterruptedError = own.InterruptedError;
+export declare const EngineLostError: typeof own.EngineLostError;
+export type EngineLostError = own.EngineLostError;
+export declare const StorageError: typeof own.StorageError;
+export type StorageError = own.StorageError;
+export declare const StorageTakenError: typeof own.StorageTakenError;
+export type StorageTakenError = own.StorageTakenError;

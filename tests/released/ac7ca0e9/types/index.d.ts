@@ -1,0 +1,30 @@
+export type { Int, Integer, Many, WaitOptions } from "./engine/types.js";
+export type { Chain, Multi, Pipeline, AsyncMulti, AsyncPipeline, Promised, Sync } from "./client/chain.js";
+export type { 
+AsyncMulti as PortableMulti, 
+AsyncPipeline as PortablePipeline, } from "./client/chain.js";
+export { Cachelet } from "./client/client.js";
+export type { EngineOptions, Stats, 
+Stats as Figures, } from "./engine/door.js";
+export { ClosedError, EngineLostError, InterruptedError, ReplyError, StorageError, StorageTakenError } from "./errors/index.js";
+export type { Duration } from "./errors/duration.js";
+export type { Size } from "./errors/options.js";
+export { type Connection, 
+Instance, type Peer, type Transport, } from "./database/instance.js";
+export type * from "./generated/commands.js";
+export { type ByteStream, type Dial, type DialOptions, streamTo } from "./database/links.js";
+export type { Cleared } from "./database/store/attached.js";
+export type { RecoverOptions } from "./database/recovery.js";
+export type { Recovered } from "./engine/recovered.js";
+export { 
+openStored, 
+openWith, type OpenOptions, } from "./client/open.js";
+export { type Executor, 
+LocalExecutor, AsyncClient, 
+AsyncClient as Portable, } from "./client/portable.js";
+export { type RequestContext, share } from "./database/requests.js";
+export type { Arg, Reply } from "./resp/codec.js";
+export type { PromisedScript, Script, ScriptOptions } from "./client/script.js";
+export type { TraceCall, TraceError, TraceHook, TraceResult } from "./client/trace.js";
+export type { Storage, Store } from "./storage/adapter.js";
+export { LaggedError, type Listener, type Message, type SubscribeOptions, Subscription } from "./client/subscription.js";

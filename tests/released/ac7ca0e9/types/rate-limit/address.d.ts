@@ -1,0 +1,1 @@
+export declare function ipKey(address: string | null | undefined, ipv6Prefix?: number): string;

@@ -1,0 +1,7 @@
+export interface ExportOptions {
+    onProgress?: (progress: ExportProgress) => void;
+}
+export interface ExportProgress {
+    bytes: number;
+    keys?: number;
+}

@@ -1,0 +1,11 @@
+import { AsyncClient } from "cachelet";
+import type { RemoteOptions } from "./options.js";
+import { SignedOutError } from "./scoped/tokens.js";
+export type { ByteStream, Dial, DialOptions } from "../database/links.js";
+export * from "../client/errors.js";
+export type { AsyncClient };
+export type { Duration } from "../errors/duration.js";
+export type { RemoteOptions } from "./options.js";
+export { signOut } from "./scoped/index.js";
+export { SignedOutError };
+export declare function connect(url: string, options?: RemoteOptions): Promise<AsyncClient>;

@@ -1,0 +1,6 @@
+export { 
+after, 
+check, 
+closed, 
+isName, 
+Owners, } from "./internal/contract.js";

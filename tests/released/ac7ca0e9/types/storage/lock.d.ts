@@ -1,0 +1,2 @@
+export { 
+Lock, } from "./internal/lock.js";
