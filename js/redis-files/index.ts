@@ -187,6 +187,18 @@ export class Import {
     this.#parts++;
   }
 
+  /** Reads all parts of the file. Other clients get LOADING from the first one until {@link end}, even after a failure. */
+  async readParts(parts: readonly Source[]): Promise<void> {
+    if (parts.length > 1) this.expectCommands();
+    for (const [at, part] of parts.entries()) {
+      this.begin();
+      if (isBytes(part)) this.feed(part);
+      else for await (const bytes of part) this.feed(bytes);
+      this.endPart(at + 1 === parts.length);
+    }
+    this.finish();
+  }
+
   /** Takes the next bytes of the file. */
   feed(bytes: Uint8Array): void {
     checkChunk(bytes);
@@ -308,17 +320,20 @@ export class Import {
     this.#session = this.instance.door.open(true);
   }
 
+  /** Restores the libraries, and empties the database if it was empty. Other clients still get LOADING. */
+  undo(): void {
+    this.restart();
+    if (this.#isFresh) this.instance.door.callRaw(this.#session, ["FLUSHALL", "ASYNC"]);
+    this.#restoreLibraries();
+  }
+
   /** Hands the database back; empty, where it was and the import failed. */
   end(isDone: boolean): void {
     const { door } = this.instance;
     reading.delete(this.instance);
     this.#restoreMaxmemory?.();
     this.instance.work(() => {
-      if (!isDone) {
-        this.restart();
-        if (this.#isFresh) door.callRaw(this.#session, ["FLUSHALL", "ASYNC"]);
-        this.#restoreLibraries();
-      }
+      if (!isDone) this.undo();
       this.#step(FILE_END);
       door.end(this.#session);
       // Later writes are not durable before this snapshot is. A synchronous store completes it here.
@@ -343,14 +358,7 @@ export async function importParts(db: Cachelet, parts: readonly Source[], option
   const work = new Import(db.instance, options);
   let isDone = false;
   try {
-    if (parts.length > 1) work.expectCommands();
-    for (const [at, part] of parts.entries()) {
-      work.begin();
-      if (isBytes(part)) work.feed(part);
-      else for await (const bytes of part) work.feed(bytes);
-      work.endPart(at + 1 === parts.length);
-    }
-    work.finish();
+    await work.readParts(parts);
     isDone = true;
   } catch (error) {
     throw work.explain(error);

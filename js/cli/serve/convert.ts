@@ -189,8 +189,10 @@ function nodesFile(ranges: readonly [number, number][], index: number): string {
 async function load(path: string, { store }: Part, { module, parameter, settings, say }: Startup): Promise<Cachelet> {
   const databases = Math.max(DATABASES, Number(settings.given["databases"]) || 0);
   const db = new Cachelet(new Instance(module, { databases }));
-  if (!store) await loadRedisFile(db, path, settings.storage, parameter, say);
-  else {
+  if (!store) {
+    const endImport = await loadRedisFile(db, path, settings.storage, parameter, say);
+    endImport();
+  } else {
     const { instance } = db;
     instance.door.expectStore();
     const storage = { description: store.description, open: () => store };

@@ -43,7 +43,7 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
     store.discardUnfinished();
     // With `maxstorage`, values move to the store during the import. Nothing refers to them until that snapshot.
     provideValues(door, store);
-    await loadRedisFile(
+    const endImport = await loadRedisFile(
       db,
       settings.redisFile,
       store.path,
@@ -54,6 +54,8 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
       store.values.clear();
       throw error;
     });
+    // Nothing may be awaited from here until the first snapshot is written, or a client's write could precede the store.
+    endImport();
   }
 
   // Parameters that are named here keep their values. The others get the defaults of a persistent database.
@@ -79,8 +81,10 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   if (imports && !door.logs()) door.rarely((engine) => engine.mark_unsaved());
   if (imports && saves) {
     try {
+      // In this order, a failure is known at once. A later wait would retry in the background, while clients are served.
+      const saving = instance.persistence!.durable();
       instance.persistence!.flush();
-      await instance.persistence!.durable();
+      await saving;
       say(`Saved the data in ${store.path}. ${settings.redisFile} is unchanged, and will not be loaded again`);
     } catch (error) {
       if (needsStorage || !(error instanceof StorageError)) throw error;

@@ -24,7 +24,10 @@ export function redisFilesIn(directory: string, parameter: Parameter): string[] 
 
 /**
  * Loads an RDB file, an append-only file or the files of a manifest into an empty database. `storage` is the server's
- * data directory. `listen` is called once clients would get LOADING, so that none sees the database empty.
+ * data directory. `listen` is called once clients would get LOADING, so that none sees the database empty. An empty log
+ * needs no loading, and does not call it.
+ *
+ * Clients get LOADING until the returned function is called. After a failure, they get it until the database is closed.
  */
 export async function loadRedisFile(
   db: Cachelet,
@@ -33,8 +36,8 @@ export async function loadRedisFile(
   parameter: Parameter,
   say: Say,
   listen?: () => Promise<void>,
-): Promise<void> {
-  const { ImportError, importParts } = await import("../../redis-files/index.js");
+): Promise<() => void> {
+  const { Import, ImportError } = await import("../../redis-files/index.js");
   const { countEvictions, liftMaxmemory } = await import("../../redis-files/eviction.js");
   const { dataFiles } = await import("../transfer/log-files.js");
   const { door } = db.instance;
@@ -49,6 +52,7 @@ export async function loadRedisFile(
   door.rarely((engine) => engine.import_at_start(true));
   // The import cannot know that commands follow an RDB preamble. A server evicts once it has started.
   const restoreMaxmemory = isLog ? liftMaxmemory(door) : undefined;
+  const work = new Import(db.instance, {});
   try {
     // An empty log is valid, and an empty snapshot is not.
     const parts = dataFiles(path).filter((part) => !isLog || statSync(part.path).size > 0);
@@ -57,19 +61,20 @@ export async function loadRedisFile(
       await (listening ??= listen?.());
       yield* part.bytes();
     });
-    const { cut, modules } = await importParts(db, sources);
+    await work.readParts(sources);
+    const { cut, modules } = work.report;
     if (cut) {
       const why = `it ends with an incomplete command or transaction at byte ${cut.at}`;
       if (!allowsTruncated) throw new ImportError(`${why}, and aof-load-truncated is no`);
       say(`Ignored the last ${cut.bytes} bytes of ${current}: ${why}`, WARNING);
     }
-    const evicted = countEvictions(door);
-    if (evicted > 0) say(`Evicted ${evicted} keys of ${path}, because they did not fit in ${limits}`, WARNING);
     if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
   } catch (error) {
     // A failure to listen is not a fault of the file.
     await listening;
     if (db.instance.closed) throw error;
+    // A full database would refuse writes with OOM, which takes precedence over LOADING.
+    db.instance.work(() => work.undo());
     const { isUnsupported } = await import("../transfer/copy.js");
     const skipping = isUnsupported(error as Error)
       ? ` To keep all other keys, run "cachelet import ${path} --skip-unsupported --storage ${storage}" and start again.`
@@ -78,14 +83,17 @@ export async function loadRedisFile(
     throw new UsageError(
       `cannot load ${current}: ${(error as Error).message}. Nothing was changed.${advice} To start without it, move ${path} away or choose another --dir`,
     );
-  } finally {
-    restoreMaxmemory?.();
-    if (!db.instance.closed) door.rarely((engine) => engine.import_at_start(false));
   }
-  await (listening ?? listen?.());
-  const seconds = ((Date.now() - begun) / 1000).toFixed(3);
-  say(
-    `DB loaded from ${isLog ? "append only file" : "disk"}: ${seconds} seconds, ${db.instance.stats().keys} keys`,
-    NOTICE,
-  );
+  return () => {
+    work.end(true);
+    const evicted = countEvictions(door);
+    if (evicted > 0) say(`Evicted ${evicted} keys of ${path}, because they did not fit in ${limits}`, WARNING);
+    restoreMaxmemory?.();
+    door.rarely((engine) => engine.import_at_start(false));
+    const seconds = ((Date.now() - begun) / 1000).toFixed(3);
+    say(
+      `DB loaded from ${isLog ? "append only file" : "disk"}: ${seconds} seconds, ${db.instance.stats().keys} keys`,
+      NOTICE,
+    );
+  };
 }

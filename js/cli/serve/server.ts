@@ -25,6 +25,8 @@ export interface ServerContext {
   onRole: (role: Role) => void;
   /** Called when the server has locked its data directory. */
   onLocked?: () => void;
+  /** Called when the data is loaded. A cluster node listens only once the result has resolved. */
+  onLoaded?: () => Promise<void>;
   watcher: ReturnType<typeof supervisor>;
   /** Set for a sentinel. Wraps the handler of the engine's requests. */
   files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
@@ -112,7 +114,7 @@ async function run(
   settings: HostSettings,
   secured: TlsConfig | undefined,
   store: ServerStore | undefined,
-  { say, onAborted, signals = onSignals, takeOver = false }: ServerContext,
+  { say, onLoaded, onAborted, signals = onSignals, takeOver = false }: ServerContext,
 ): Promise<void> {
   const warn = (text: string) => say(text, WARNING);
   db.instance.dial = fromSourceAddress(db.instance, warn);
@@ -169,6 +171,7 @@ async function run(
       return serve(db, { ...options, httpPort: false });
     }));
   if (store) await load(db, { store, settings, say, takeOver }, listen);
+  await onLoaded?.();
   const server = await (starting ?? listen());
   if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
   // With the port `any`, replicas and sentinels must announce the port that was assigned.

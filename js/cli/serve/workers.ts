@@ -24,13 +24,15 @@ export interface Start {
   siblings: Siblings;
 }
 
-/** A message to a worker: a command, a signal, a connection request, or the exit of another worker. */
-export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM" } | { call: Call } | { gone: number };
+/** A message to a worker: a command, a signal, permission to listen, a connection request, or the exit of another worker. */
+export type Order =
+  { id: number; args: Arg[] } | { listen: true } | { signal: "SIGINT" | "SIGTERM" } | { call: Call } | { gone: number };
 
 /** A message from a worker. `stays` means that its shutdown was aborted. */
 export type Notice =
   | { say: string; level: number | undefined; role: Role }
   | { locked: true }
+  | { loaded: true }
   | { ready: true }
   | { failed: string }
   | { stays: true }
@@ -51,6 +53,7 @@ const BACKOFF_RESET_MS = 60_000;
 interface ClusterEvents {
   say: Say;
   siblings(): Siblings;
+  loaded(node: WorkerNode): void;
   called(call: Call): void;
   stays(): void;
   ended(node: WorkerNode, code: number): void;
@@ -111,6 +114,7 @@ class WorkerNode implements ClusterNode {
       thread.on("message", (notice: Notice) => {
         if ("say" in notice) this.events.say(`${this.name}: ${notice.say}`, notice.level ?? NOTICE, notice.role);
         else if ("locked" in notice) this.#hasLock = true;
+        else if ("loaded" in notice) this.events.loaded(this);
         else if ("failed" in notice) why = notice.failed;
         else if ("stays" in notice) this.events.stays();
         else if ("call" in notice) this.events.called(notice.call);
@@ -145,6 +149,11 @@ class WorkerNode implements ClusterNode {
       this.#asked.set(id, { done, fail });
       this.#order({ id, args });
     });
+  }
+
+  /** Lets a thread that has loaded its data accept clients. */
+  listen(): void {
+    this.#order({ listen: true });
   }
 
   signal(signal: "SIGINT" | "SIGTERM"): void {
@@ -192,6 +201,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   let isServing = false;
   let isEnding = false;
   let worst = 0;
+  const loaded = new Set<WorkerNode>();
 
   const end = (why: string, signal: "SIGINT" | "SIGTERM" = "SIGTERM") => {
     if (isEnding) process.exit(1); // A second request exits at once.
@@ -230,6 +240,12 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   const events: ClusterEvents = {
     say,
     siblings: () => ({ host, nodes: nodes.map(({ port, bus }) => ({ port, bus })) }),
+    // The start fails if any worker cannot load its data, so none accepts a client before all have.
+    loaded(node) {
+      if (isServing) return node.listen();
+      loaded.add(node);
+      if (loaded.size === nodes.length) for (const each of nodes) each.listen();
+    },
     called: (call) => nodes[call.to]!.answer(call),
     // A worker could not save and aborted its shutdown, so those that have already exited are restarted.
     stays() {
