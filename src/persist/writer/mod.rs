@@ -63,12 +63,22 @@ use snapshotter::Snapshotter;
 /// The pause after a failed write, and between automatic rewrites of the log.
 const RETRY_MS: i64 = 1000;
 
+/// A store that exists only while it has data is not created before the first write.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Dormancy {
+    #[default]
+    Awake,
+    /// The store is empty, and stays so until there is a change to log.
+    Dormant,
+    /// There was such a change, but its effects were freed. The snapshot that has them is due at once all the same.
+    Waking,
+}
+
 /// Keeps a keyspace in a store. Without a store it does nothing.
 #[derive(Default)]
 pub struct Persistence {
     store: Option<Store>,
-    /// The store is empty, and stays so until there is a change to log.
-    is_dormant: bool,
+    dormancy: Dormancy,
     pub(crate) settings: Settings,
     /// The append-only log.
     pub log: LogWriter,
@@ -166,7 +176,8 @@ impl Persistence {
         self.forget_objects(space);
         space.stored.reset();
         self.history.loaded_keys = 0;
-        (self.changes, self.is_dormant) = (0, true);
+        self.changes = 0;
+        self.dormancy = Dormancy::Dormant;
     }
 
     /// Records that the store has no snapshot and no log, and drops all unwritten data.
@@ -225,19 +236,20 @@ impl Persistence {
         // Replies that were waiting for the log keep waiting, now for the snapshot.
         let (written, durable) = (self.log.written, self.log.durable);
         self.forget_objects(space);
-        (self.log.written, self.log.durable, self.changes, self.is_dormant) = (written, durable, 1, false);
+        (self.log.written, self.log.durable, self.changes) = (written, durable, 1);
+        self.dormancy = Dormancy::Awake;
         self.snapshots.queued = Some(if self.log.is_on() { Reason::Rewrite } else { Reason::Save });
     }
 
     /// Whether the store is dormant, and there is nothing to log.
     fn is_asleep(&self) -> bool {
-        self.is_dormant && !self.log.has_unwritten()
+        self.dormancy == Dormancy::Dormant && !self.log.has_unwritten()
     }
 
     /// Whether the store is dormant, but there is something to log. The next tick begins the log's snapshot.
     #[inline(always)]
     fn is_waking(&self) -> bool {
-        self.is_dormant && self.log.has_unwritten()
+        self.dormancy != Dormancy::Awake && !self.is_asleep()
     }
 
     /// Records that effects were added to the log's buffer.
@@ -273,8 +285,10 @@ impl Persistence {
     pub(crate) fn discard_unestablished_log(&mut self) -> bool {
         let is_redundant = self.log.needs_snapshot() && !self.snapshots.is_running() && self.queue.is_idle();
         if is_redundant {
+            if self.is_waking() {
+                self.dormancy = Dormancy::Waking;
+            }
             self.log.discard();
-            self.is_dormant = false;
         }
         is_redundant
     }

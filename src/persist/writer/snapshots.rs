@@ -7,7 +7,7 @@
 use super::history::Failure;
 use super::queue::Step;
 use super::snapshotter::{Phase, Running, LARGE_SLICE};
-use super::{Persistence, Reason, RETRY_MS};
+use super::{Dormancy, Persistence, Reason, RETRY_MS};
 use crate::keyspace::{Cut, Keyspace};
 use crate::persist::manifest::Manifest;
 use crate::persist::on_demand::Patches;
@@ -77,7 +77,7 @@ impl Persistence {
     /// Whether the log lacks the snapshot that it begins with, or has grown too large.
     fn needs_rewrite(&self) -> bool {
         let Some(store) = self.store.filter(|_| self.log.is_on()) else { return false };
-        !self.log.is_established && !self.is_dormant
+        !self.log.is_established && self.dormancy == Dormancy::Awake
             || self.log_exceeds(1)
             || !store.appends && self.log.stored_segments() >= MAX_LOG_OBJECTS
     }
@@ -144,7 +144,8 @@ impl Persistence {
             space.tracker.limit_copies(Cut::SNAPSHOT, snapshots.pace.copy_limit());
         }
         snapshots.running = Some(Running { plan, reason, phase: Phase::Encoding });
-        (self.shared.has_read_manifest, self.is_dormant, self.history.last_try) = (false, false, space.now());
+        (self.shared.has_read_manifest, self.history.last_try) = (false, space.now());
+        self.dormancy = Dormancy::Awake;
         self.erasure.begin_snapshot(space);
         true
     }
