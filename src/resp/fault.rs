@@ -53,8 +53,11 @@ pub fn quoted(word: &[u8]) -> &[u8] {
 pub const MAX_QUOTED_BYTES: usize = 128;
 
 impl Fault {
-    /// The error for a command that needs more memory than is available.
-    pub const NO_MEMORY: Fault = Fault::Text("OOM command not allowed when used memory > 'maxmemory'.");
+    /// The error for a command that needs more memory than the heap has.
+    pub const NO_MEMORY: Fault = Fault::Text("OOM command not allowed when it needs more than 'memoryLimit' has free.");
+
+    /// Redis' error for a write whose data does not fit below `maxmemory`.
+    pub const OVER_MAXMEMORY: Fault = Fault::Text("OOM command not allowed when used memory > 'maxmemory'.");
 
     /// The reply to a command that needs data which is not loaded yet.
     pub const LOADING: Fault = Fault::Text("LOADING Redis is loading the dataset in memory");
@@ -79,7 +82,7 @@ impl Fault {
     pub fn lacking_room(is_storage: bool) -> Self {
         match is_storage {
             true => Fault::made("OOM command not allowed when stored values > 'maxstorage'."),
-            false => Fault::NO_MEMORY,
+            false => Fault::OVER_MAXMEMORY,
         }
     }
 

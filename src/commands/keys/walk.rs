@@ -6,20 +6,24 @@ use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::{Entry, Keys};
 use crate::rdb::pages::{self, to_fault};
 use crate::resp::{Args, Fault};
+use std::cell::Cell;
 
 pub(super) fn keys(ctx: &mut Context, args: Args) -> Handled {
     let (pattern, now, db) = (args.at(1), ctx.keys.now(), ctx.keys.db());
     let all = pattern == b"*";
     let mark = ctx.reply.defer();
     let mut count = 0;
+    // A reply above the memory limit is refused whatever follows.
+    let room = Cell::new(ctx.room.limit());
     let visit = &mut |entry: &Entry| {
         let due = entry.expire_at().is_some_and(|at| at <= now);
         if !due && (all || glob::matches(pattern, entry.key(), false)) {
             ctx.reply.bulk(entry.key());
+            room.set(room.get().saturating_sub(entry.key().len()));
             count += 1;
         }
     };
-    pages::visit_all(ctx.keys.space(), db, visit).map_err(to_fault)?;
+    pages::visit_while(ctx.keys.space(), db, &|| room.get() > 0, visit).map_err(to_fault)?;
     ctx.reply.fill_array(mark, count);
     Ok(Outcome::Done)
 }

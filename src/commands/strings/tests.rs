@@ -319,7 +319,7 @@ fn range_commands_respect_the_maximum_string_length() {
 fn an_offset_that_memory_cannot_hold_is_an_error() {
     let mut server = Server::new();
     server.0.keyspace.limits.bulk = usize::MAX >> 1;
-    let refused = "-OOM command not allowed when used memory > 'maxmemory'.";
+    let refused = "-OOM command not allowed when it needs more than 'memoryLimit' has free.";
     let offset = (usize::MAX >> 1) - 8;
     server.rows(&[
         (&format!("SETRANGE k {offset} abc"), refused),

@@ -97,7 +97,7 @@ impl Engine {
         match self.run_import_command(batch, command, args, key) {
             // A snapshot can restart more cheaply than a migration, so its memory is freed before the command is
             // retried.
-            Err(fault) if fault.bytes() == Fault::NO_MEMORY.bytes() => {
+            Err(fault) if [Fault::NO_MEMORY, Fault::OVER_MAXMEMORY].iter().any(|one| one.bytes() == fault.bytes()) => {
                 self.keyspace.give_up_cuts();
                 self.replication
                     .with_position(&mut self.persist, |persist| persist.restart_if_lost(&mut self.keyspace));

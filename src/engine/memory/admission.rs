@@ -283,7 +283,7 @@ impl Engine {
                 return Ok(());
             }
             if attempts.next().is_none() || !self.provide(need, eviction) {
-                return Err(Fault::NO_MEMORY);
+                return Err(self.memory.refusal_of(need));
             }
         }
     }

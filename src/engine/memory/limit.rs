@@ -171,7 +171,7 @@ impl Engine {
             self.remove_expired(&|engine| engine.release_for(checked, None) > 0);
         }
         if checked > LARGE && !self.can_hold(checked) {
-            return Err(Fault::NO_MEMORY);
+            return Err(Fault::OVER_MAXMEMORY);
         }
         let is_large_write = grows && incoming > BULK_BYTES && !is_queued;
         let max_lent = self.memory.limit / LARGE_WRITE_SLACK;
@@ -183,7 +183,7 @@ impl Engine {
         let is_over = (1..self.memory.data_bytes()).contains(&self.memory.limit) || self.excess() > 0;
         let is_full = is_over && !self.loading.is_recovering() && !self.make_room(bulk_keys);
         if is_full && grows && self.release_for(0, Some(Search::All)) > 0 {
-            return Err(Fault::NO_MEMORY);
+            return Err(Fault::OVER_MAXMEMORY);
         }
         let adds_wait = command.spec.has(flags::BLOCKING) && !is_queued && !self.may_always_block(args);
         if adds_wait && self.memory.usage().is_some_and(|usage| self.is_client_share_used(usage)) {

@@ -99,7 +99,7 @@ impl Engine {
         }
         let all = self.supply().with_buffers(need);
         self.memory.last_missed = all.total();
-        if self.evicts() && self.memory.exceeds_maxmemory(need) {
+        if self.evicts() && self.memory.exceeds_maxmemory(need) || self.memory.exceeds_capacity(&all) {
             return false;
         }
         let is_large = all.total() > self.memory.hard_limit() / UNWIELDY;

@@ -114,6 +114,21 @@ impl Memory {
         (1..need.stored).contains(&self.limit)
     }
 
+    /// The error for a need that was not met, which names the limit that is in its way.
+    pub(super) fn refusal_of(&self, need: &Need) -> Fault {
+        if self.has_policy && self.exceeds_maxmemory(need) {
+            return Fault::OVER_MAXMEMORY;
+        }
+        Fault::NO_MEMORY
+    }
+
+    /// Whether a need would not fit even if there were no data, so that nothing should be unloaded for it.
+    pub(super) fn exceeds_capacity(&self, need: &Need) -> bool {
+        let Some(usage) = self.usage() else { return false };
+        let lasting = self.startup + self.pinned.len() + self.input_in_use + self.queue_in_use;
+        need.total().saturating_add(need.spare) > usage.free() + usage.used.saturating_sub(lasting)
+    }
+
     /// The free memory beyond what a need requires.
     pub(super) fn surplus(&self, need: &Need) -> usize {
         self.usage().map_or(0, |usage| usage.free().saturating_sub(self.required(need, usage, largest_element())))
@@ -226,8 +241,9 @@ impl Room for Supply<'_> {
         }
         // The value that is being built may have the largest element, and is about to be dropped.
         need.largest_element = if largest_element() <= need.stored { largest_element() } else { 0 };
+        let fault = self.memory.refusal_of(&need);
         note_shortage(need, self.used());
-        Err(Fault::NO_MEMORY)
+        Err(fault)
     }
 
     fn expect(&self, need: &Need) {

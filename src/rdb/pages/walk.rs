@@ -42,9 +42,14 @@ fn visit_paged(space: &Keyspace, directory: &Directory, orders: Range<u64>, visi
 
 /// Visits every key of a database whose chunks are loaded.
 pub fn visit_all(space: &Keyspace, db: usize, visit: Visit) -> Outcome<()> {
+    visit_while(space, db, &|| true, visit)
+}
+
+/// The same, but it reads the pages of another segment only while the caller `needs_more`.
+pub fn visit_while(space: &Keyspace, db: usize, needs_more: &dyn Fn() -> bool, visit: Visit) -> Outcome<()> {
     let database = space.database(db);
     database.iter().filter(|entry| !entry.is_copy()).for_each(&mut *visit);
-    for segment in 0..if database.has_pages() { SEGMENTS } else { 0 } {
+    for segment in (0..SEGMENTS).take_while(|_| database.has_pages() && needs_more()) {
         visit_paged(space, &Directory::at(space, db * SEGMENTS + segment)?, 0..ORDER_END, visit)?;
     }
     Ok(())
