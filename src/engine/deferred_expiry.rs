@@ -32,9 +32,6 @@ const LOG_BYTES_PER_TICK: usize = 256 << 10;
 /// Expired fields of one hash that are removed before their effects are passed on.
 const FIELDS_PER_BATCH: usize = 2000;
 
-/// A command that counts keys waits for this many steps through the pages. As in Redis, it may count further expired keys.
-const PAGED_STEPS: usize = 32;
-
 /// The state of deferred expiration.
 #[derive(Debug)]
 pub(super) struct Deferral {
@@ -134,11 +131,13 @@ impl Engine {
         }
     }
 
-    /// Removes the expired keys that a count of keys would include.
+    /// Removes the expired keys that a count of keys would include. Pages have no bound, so it takes only one step through
+    /// them, and the sweep continues in the background. As in Redis, the count includes expired keys until then.
     pub(super) fn remove_expired_for_count(&mut self) {
         self.remove_expired(&|_| true);
         let may_remove = self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses);
-        _ = may_remove && (0..PAGED_STEPS).all(|_| self.expire_paged());
+        let has_more = may_remove && self.expire_paged();
+        self.expiry.deferral.iter_mut().for_each(|deferral| deferral.is_sweeping |= has_more);
     }
 
     /// Removes expired keys, loaded or not, for as long as `is_needed`.
