@@ -73,6 +73,7 @@ impl Engine {
             self.block(id, command, args, wait);
         }
         self.serve_waits();
+        self.unload_after(command.spec);
     }
 
     #[inline(never)]
@@ -136,6 +137,7 @@ impl Engine {
                     }
                     self.run_inside(id, command, args, out, OnWait::Block);
                     self.serve_waits();
+                    self.unload_after(command.spec);
                 }
             }
             Err(fault) if args.is(0, "exec") => {

@@ -66,8 +66,8 @@ impl Engine {
     #[inline(never)]
     pub(super) fn load_keys(&mut self, db: usize, command: Command, args: Args) -> Result<bool, Fault> {
         let spec = command.spec;
-        // The log has every key that its commands use, and the commands of a script load their own.
-        if self.keyspace.replays || spec.runs_script() {
+        // The commands of a script load their own keys.
+        if self.keyspace.ignores_pages() || spec.runs_script() {
             return Ok(false);
         }
         self.read_pages(&mut |space| space.pin_keys(|pin| visit_keys(spec, args, pin)).map_err(StoredError::NoMemory))?;

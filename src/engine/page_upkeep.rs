@@ -69,7 +69,7 @@ impl Engine {
             }
             self.settle_changes();
         }
-        self.unload_for(0);
+        self.unload_excess();
         Ok(())
     }
 

@@ -192,7 +192,8 @@ impl Engine {
         if Reference::min_memory(total) > self.memory.hard_limit() {
             return Err(Unloadable::no_memory(total));
         }
-        self.unload_for(total);
+        // Freeing twice what a command may add keeps up with any series of them.
+        self.unload_for(total, &|| command.spec.stored_size(args).saturating_mul(2));
         if total == 0 {
             return Ok(0);
         }

@@ -31,6 +31,10 @@ impl Engine {
         if self.next_value_sweep().is_none_or(|at| at > now) {
             return;
         }
+        // A sweep begins with all chunks loaded. One for each tick lets requests run in between.
+        if !self.keyspace.stored.is_sweeping() && self.load_next_chunk().unwrap_or(false) {
+            return;
+        }
         self.sweep_step();
     }
 

@@ -41,7 +41,7 @@ pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;
 pub use keys::{Expiry, Keys};
-pub use pages::{order_of, Blob, CopyInfo, Counts, PageTable, TableError, Traits, ORDER_END, SLOT_SHIFT};
+pub use pages::{order_of, Blob, CopyInfo, Counts, Moves, PageTable, TableError, Traits, ORDER_END, SLOT_SHIFT};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
 pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
@@ -511,11 +511,17 @@ impl Keyspace {
         self.hides_expired || self.defers_expiry
     }
 
-    /// Drops the keys that pass a test and records nothing, during recovery. It works without free memory.
+    /// Drops the resident keys that pass a test and records nothing, during recovery. It works without free memory.
     /// Returns their number.
     pub fn drop_where(&mut self, test: &dyn Fn(&Entry) -> bool) -> u64 {
+        self.drop_in(0..self.databases.len() * SEGMENTS, test)
+    }
+
+    /// The same for the segments at some positions.
+    pub fn drop_in(&mut self, positions: std::ops::Range<usize>, test: &dyn Fn(&Entry) -> bool) -> u64 {
+        let test = &|entry: &Entry| !entry.is_copy() && test(entry);
         let (mut count, mut hashes) = (0, [0; 128]);
-        for position in 0..self.databases.len() * SEGMENTS {
+        for position in positions {
             let (db, segment, mut cursor) = (position / SEGMENTS, position % SEGMENTS, 0);
             while let Some(found) = self.databases[db].find_where(self.seed, segment, &mut cursor, test, &mut hashes) {
                 for &hash in &hashes[..found] {

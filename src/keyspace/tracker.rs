@@ -280,6 +280,12 @@ impl Tracker {
         self.cuts & !Cut::SNAPSHOT.flag() != 0
     }
 
+    /// Whether the store's snapshot is still going to read the segment at `position`.
+    pub(super) fn is_awaited_by_snapshot(&self, position: usize) -> bool {
+        self.flags.get(position).is_some_and(|flags| flags & Cut::SNAPSHOT.flag() != 0)
+            && self.lost(Cut::SNAPSHOT).is_none()
+    }
+
     /// Whether a write to a key would make a cut copy it.
     pub(super) fn would_copy(&self, db: usize, place: Place) -> bool {
         let position = db * SEGMENTS + place.segment();

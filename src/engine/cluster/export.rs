@@ -330,7 +330,7 @@ impl Engine {
             }
             let is_unloaded = |key: &[u8]| self.keyspace.find(0, key).is_some_and(Entry::is_unloaded);
             if let Some(key) = key.as_ref().ok().filter(|key| self.keyspace.stored.is_active() && is_unloaded(key)) {
-                self.unload_for(0);
+                self.unload_excess();
                 // A value that takes several batches must outlast the commands between them.
                 let is_bulk = self.cluster.handover.exports[index].cursor.is_none();
                 match self.load_value(self.keyspace.handle(0, key), is_bulk, Eviction::NONE) {

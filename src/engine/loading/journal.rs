@@ -219,6 +219,15 @@ impl Engine {
         Ok(())
     }
 
+    /// The meaning for a recovery of an error in loading keys.
+    pub(super) fn failure_to_load(&self, fault: &Fault) -> Failure {
+        match fault.code().as_str() {
+            "OOM" => Failure::NoMemory(self.memory.unloaded),
+            "IOERR" => Failure::Store(fault.text().into()),
+            _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
+        }
+    }
+
     /// Replays one effect.
     pub(super) fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
         let name = || String::from_utf8_lossy(args.at(0)).into_owned();
@@ -231,11 +240,10 @@ impl Engine {
                 Some(family) => Failure::Lacks(family),
                 None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
             })?;
-        self.load_for(db, command, args).map_err(|fault| match fault.code().as_str() {
-            "OOM" => Failure::NoMemory(self.memory.unloaded),
-            "IOERR" => Failure::Store(fault.text().into()),
-            _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
-        })?;
+        self.load_for(db, command, args).map_err(|fault| self.failure_to_load(&fault))?;
+        if self.keyspace.stored.is_staging() {
+            self.load_keys(db, command, args).map_err(|fault| self.failure_to_load(&fault))?;
+        }
         if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {
             return unloadable.in_replay(command.spec, args);
         }

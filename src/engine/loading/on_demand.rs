@@ -331,15 +331,21 @@ impl Engine {
 
     /// Loads everything that is still in the store.
     pub fn load_all(&mut self) -> Result<(), Fault> {
-        // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
-        while let Some(state) = self.persist.on_demand.as_ref() {
-            let Some((index, _)) = state.unloaded(&self.keyspace).max_by_key(|(_, one)| one.largest) else { break };
-            self.load_chunk(index)?;
-            if self.memory.is_over_target() {
-                self.unload_for(0);
-            }
-        }
+        while self.load_next_chunk()? {}
         Ok(())
+    }
+
+    /// One step of [`Engine::load_all`]. Returns false if there was nothing to load.
+    pub(in crate::engine) fn load_next_chunk(&mut self) -> Result<bool, Fault> {
+        // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
+        let state = self.persist.on_demand.as_ref();
+        let largest = state.and_then(|state| state.unloaded(&self.keyspace).max_by_key(|(_, one)| one.largest));
+        let Some((index, _)) = largest else { return Ok(false) };
+        self.load_chunk(index)?;
+        if self.memory.is_over_target() {
+            self.unload_excess();
+        }
+        Ok(true)
     }
 
     /// Loads the chunks that a session's command can access.

@@ -8,7 +8,7 @@
 use crate::engine::effects::{LOG, PAGE_TABLES, REPLICAS};
 use crate::engine::value_sweep::SWEEP_INTERVAL_MS;
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Keyspace, Moves};
 use crate::memory::{CompactableHeap, Usage};
 use crate::persist::{EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::rdb::Decoder;
@@ -184,14 +184,27 @@ impl Target for Engine {
         // The journal for loading on demand is only an optimization, and may have grown since the data was written, so
         // it is freed first.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.provide_piece(bytes, false) || is_freed || self.stage_values()
+        self.provide_piece(bytes, false) || is_freed || self.stage_excess()
     }
 
-    fn stage_values(&mut self) {
+    fn stage_data(&mut self) {
         let is_short = || self.memory.usage().is_some_and(|usage| usage.free() < usage.limit / STAGING_MARGIN);
         if self.keyspace.stored.is_active() && (self.keyspace.stored.is_staging() || is_short()) {
-            self.stage_values();
+            self.stage_excess();
         }
+    }
+
+    fn unstage_keys(&mut self, position: usize) -> Result<(), Failure> {
+        if self.keyspace.page_table(position).is_none() {
+            return Ok(());
+        }
+        self.load_table(position, true).map_err(|fault| self.failure_to_load(&fault))?;
+        // Making room for the last keys may have staged the first ones again.
+        let is_loaded = self.keyspace.page_table(position).is_none_or(|table| table.counts.keys == 0);
+        if !is_loaded || self.merge_segment(position, Moves::NoKeys).is_err() {
+            return Err(Failure::NoMemory(self.memory.last_missed));
+        }
+        Ok(())
     }
 
     fn swap_decoder(&mut self, decoder: &mut Decoder) {

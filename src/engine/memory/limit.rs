@@ -13,7 +13,7 @@
 //! `shortage.rs` enforces the other limit, `memoryLimit`.
 
 use super::eviction::{Choice, BULK_BYTES, MAX_BULK};
-use super::offload::Search;
+use super::offload::{Goal, Search};
 use super::room::{is_large, LARGE};
 use super::rule::Cause;
 use super::shortage::Eviction;
@@ -224,7 +224,7 @@ impl Engine {
         let mut excess;
         let room = loop {
             excess = self.excess();
-            if excess > 0 && !self.keyspace.has_garbage() && self.shed(Search::Sample) {
+            if excess > 0 && !self.keyspace.has_garbage() && self.shed(Goal::LessData, Search::Sample) {
                 continue;
             }
             // The data must not change during a pause.

@@ -8,7 +8,7 @@ use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::{restore_effect, LOG};
 use crate::engine::Engine;
-use crate::keyspace::{Entry, Handle, Keyspace, Reference, ValueRef, Words, STORES_VALUES};
+use crate::keyspace::{Entry, Handle, Keyspace, Moves, Reference, ValueRef, Words, STORES_VALUES};
 use crate::memory::{
     can_allocate_block, copy_sparing, largest_stored, lower_largest_stored, push_sparing, Need, UNCHECKED,
 };
@@ -38,7 +38,7 @@ const SEARCH_PAUSE_MS: i64 = 100;
 const SEARCH_PAUSE_BYTES: usize = 16 << 10;
 
 /// The longest key whose value is moved out. Its name is copied several times without a check.
-const MAX_KEY: usize = UNCHECKED / 8;
+pub(super) const MAX_KEY: usize = UNCHECKED / 8;
 
 /// Milliseconds without moving values out, after the store has failed.
 const RETRY_MS: i64 = 1000;
@@ -51,6 +51,15 @@ pub(in crate::engine) enum Search {
     All,
 }
 
+/// The purpose of unloading data. The copies of a snapshot take memory, but are not data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// To stay within the budget or `maxmemory`.
+    LessData,
+    /// To make an allocation fit.
+    FreeMemory,
+}
+
 /// Whether `now` is within `duration` milliseconds after an event. The clock may have been set back.
 fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
     event.is_some_and(|at| (at..at + duration).contains(&now))
@@ -59,9 +68,14 @@ fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
 impl Memory {
     /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
     fn budget(&self) -> usize {
-        let half = (self.capacity() / 2).min(self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded));
+        let half = (self.capacity() / 2).min(self.target_with_unloaded());
         // Staying below `maxmemory` keeps commands on the fast path.
         half.min(if self.limit > 0 { self.limit - self.room_for_keys() } else { usize::MAX })
+    }
+
+    /// The host's target does not apply to unloaded chunks, because they take no memory yet.
+    fn target_with_unloaded(&self) -> usize {
+        self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded)
     }
 
     /// `memoryLimit`, including the part that is set aside for unloaded chunks.
@@ -138,7 +152,7 @@ impl Memory {
     }
 
     /// The size of the largest value that may be moved out.
-    fn max_stored(&self) -> usize {
+    pub(super) fn max_stored(&self) -> usize {
         self.usage().map_or(usize::MAX, |usage| usage.limit / LARGEST_SHARE)
     }
 
@@ -292,13 +306,13 @@ fn write_value(
 impl Engine {
     /// Frees some memory that is needed now. Returns false if all data is unloaded, in use or unable to move.
     #[inline]
-    pub(super) fn shed(&mut self, search: Search) -> bool {
-        self.keyspace.stored.is_active() && self.shed_anything(search)
+    pub(super) fn shed(&mut self, goal: Goal, search: Search) -> bool {
+        self.keyspace.stored.is_active() && self.shed_anything(goal, search)
     }
 
     #[inline(never)]
-    fn shed_anything(&mut self, search: Search) -> bool {
-        if self.shed_excess_keys() || self.shed_loaded() {
+    fn shed_anything(&mut self, goal: Goal, search: Search) -> bool {
+        if self.shed_excess_keys(goal) || self.shed_loaded() {
             return true;
         }
         // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
@@ -307,11 +321,13 @@ impl Engine {
         {
             return true;
         }
-        let is_worth_merging = self.may_merge() && self.keyspace.bytes_worth_paging() > 0;
+        let is_worth_merging = self.may_move_out() && self.keyspace.bytes_worth_paging() > 0;
+        let moves = if is_worth_merging { self.memory.moves_for(goal) } else { Moves::NoKeys };
         self.keyspace.paging.is_blocked_by_cut.set(false);
         // Snapshots start over if they are all that keeps keys in memory.
-        self.memory.storage_limit > 0 && self.shed_keys(is_worth_merging)
+        self.memory.storage_limit > 0 && self.shed_keys(moves)
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
+            || self.move_out_oversized()
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
@@ -320,20 +336,16 @@ impl Engine {
         !self.pauses.is_active() && self.keyspace.give_up_cuts()
     }
 
-    fn shed_excess_keys(&mut self) -> bool {
+    fn shed_excess_keys(&mut self, goal: Goal) -> bool {
         // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
         let position = self.persist.snapshots.position();
         let is_held_back = position.is_some() && position == self.memory.merge_failed_at;
-        self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(self.may_merge() && !is_held_back)
-    }
-
-    /// A recovery cannot stage pages, because the rest of the log may replace their tables.
-    fn may_merge(&self) -> bool {
-        self.may_move_out() && (!self.keyspace.stored.is_staging() || self.loading.imports_at_start)
+        let moves = if self.may_move_out() && !is_held_back { self.memory.moves_for(goal) } else { Moves::NoKeys };
+        self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(moves)
     }
 
     fn may_tidy(&self) -> bool {
-        self.may_merge() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.loading.pages_retry_at
+        self.may_move_out() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.loading.pages_retry_at
     }
 
     /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.
@@ -345,19 +357,20 @@ impl Engine {
     /// Moves out all keys that can be, with their values. It lets tests reach the pages with any data.
     pub(in crate::engine) fn unload_all_keys(&mut self) {
         self.shed_all_loaded();
-        while self.memory.storage_limit > 0 && self.shed_keys(self.may_merge()) {}
+        let moves = |engine: &Engine| if engine.may_move_out() { Moves::AllKeys } else { Moves::NoKeys };
+        while self.memory.storage_limit > 0 && self.shed_keys(moves(self)) {}
     }
 
-    /// Returns to the budget during a recovery, by staging values. Returns whether it has freed any memory.
-    pub(in crate::engine) fn stage_values(&mut self) -> bool {
+    /// Returns to the budget during a recovery, by staging values and pages. Returns whether it has freed any memory.
+    pub(in crate::engine) fn stage_excess(&mut self) -> bool {
         // The snapshot that commits them needs all keys.
         if self.memory.unloaded > 0 || !self.keyspace.stored.is_active() {
             return false;
         }
-        self.keyspace.stored.begin_staging();
+        self.keyspace.begin_staging();
         self.memory.working_set.shrink_to(0);
         let before = self.memory.data_bytes();
-        while self.memory.is_over_budget() && self.shed_loaded() {}
+        while self.memory.is_over_budget() && self.shed(Goal::FreeMemory, Search::All) {}
         self.memory.data_bytes() < before
     }
 
@@ -375,8 +388,22 @@ impl Engine {
             || self.may_move_out() && self.keyspace.is_move_blocked_by_cut() && self.restart_snapshots()
     }
 
-    /// Returns to the budget, with room for `incoming` bytes, as far as that is possible without moving hot values out.
-    pub(in crate::engine) fn unload_for(&mut self, incoming: usize) {
+    /// The memory that counts towards the budget. The copies and buffers of the log and of snapshots come and go, and each
+    /// of their peaks would cause a burst of merges. Only the host's target needs the buffers to count.
+    fn budgeted_bytes(&self) -> usize {
+        let Engine { memory, keyspace, persist, .. } = self;
+        let below_target = memory.target_with_unloaded() - memory.budget();
+        memory.data_bytes().saturating_sub(keyspace.tracker.held() + persist.buffer_bytes().min(below_target))
+    }
+
+    /// Returns to the budget, as far as that is possible without moving hot values out.
+    pub(in crate::engine) fn unload_excess(&mut self) {
+        self.unload_for(0, &|| usize::MAX);
+    }
+
+    /// The same with room for `incoming` bytes. Beyond those, it stops after the `share` of the excess that falls to the
+    /// running command, so that a small one does not pay for what others have left.
+    pub(in crate::engine) fn unload_for(&mut self, incoming: usize, share: &dyn Fn() -> usize) {
         let budget = self.memory.budget();
         // Timers may not run while requests keep arriving.
         if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
@@ -385,7 +412,17 @@ impl Engine {
         if incoming > 0 {
             self.memory.working_set.shrink_to(self.memory.max_storable().saturating_sub(incoming));
         }
+        let mut quota = None;
+        let mut freed = 0;
         while self.memory.data_bytes().saturating_add(incoming) > budget {
+            let level = self.budgeted_bytes();
+            if level.saturating_add(incoming) <= budget {
+                break;
+            }
+            if freed > *quota.get_or_insert_with(|| incoming.saturating_add(share())) {
+                self.memory.working_set.is_admitting |= incoming > 0;
+                return;
+            }
             // In a burst of writes, no value has had the time to go cold.
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
@@ -396,15 +433,26 @@ impl Engine {
             // References would take the room that a transaction has reserved in the log.
             let is_paused = is_paused || self.memory.queue_in_use > 0;
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
-            if !(!is_paused && self.shed_excess_keys() || self.shed_one(max_visits, &accepts)) {
+            if !(!is_paused && self.shed_excess_keys(Goal::LessData) || self.shed_one(max_visits, &accepts)) {
                 if !is_paused {
                     (self.memory.search_failed_at, self.memory.bytes_at_search) = (Some(now), self.memory.data_bytes());
                 }
                 self.memory.working_set.is_admitting |= incoming > 0;
                 return;
             }
+            // A step can also take memory, as when the journal grows. Later commands make up for that.
+            freed += level.saturating_sub(self.budgeted_bytes());
         }
         self.memory.working_set.shrink_to(0);
+    }
+
+    /// Follows a client's command. A write that has exceeded `maxmemory` unloads the excess itself, or the next command would
+    /// have to, however small that is.
+    #[inline(always)]
+    pub(in crate::engine) fn unload_after(&mut self, spec: &Spec) {
+        if self.keyspace.stored.is_active() && spec.has(flags::WRITE) {
+            self.release_for(0, Some(Search::Sample));
+        }
     }
 
     fn drop_cached(&mut self) -> bool {
@@ -422,7 +470,7 @@ impl Engine {
     pub(in crate::engine) fn move_out_all(&mut self) {
         while self.keyspace.stored.is_active() && self.move_out_one(usize::MAX, &|_, _| true) {}
         if self.keyspace.stored.is_active() && self.keyspace.pageable_bytes() > self.memory.budget() / 2 {
-            self.unload_for(0);
+            self.unload_excess();
         }
     }
 
@@ -450,7 +498,7 @@ impl Engine {
     }
 
     /// Moves a resident value to the store, and drops it from memory.
-    fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
+    pub(super) fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
         if !can_allocate_block(2 * UNIT) {
             // Without a buffer for the encoder, full memory could not be freed.
             self.with_owners(|memory, owners| memory.compact_with_reserve(2 * UNIT, owners));

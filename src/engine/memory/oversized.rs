@@ -2,15 +2,17 @@
 //!
 //! Evicting a key whose value is in the store frees almost no memory, so such a value would displace every other key.
 //! Without an eviction policy, it would block the writes to all of them. So would too many keys with one hash tag.
+//!
+//! Sizes are estimates and limits can be lowered, so such values can still exceed their share. One then moves out after all.
 
 use super::eviction::MAX_BULK;
-use super::offload::Search;
+use super::offload::{Goal, Search, MAX_KEY};
 use super::paging::TAG_FULL;
 use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{position_of, STORES_VALUES};
-use crate::memory::is_margin_waived;
+use crate::keyspace::{position_of, Entry, STORES_VALUES};
+use crate::memory::{copy_sparing, is_margin_waived, largest_stored};
 use crate::resp::{Args, Fault};
 
 /// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
@@ -25,6 +27,11 @@ impl Memory {
     fn room_beside_immovable(&self) -> usize {
         let limit = self.hard_limit();
         (limit / FREE_SHARE + FIXED_BUFFERS).min(limit / 3)
+    }
+
+    /// The part of that which a transaction, or the copies of a snapshot, must leave free.
+    pub(super) fn min_working_space(&self) -> usize {
+        self.room_beside_immovable() / 2
     }
 }
 
@@ -63,7 +70,8 @@ impl Engine {
                 largest = largest.max(self.memory.value_bound(&self.keyspace, db, key, args.size().max(stated)));
             }
         });
-        let added = if keys == 1 { args.size() } else { args.iter_from(0).map(<[u8]>::len).max().unwrap_or(0) };
+        let added =
+            if keys == 1 { spec.stored_size(args) } else { args.iter_from(0).map(<[u8]>::len).max().unwrap_or(0) };
         largest.saturating_add(added.max(stated))
     }
 
@@ -139,6 +147,28 @@ impl Engine {
         has_room.map_err(|_| Fault::made(TAG_FULL))
     }
 
+    /// Moves an oversized value out, if it would otherwise make commands on other keys fail. All other data has been
+    /// unloaded. Returns whether it has moved one.
+    pub(super) fn move_out_oversized(&mut self) -> bool {
+        if !self.may_move_out() || !self.is_crowded_by_immovable() {
+            return false;
+        }
+        // It can be loaded again, because no other data must stay in memory, and writes leave a third for buffers.
+        let storage = usize::try_from(self.memory.storage_limit).unwrap_or(usize::MAX);
+        let sizes =
+            self.memory.max_storable().saturating_add(1)..=storage.min(self.memory.max_stored().saturating_mul(2));
+        let accepts = |_, entry: &Entry, _| entry.key().len() <= MAX_KEY && sizes.contains(&entry.value_bytes(64));
+        let Some(key) = self.keyspace.cold_resident(usize::MAX, &accepts) else { return false };
+        let name = self.keyspace.entry_of(key, Entry::is_large_resident).and_then(|entry| copy_sparing(entry.key()));
+        name.is_some_and(|name| self.move_out(key.db(), &name))
+    }
+
+    /// Whether the data in memory leaves no room for new keys, or for loading the largest stored value.
+    fn is_crowded_by_immovable(&self) -> bool {
+        let wanted = largest_stored().saturating_add(self.memory.min_working_space());
+        self.excess_after(0) > 0 || self.memory.free_bytes().saturating_add(self.uncounted_bytes()) < wanted
+    }
+
     /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot
     /// leave memory may grow only if that succeeds. The error is the name of the limit.
     fn keep_free(&mut self, incoming: usize, min_free: usize) -> Result<(), &'static str> {
@@ -146,7 +176,7 @@ impl Engine {
             return Err("maxmemory");
         }
         let is_full = |engine: &Engine| engine.memory.free_bytes() + engine.uncounted_bytes() < min_free;
-        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Search::All)) {}
+        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Goal::FreeMemory, Search::All)) {}
         (!is_full(self)).then_some(()).ok_or("memoryLimit")
     }
 }

@@ -1,10 +1,11 @@
 //! Frees the memory of small keys when `maxstorage` is set, by dropping copies and by merging resident keys into pages.
 //! `keyspace::pages` explains these states, and `offload.rs` decides when keys go instead of large values.
 
+use super::offload::Goal;
 use super::Memory;
 use crate::engine::effects::unlogged_page_bytes;
 use crate::engine::Engine;
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::{Keyspace, Moves, SEGMENTS};
 use crate::memory::RESERVE;
 use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
@@ -41,6 +42,15 @@ impl Memory {
         space.bytes_worth_paging()
     }
 
+    /// The keys that a merge for this goal may move. Waiting for a snapshot would leave only short batches, each of which
+    /// writes a page for almost every key, so its copies may use the working space as long as there is enough.
+    pub(super) fn moves_for(&self, goal: Goal) -> Moves {
+        if goal == Goal::LessData && self.free_bytes() > self.min_working_space() {
+            return Moves::AllKeys;
+        }
+        Moves::Uncopied
+    }
+
     /// The next segment that has `min_keys` resident keys, and can take them.
     fn next_to_merge(&self, space: &mut Keyspace, min_keys: usize, left: &mut usize) -> Option<usize> {
         loop {
@@ -59,7 +69,7 @@ impl Memory {
             let size = |space: &Keyspace| space.page_table(position).map_or(0, |table| table.counts.stored_bytes);
             let before = size(staged);
             std::mem::swap(&mut owner.stored, &mut staged.stored);
-            let merged = merge(staged, position, true);
+            let merged = merge(staged, position, Moves::AllKeys);
             std::mem::swap(&mut owner.stored, &mut staged.stored);
             // No table of the current keyspace refers to the pages, and only a snapshot will.
             owner.count_paged();
@@ -75,33 +85,35 @@ impl Memory {
 
 impl Engine {
     /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the
-    /// latter save writes. Unless it `may_merge`, it only drops copies.
+    /// latter save writes. If it `moves` no keys, it only drops copies.
     #[inline(never)]
-    pub(super) fn shed_keys(&mut self, may_merge: bool) -> bool {
+    pub(super) fn shed_keys(&mut self, moves: Moves) -> bool {
         let is_refusing_writes = self.keyspace.stored.is_full() && !self.memory.has_policy;
         let prefers_copies = is_refusing_writes || self.keyspace.copy_count() > self.keyspace.resident_count();
-        prefers_copies && self.keyspace.drop_copies() || may_merge && self.merge_some() || self.keyspace.drop_copies()
+        prefers_copies && self.keyspace.drop_copies()
+            || moves != Moves::NoKeys && self.merge_some(moves)
+            || self.keyspace.drop_copies()
     }
 
     /// Merges the keys of one segment, or loads the chunk of a better one. A short batch would write a page for each key.
-    pub(super) fn merge_some(&mut self) -> bool {
+    fn merge_some(&mut self, moves: Moves) -> bool {
         let min_keys = self.keyspace.mean_batch();
-        let merged = self.merge_next(min_keys).or_else(|| {
+        let merged = self.merge_next(min_keys, moves).or_else(|| {
             let may_load = !self.memory.is_over_target();
             (may_load && self.persist.load_dense_chunk(&mut self.keyspace, &mut self.memory, &self.table))
                 .then_some(true)
         });
-        let merged = merged.or_else(|| self.merge_next(1));
+        let merged = merged.or_else(|| self.merge_next(1, moves));
         self.memory.merge_failed_at = self.persist.snapshots.position().filter(|_| merged.is_none());
         merged.unwrap_or(false)
     }
 
     /// Returns whether a merge has worked, or `None` if no segment has enough keys.
-    fn merge_next(&mut self, min_keys: usize) -> Option<bool> {
+    fn merge_next(&mut self, min_keys: usize, moves: Moves) -> Option<bool> {
         let mut left = self.keyspace.databases() * SEGMENTS;
         loop {
             let position = self.memory.next_to_merge(&mut self.keyspace, min_keys, &mut left)?;
-            match self.merge_segment(position, true) {
+            match self.merge_segment(position, moves) {
                 Ok(0) | Err(StoredError::Corrupt) => {}
                 result => return Some(result.is_ok()),
             }
@@ -110,7 +122,7 @@ impl Engine {
 
     /// Writes the amendments of a page table to the store, and frees the space of its dead records.
     pub(in crate::engine) fn tidy_pages(&mut self, position: usize) {
-        let merged = self.merge_segment(position, false);
+        let merged = self.merge_segment(position, Moves::NoKeys);
         // A full store sets no timer, which would keep a Durable Object awake.
         let is_transient = matches!(merged, Err(StoredError::NoMemory(_)))
             || matches!(merged, Err(StoredError::Store(_))) && !self.memory.is_store_full;
@@ -124,12 +136,12 @@ impl Engine {
     }
 
     /// Returns the number of keys that have left memory.
-    fn merge_segment(&mut self, position: usize, moves_keys: bool) -> Result<usize, StoredError> {
-        let mut result = self.try_merge(position, moves_keys);
+    pub(in crate::engine) fn merge_segment(&mut self, position: usize, moves: Moves) -> Result<usize, StoredError> {
+        let mut result = self.try_merge(position, moves);
         if let Err(StoredError::NoMemory(bytes)) = result {
             // Without buffers for the pages, full memory could not be freed.
             self.with_owners(|memory, owners| memory.compact_with_reserve(bytes + RESERVE / 2, owners));
-            result = self.try_merge(position, moves_keys);
+            result = self.try_merge(position, moves);
         }
         match &result {
             Ok(0) | Err(StoredError::NoMemory(_)) => {}
@@ -143,13 +155,13 @@ impl Engine {
         result
     }
 
-    fn try_merge(&mut self, position: usize, moves_keys: bool) -> Result<usize, StoredError> {
+    fn try_merge(&mut self, position: usize, moves: Moves) -> Result<usize, StoredError> {
         let Engine { keyspace, persist, table, effects, .. } = self;
         let logged = unlogged_page_bytes(keyspace) + MAX_NAME_BYTES + MAX_NAME_BYTES / 8;
         if !persist.is_room_in_log(logged) {
             return Err(StoredError::NoMemory(logged));
         }
-        let names = merge(keyspace, position, moves_keys)?;
+        let names = merge(keyspace, position, moves)?;
         if keyspace.paging.must_log {
             effects.log_pages((keyspace, persist, table), Some((position / SEGMENTS, &names)));
         }

@@ -2,7 +2,7 @@
 //! the rule allows, and compacts the heap. Eviction cannot be undone, so it starts only if it can suffice.
 
 use super::eviction::{Choice, BULK_BYTES, MAX_BULK};
-use super::offload::Search;
+use super::offload::{Goal, Search};
 use super::piece::{relies_on_reserve, Effort, UNWIELDY};
 use super::room::LARGE;
 use super::rule::Cause;
@@ -289,7 +289,7 @@ impl Engine {
     #[cold]
     pub(super) fn release_for(&mut self, incoming: usize, search: Option<Search>) -> usize {
         while self.excess_after(incoming) > 0 && self.keyspace.free_some(MAX_BULK) {}
-        while self.excess_after(incoming) > 0 && search.is_some_and(|search| self.shed(search)) {}
+        while self.excess_after(incoming) > 0 && search.is_some_and(|search| self.shed(Goal::LessData, search)) {}
         self.excess_after(incoming)
     }
 
@@ -304,7 +304,7 @@ impl Engine {
             }
             let precedes_unit = self.precedes_unit();
             let has_released = may_shrink_margin && self.memory.shrink_room_for_values(&self.keyspace)
-                || self.shed(if self.evicts() { Search::Sample } else { Search::All })
+                || self.shed(Goal::FreeMemory, if self.evicts() { Search::Sample } else { Search::All })
                 || self.memory.shrink_working_set(need);
             if !has_released {
                 self.memory.measured = (need.stored > 0 && self.evicts()).then(|| self.levels_for(Cause::Temporary));

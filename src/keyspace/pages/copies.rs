@@ -252,11 +252,9 @@ impl Keys<'_> {
     /// must fail with OOM, and runs again. `is_stored` says that the command writes a result that depends on the key.
     pub fn want_key(&mut self, key: &[u8], is_stored: bool) -> bool {
         let hash = self.place(key).hash;
+        let may_be_paged = !self.space.ignores_pages() && self.space.databases[self.db].has_pages();
         let paging = &mut self.space.paging;
-        if self.space.replays
-            || !self.space.databases[self.db].has_pages()
-            || paging.pinned.binary_search(&hash).is_ok()
-        {
+        if !may_be_paged || paging.pinned.binary_search(&hash).is_ok() {
             return true;
         }
         paging.must_take_wanted = is_stored;

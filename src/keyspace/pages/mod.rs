@@ -15,9 +15,11 @@
 
 mod copies;
 mod residents;
+mod staging;
 mod table;
 
 pub use copies::CopyInfo;
+pub use residents::Moves;
 pub use table::{Blob, Counts, PageTable, Traits};
 
 use super::segment_set::SegmentSet;
@@ -47,7 +49,9 @@ pub fn order_of(key: &[u8]) -> u32 {
 pub struct DatabasePages {
     /// One for each segment, or none before the first merge.
     tables: Vec<PageTable>,
-    /// The sum of their counts.
+    /// The same for the tables that a recovery has set aside, see `staging.rs`.
+    set_aside: Vec<PageTable>,
+    /// The sum of the counts of `tables`.
     pub counts: Counts,
     /// The number of copies, and of those with a TTL.
     pub(super) copies: usize,
@@ -82,6 +86,15 @@ pub struct Paging {
     /// The positions at which merging and dropping continue.
     next_merge: usize,
     next_drop: usize,
+}
+
+/// Fills an empty list with a table for each segment. The error is the size that does not fit.
+fn allocate_tables(tables: &mut Vec<PageTable>) -> Result<(), usize> {
+    if tables.is_empty() {
+        *tables = room_for(SEGMENTS).ok_or(SEGMENTS * size_of::<PageTable>())?;
+        tables.resize_with(SEGMENTS, PageTable::default);
+    }
+    Ok(())
 }
 
 impl Database {
@@ -146,12 +159,7 @@ impl Keyspace {
 
     /// Allocates the tables of a database. The error is the size that does not fit.
     pub fn allocate_page_tables(&mut self, db: usize) -> Result<(), usize> {
-        let tables = &mut self.databases[db].pages.tables;
-        if tables.is_empty() {
-            *tables = room_for(SEGMENTS).ok_or(SEGMENTS * size_of::<PageTable>())?;
-            tables.resize_with(SEGMENTS, PageTable::default);
-        }
-        Ok(())
+        allocate_tables(&mut self.databases[db].pages.tables)
     }
 
     /// Changes an allocated table, and keeps the totals current.
@@ -258,12 +266,19 @@ impl Keyspace {
             if db >= self.databases.len() {
                 return Err(TableError::Databases);
             }
-            self.allocate_page_tables(db).map_err(TableError::NoMemory)?;
+            let is_staging = self.stored.is_staging();
+            let pages = &mut self.databases[db].pages;
+            let tables = if is_staging { &mut pages.set_aside } else { &mut pages.tables };
+            allocate_tables(tables).map_err(TableError::NoMemory)?;
             if next.logged > 0 {
-                let known = &self.databases[db].pages.tables[position % SEGMENTS].amendments;
+                let known = &tables[position % SEGMENTS].amendments;
                 next.amendments = [known.get(..next.logged).ok_or(TableError::Corrupt)?, &next.amendments].concat();
             }
             next.logged = next.amendments.len();
+            if is_staging {
+                tables[position % SEGMENTS] = next;
+                continue;
+            }
             self.update_page_table(position, &mut |table| std::mem::swap(table, &mut next));
             self.databases[db].pages.unlogged.remove(position % SEGMENTS);
         }
@@ -272,8 +287,10 @@ impl Keyspace {
 
     pub(super) fn relocate_pages(&mut self, mover: &mut Mover) {
         for pages in self.databases.iter_mut().map(|database| &mut database.pages) {
-            mover.vector(&mut pages.tables);
-            pages.tables.iter_mut().for_each(|table| table.relocate(mover));
+            for tables in [&mut pages.tables, &mut pages.set_aside] {
+                mover.vector(tables);
+                tables.iter_mut().for_each(|table| table.relocate(mover));
+            }
         }
         self.paging.last_read.get_mut().iter_mut().for_each(|(_, bytes)| mover.vector(bytes));
         mover.vector(&mut self.paging.pinned);

@@ -20,6 +20,17 @@ const MAX_FOOTPRINT: usize = 10 << 10;
 /// The number of keys from which the memory of all is estimated.
 const SAMPLES: usize = 32;
 
+/// The resident keys that a merge moves into the pages of their segment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Moves {
+    /// None. It only tidies the pages.
+    NoKeys,
+    /// Those whose memory is free at once, because no cut has yet to read them.
+    Uncopied,
+    /// All. A cut that has yet to read a key gets a copy, which is working space until then.
+    AllKeys,
+}
+
 /// Keys with their orders, in ascending order.
 type Batch<'a> = Vec<(u32, &'a Entry)>;
 
@@ -146,7 +157,12 @@ impl Keyspace {
     pub const ORDER_STEP: u64 = 64;
 
     /// The keys for a merge, in order.
-    pub fn keys_to_merge(&self, position: usize) -> Result<Batch<'_>, usize> {
+    pub fn keys_to_merge(&self, position: usize, moves: Moves) -> Result<Batch<'_>, usize> {
+        // The store's snapshot arrives soon. Until then, only the few new keys could move, at the cost of a page for each.
+        if moves == Moves::Uncopied && self.tracker.is_awaited_by_snapshot(position) {
+            self.paging.is_blocked_by_cut.set(true);
+            return Ok(Vec::new());
+        }
         let db = position / SEGMENTS;
         let segment = position % SEGMENTS;
         let database = &self.databases[db];
@@ -155,8 +171,7 @@ impl Keyspace {
             if !entry.is_pageable() || self.is_key_in_use(key, entry) || database.local_expiry.contains(entry.key()) {
                 return false;
             }
-            // A cut's copy would take the memory that the merge frees.
-            let is_blocked = self.tracker.would_copy(db, key.place);
+            let is_blocked = moves == Moves::Uncopied && self.tracker.would_copy(db, key.place);
             if is_blocked {
                 self.paging.is_blocked_by_cut.set(true);
             }

@@ -213,7 +213,7 @@ impl Keyspace {
     #[cold]
     #[inline(never)]
     pub(in crate::keyspace) fn release(&mut self, reference: Reference) {
-        if let Some(disk) = self.stored.disk().filter(|_| self.stored.is_staged(reference)) {
+        if let Some(disk) = self.stored.disk().filter(|_| self.stored.is_staged(reference.id())) {
             // A sweep follows staging, and deletes the value if this fails.
             _ = disk.store.delete(reference.id());
             return self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.length().into()));
@@ -227,6 +227,10 @@ impl Keyspace {
 
     /// Records that a page or a directory has been replaced.
     pub fn release_blob(&mut self, blob: Blob) {
+        // The stored manifest may refer to it until a snapshot commits the staged data. A sweep follows that.
+        if self.stored.is_staging() && !self.stored.is_staged(blob.id) {
+            return;
+        }
         let Reclaim { persisted_id, cut_id, .. } = self.stored.reclaim;
         if blob.id > persisted_id.max(cut_id) {
             self.stored.delete_now(blob.id);

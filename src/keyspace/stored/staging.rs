@@ -1,4 +1,4 @@
-//! Staging: storing values while a database is still being loaded, so that it can open with more data than memory.
+//! Staging: storing values and pages while a database is still being loaded, so that it can open with more data than memory.
 //!
 //! There is no log yet, so nothing in the store refers to a staged value, and a crash leaves the store's data as it was. A
 //! snapshot of the whole keyspace commits the staged values once loading has succeeded.
@@ -39,13 +39,13 @@ impl StoredValues {
         self.staging.iter_mut().for_each(|staging| staging.has_values = true);
     }
 
-    pub(super) fn is_staged(&self, reference: Reference) -> bool {
-        IS_BUILT && self.staging.is_some_and(|staging| reference.id() >= staging.first_id)
+    pub(super) fn is_staged(&self, id: u64) -> bool {
+        IS_BUILT && self.staging.is_some_and(|staging| id >= staging.first_id)
     }
 
     /// Takes a reference from the log. Its value may have been deleted since, and a staged one may now have its ID.
     pub fn resolve_logged(&self, reference: Reference) -> Reference {
-        if self.is_staged(reference) {
+        if self.is_staged(reference.id()) {
             return reference.dangling();
         }
         reference
@@ -59,9 +59,21 @@ impl StoredValues {
 }
 
 impl Keyspace {
+    /// Begins staging in the middle of a recovery, if that is possible and has not happened yet.
+    pub fn begin_staging(&mut self) {
+        let was_staging = self.stored.is_staging();
+        self.stored.begin_staging();
+        if self.stored.is_staging() && !was_staging {
+            self.set_page_tables_aside();
+        }
+    }
+
     /// Ends staging. Returns whether there are staged values, which a snapshot must commit.
     pub fn end_staging(&mut self) -> bool {
         let has_values = IS_BUILT && self.stored.staging.take().is_some_and(|staging| staging.has_values);
+        if IS_BUILT {
+            self.forget_tables_aside();
+        }
         if has_values {
             // Recovery has taken its totals from the log, which does not know these values.
             self.stored.request_sweep();

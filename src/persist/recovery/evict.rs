@@ -85,6 +85,19 @@ impl Evictor {
         self.keys += space.drop_where(&|entry| self.is_lost(entry.key()));
     }
 
+    /// Drops the lost keys of the segment at a position, which staged pages have kept from being dropped earlier.
+    pub(super) fn drop_lost(&mut self, position: usize, space: &mut Keyspace) {
+        if self.has_evicted() {
+            self.keys += space.drop_in(position..position + 1, &|entry| self.is_lost(entry.key()));
+        }
+    }
+
+    /// Evicts some keys if that is allowed. Returns whether it did.
+    pub(super) fn evict_some(&mut self, target: &mut dyn Target) -> bool {
+        let used = target.usage().used;
+        !self.lost.is_empty() && self.evict(target.space(), used)
+    }
+
     /// Records that `count` unknown keys of a segment were not loaded.
     pub(super) fn lose_segment(&mut self, segment: usize, count: u32, space: &mut Keyspace) {
         self.set(BITS + segment);
@@ -122,7 +135,7 @@ impl Evictor {
 
     /// Evicts the largest key if it dominates, and otherwise a random share of the keys. Returns false if none are left.
     fn evict(&mut self, space: &mut Keyspace, used: usize) -> bool {
-        let entries = (0..space.databases()).flat_map(|db| space.database(db).iter());
+        let entries = (0..space.databases()).flat_map(|db| space.database(db).iter()).filter(|entry| !entry.is_copy());
         let Some((size, bit)) = entries.map(|entry| (entry.footprint(32), key_bit(entry.key()))).max() else {
             return false;
         };

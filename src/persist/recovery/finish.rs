@@ -40,7 +40,12 @@ impl Recovery {
             self.report.keys = self.manifest.chunks.iter().filter_map(|chunk| chunk.summary).map(|one| one.keys).sum();
         }
         self.report.keys += u64::from(space.stored.paged().keys);
-        let needs_rewrite = space.end_staging() || !self.report.lost.is_empty();
+        let has_staged = space.end_staging();
+        if has_staged {
+            // Keys of the snapshot may be paged by now.
+            self.report.keys = space.key_count() as u64;
+        }
+        let needs_rewrite = has_staged || !self.report.lost.is_empty();
         let mut manifest = self.manifest;
         // Numbers are never reused, so an old object that a listing still shows cannot be mistaken for a new one.
         let mut number = manifest.snapshot;

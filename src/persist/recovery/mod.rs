@@ -68,8 +68,12 @@ pub trait Target {
     fn maxmemory(&self) -> Option<usize>;
     /// Tries to free a contiguous block of memory without evicting keys.
     fn compact(&mut self, bytes: usize) -> bool;
-    /// Moves values to the store if memory is running out and `maxstorage` allows it.
-    fn stage_values(&mut self) {}
+    /// Moves values and keys to the store if memory is running out and `maxstorage` allows it.
+    fn stage_data(&mut self) {}
+    /// Returns the staged keys of the segment at a position to memory, and deletes their pages.
+    fn unstage_keys(&mut self, _position: usize) -> Result<(), Failure> {
+        Ok(())
+    }
     /// Takes an incomplete value so that [`Target::compact`] can move it. A second call gives it back.
     fn swap_decoder(&mut self, _: &mut crate::rdb::Decoder) {}
     /// The state for loading on demand, with the keyspace, if this recovery may leave chunks in the store.
@@ -330,7 +334,7 @@ impl Recovery {
             _ => self.read_frames(target)?,
         };
         if crate::keyspace::STORES_VALUES {
-            target.stage_values();
+            target.stage_data();
         }
         if self.abandon_early_reads(target) || is_read {
             self.next_object(target)?;
@@ -562,6 +566,9 @@ impl Recovery {
         self.stage = Stage::Done;
         if let Some(shortage) = &self.shortage {
             return Err(shortage.error());
+        }
+        if target.space().stored.is_staging() {
+            self.join_staged_pages(target)?;
         }
         self.evictor.finish(target);
         self.salvage_pages(target.space());

@@ -1,10 +1,12 @@
-//! Recovers the page tables of `maxstorage` (see `keyspace::pages`). The pages themselves are read only for salvaging.
+//! Recovers the page tables of `maxstorage` (see `keyspace::pages`). The pages themselves are read only for salvaging and staging.
 
+use super::shortage::Shortage;
 use super::{too_few_databases, Cause, Damaged, Failure, Recovery, Target};
 use crate::keyspace::{Keyspace, TableError};
 use crate::persist::MANIFEST;
 
 const INVALID: &str = "invalid page table";
+const VALUE_STORE: &str = "the value store";
 
 impl From<TableError> for Failure {
     fn from(error: TableError) -> Self {
@@ -14,6 +16,10 @@ impl From<TableError> for Failure {
             TableError::NoMemory(bytes) => Failure::NoMemory(bytes),
         }
     }
+}
+
+fn unreadable(what: String) -> Damaged {
+    Damaged { object: VALUE_STORE.into(), offset: 0, what, cause: Cause::Store }
 }
 
 impl Recovery {
@@ -30,11 +36,41 @@ impl Recovery {
         }
     }
 
+    /// Ends the separation of staged pages and the store's own, after the log. `keyspace::pages::staging` has the design.
+    pub(super) fn join_staged_pages(&mut self, target: &mut dyn Target) -> Result<(), Damaged> {
+        // Effects on lost keys were skipped, so their staged values are outdated.
+        let has_lost_keys = self.evictor.has_evicted();
+        for position in target.space().tracker.all() {
+            if !has_lost_keys && !target.space().has_table_aside(position) {
+                continue;
+            }
+            while let Err(failure) = self.join_segment(position, target) {
+                match failure {
+                    Failure::Store(what) => return Err(unreadable(what)),
+                    _ if self.evictor.evict_some(target) => {}
+                    _ => return Err(Shortage::new(target.usage(), 0).error()),
+                }
+            }
+            target.stage_data();
+        }
+        Ok(())
+    }
+
+    fn join_segment(&mut self, position: usize, target: &mut dyn Target) -> Result<(), Failure> {
+        target.unstage_keys(position)?;
+        let space = target.space();
+        self.evictor.drop_lost(position, space);
+        if space.has_table_aside(position) {
+            space.put_table_back(position).map_err(Failure::NoMemory)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn salvage_pages(&mut self, space: &mut Keyspace) {
         let lost = if self.salvage && space.has_pages() { crate::rdb::pages::discard_corrupt(space) } else { 0 };
         if lost > 0 {
             let what = format!("{lost} keys were in missing or corrupt pages");
-            self.report.lost.push(Damaged { object: "the value store".into(), offset: 0, what, cause: Cause::Corrupt });
+            self.report.lost.push(Damaged { object: VALUE_STORE.into(), offset: 0, what, cause: Cause::Corrupt });
         }
     }
 }

@@ -6,7 +6,7 @@
 use super::directory::{Directory, Live, PageInfo, PAGE_INFO_BYTES};
 use super::record::Record;
 use super::{write, Outcome, CHECKSUM};
-use crate::keyspace::{Blob, CopyInfo, Counts, Entry, Keyspace, PageTable, ORDER_END, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{Blob, CopyInfo, Counts, Entry, Keyspace, Moves, PageTable, ORDER_END, SEGMENTS, SLOT_SHIFT};
 use crate::memory::{copy_sparing, push_sparing, room_for, sparing};
 use crate::rdb::StoredError;
 
@@ -194,8 +194,8 @@ fn split_below<'a, 'e>(keys: &mut &'a [(u32, &'e Entry)], end: u64) -> &'a [(u32
 }
 
 /// The keys for a merge, as far as the log can take their names.
-fn choose_keys(space: &Keyspace, position: usize) -> Outcome<Vec<(u32, &Entry)>> {
-    let mut keys = space.keys_to_merge(position).map_err(StoredError::NoMemory)?;
+fn choose_keys(space: &Keyspace, position: usize, moves: Moves) -> Outcome<Vec<(u32, &Entry)>> {
+    let mut keys = space.keys_to_merge(position, moves).map_err(StoredError::NoMemory)?;
     let mut bytes = 0;
     keys.retain(|(_, entry)| {
         bytes += entry.key().len();
@@ -204,10 +204,11 @@ fn choose_keys(space: &Keyspace, position: usize) -> Outcome<Vec<(u32, &Entry)>>
     Ok(keys)
 }
 
-/// Rewrites the pages of a segment, and if it `moves_keys`, adds resident keys to them. Returns the names of those, which
+/// Rewrites the pages of a segment, and adds the resident keys that it `moves`. Returns the names of those, which
 /// have left memory. The caller must log that, together with the page tables. After an error, nothing has changed.
-pub fn merge(space: &mut Keyspace, position: usize, moves_keys: bool) -> Outcome<Vec<Vec<u8>>> {
-    let keys = if moves_keys { choose_keys(space, position)? } else { Vec::new() };
+pub fn merge(space: &mut Keyspace, position: usize, moves: Moves) -> Outcome<Vec<Vec<u8>>> {
+    let moves_keys = moves != Moves::NoKeys;
+    let keys = if moves_keys { choose_keys(space, position, moves)? } else { Vec::new() };
     if moves_keys && keys.is_empty() {
         return Ok(Vec::new());
     }
