@@ -327,7 +327,7 @@ impl Engine {
         // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(moves)
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
-            || self.move_out_oversized()
+            || self.move_out_oversized(goal)
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.

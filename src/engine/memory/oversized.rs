@@ -8,6 +8,7 @@
 use super::eviction::MAX_BULK;
 use super::offload::{Goal, Search, MAX_KEY};
 use super::paging::TAG_FULL;
+use super::room::LARGE;
 use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
@@ -29,9 +30,9 @@ impl Memory {
         (limit / FREE_SHARE + FIXED_BUFFERS).min(limit / 3)
     }
 
-    /// The part of that which a transaction, or the copies of a snapshot, must leave free.
+    /// The part of that which a small write needs: the journal's and its own margin. A checkpoint gives way to it.
     pub(super) fn min_working_space(&self) -> usize {
-        self.room_beside_immovable() / 2
+        self.room_beside_immovable() / 3 * 2
     }
 }
 
@@ -106,9 +107,12 @@ impl Engine {
         let mut incoming = args.size().max(stated).saturating_add(reserved);
         let min_free = self.memory.room_beside_immovable() / parts;
         let is_near = (1..self.memory.data_bytes().saturating_add(incoming)).contains(&self.memory.limit)
-            || self.memory.free_bytes() < min_free;
-        if !is_near || !self.grows_oversized(db, spec, args, stated) {
+            || self.memory.free_bytes() < min_free + self.memory.room_for_values();
+        if !is_near {
             return Ok(());
+        }
+        if !self.grows_oversized(db, spec, args, stated) {
+            return self.check_growth_beside_oversized(db, spec, args);
         }
         if !spec.has(flags::DENYOOM) {
             // The consumers of a stream must be able to drain it, even if other keys have filled the memory.
@@ -127,7 +131,27 @@ impl Engine {
                 incoming = incoming.saturating_add(bytes);
             }
         });
-        self.keep_free(incoming, min_free).map_err(refusal)
+        // Writes to other keys must also leave room for the largest stored value, which this one may have been.
+        self.memory.shrink_room_for_values(&self.keyspace);
+        let for_other_keys = self.memory.room_for_values() + self.memory.min_working_space() / parts;
+        self.keep_free(incoming, min_free.max(for_other_keys)).map_err(refusal)
+    }
+
+    /// Refuses the growth of a value that can move out, if oversized ones leave too little memory to load it again. Every write
+    /// keeps that much free, so those to other keys would fail too.
+    fn check_growth_beside_oversized(&mut self, db: usize, spec: &Spec, args: Args) -> Result<(), Fault> {
+        // A transaction must not stop halfway.
+        if !spec.has(flags::DENYOOM) || self.keyspace.keys_in_use().is_empty() || self.memory.queue_in_use > 0 {
+            return Ok(());
+        }
+        let size = self.grown_size(db, spec, args, 0);
+        let wanted = size + size / 8 + self.memory.min_working_space();
+        if size <= LARGE || self.memory.free_bytes() + self.uncounted_bytes() >= wanted {
+            return Ok(());
+        }
+        let (_, oversized) = self.memory.unmoved_bytes(&mut self.keyspace, usize::MAX);
+        let fits = oversized == 0 || self.memory.startup + oversized + wanted <= self.levels(false).capacity;
+        fits.then_some(()).ok_or_else(|| refusal("memoryLimit"))
     }
 
     /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
@@ -149,8 +173,8 @@ impl Engine {
 
     /// Moves an oversized value out, if it would otherwise make commands on other keys fail. All other data has been
     /// unloaded. Returns whether it has moved one.
-    pub(super) fn move_out_oversized(&mut self) -> bool {
-        if !self.may_move_out() || !self.is_crowded_by_immovable() {
+    pub(super) fn move_out_oversized(&mut self, goal: Goal) -> bool {
+        if !self.may_move_out() || !self.is_crowded_by_immovable(goal) {
             return false;
         }
         // It can be loaded again, because no other data must stay in memory, and writes leave a third for buffers.
@@ -163,10 +187,11 @@ impl Engine {
         name.is_some_and(|name| self.move_out(key.db(), &name))
     }
 
-    /// Whether the data in memory leaves no room for new keys, or for loading the largest stored value.
-    fn is_crowded_by_immovable(&self) -> bool {
-        let wanted = largest_stored().saturating_add(self.memory.min_working_space());
-        self.excess_after(0) > 0 || self.memory.free_bytes().saturating_add(self.uncounted_bytes()) < wanted
+    /// Whether the data in memory exceeds `maxmemory` or, if that is the goal, leaves less free than [`Engine::check_growth`] does.
+    fn is_crowded_by_immovable(&self, goal: Goal) -> bool {
+        let wanted = largest_stored().saturating_add(self.memory.room_beside_immovable());
+        let lacks_room = || self.memory.free_bytes().saturating_add(self.uncounted_bytes()) < wanted;
+        self.excess_after(0) > 0 || goal == Goal::FreeMemory && lacks_room()
     }
 
     /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot
