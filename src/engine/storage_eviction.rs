@@ -9,8 +9,13 @@ use crate::rdb::pages::{load_victims, release_dead_pages, Victim};
 /// Eviction gives up after this many samples of pages without a result.
 const MAX_FUTILE_SAMPLES: usize = 16;
 
+/// A command evicts this many keys from pages even if the excess has not grown. They take about three reads of pages.
+const MIN_PAGED_BATCH: usize = 32;
+
 impl Engine {
     /// Evicts a batch of keys because the stored values exceed `maxstorage`. Returns false if none can be evicted.
+    ///
+    /// Evicting paged keys is slow, so a command only keeps the excess from growing, and then reduces it by a short batch.
     #[cold]
     pub(super) fn make_room_in_storage(&mut self, is_for_write: bool) -> bool {
         if self.expiry.may_defer() {
@@ -20,26 +25,33 @@ impl Engine {
         if !self.may_evict_now() {
             return !self.keyspace.stored.is_full() || self.evicts() || self.replication.leaves_eviction();
         }
-        for _ in 0..MAX_BULK {
-            if !self.keyspace.stored.is_full() || !self.can_record_evictions(false) {
+        let tolerated = self.loading.storage_excess.take().unwrap_or(u64::MAX).min(self.keyspace.stored.excess());
+        for evicted in 0..MAX_BULK {
+            let stored = &self.keyspace.stored;
+            let keys_count = stored.counted_key_bytes() > 0;
+            let has_done_share = keys_count && evicted >= MIN_PAGED_BATCH && stored.excess() <= tolerated;
+            if !stored.is_full() || has_done_share || !self.can_record_evictions(false) {
                 break;
             }
             // The search may load every chunk and find nothing, so a read leaves it to the next write.
             if !is_for_write && !self.has_stored_candidates() {
                 break;
             }
-            let keys_count = self.keyspace.stored.counted_key_bytes() > 0;
             if !self.evict_stored(if keys_count { Victims::StoredOrPaged } else { Victims::Stored }) {
                 return false;
             }
         }
+        let stored = &self.keyspace.stored;
+        self.loading.storage_excess = stored.is_full().then(|| stored.excess().min(tolerated));
         true
     }
 
     /// Evicts one key. Returns false if there is none, loaded or not.
     pub(super) fn evict_stored(&mut self, victims: Victims) -> bool {
         let stored = &self.keyspace.stored;
-        if stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes) {
+        let has_resident_references = stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes);
+        // If any paged key will do, the search for a few references among small keys is not worth loading every chunk.
+        if has_resident_references && victims != Victims::StoredOrPaged {
             self.load_stored_candidates();
         }
         // A page is a random sample, which lasts for several evictions. With one draw less than in memory, the hit ratio

@@ -60,6 +60,8 @@ pub struct Loading {
     pub(super) next_due_table: usize,
     /// The paged keys that eviction has sampled, and has not used up.
     pub(super) paged_candidates: usize,
+    /// The excess over `maxstorage` that the last eviction has left to later commands.
+    pub(super) storage_excess: Option<u64>,
     /// No sweep of the stored values begins before this time.
     pub(super) next_sweep: i64,
     /// The last value's ID when an overdue sweep began. One that fails is not repeated before another value is stored.

@@ -88,8 +88,9 @@ impl Engine {
     /// latter save writes. If it `moves` no keys, it only drops copies.
     #[inline(never)]
     pub(super) fn shed_keys(&mut self, moves: Moves) -> bool {
-        let is_refusing_writes = self.keyspace.stored.is_full() && !self.memory.has_policy;
-        let prefers_copies = is_refusing_writes || self.keyspace.copy_count() > self.keyspace.resident_count();
+        // A merge would add to the excess over `maxstorage`, and evicting that makes further copies.
+        let prefers_copies =
+            self.keyspace.stored.is_full() || self.keyspace.copy_count() > self.keyspace.resident_count();
         prefers_copies && self.keyspace.drop_copies()
             || moves != Moves::NoKeys && self.merge_some(moves)
             || self.keyspace.drop_copies()

@@ -126,6 +126,12 @@ impl StoredValues {
         IS_BUILT && self.is_full
     }
 
+    /// The bytes by which they exceed it.
+    pub fn excess(&self) -> u64 {
+        let ledger = self.ledger().filter(|_| self.limit > 0);
+        ledger.map_or(0, |ledger| (ledger.live + self.counted_key_bytes()).saturating_sub(self.limit))
+    }
+
     /// `maxstorage` in bytes, or 0.
     pub fn limit(&self) -> u64 {
         self.limit
@@ -196,8 +202,7 @@ impl StoredValues {
         let Some(disk) = self.disk() else { return };
         disk.ledger.set(ledger);
         self.is_active = self.limit > 0 || ledger.is_some();
-        self.is_full =
-            self.limit > 0 && ledger.is_some_and(|ledger| ledger.live + self.counted_key_bytes() > self.limit);
+        self.is_full = self.excess() > 0;
         self.last_id = self.last_id.max(ledger.map_or(0, |ledger| ledger.last_id));
     }
 
