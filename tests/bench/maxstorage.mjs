@@ -5,6 +5,7 @@
 //
 //   CACHELET_BENCH_SIZES=10000,100000    the numbers of keys for `objects`
 //   CACHELET_BENCH_OVERWRITES=10         how often `objects` overwrites every key
+//   CACHELET_BENCH_REQUESTS=20000        the requests among which it finds the slowest, for each row
 //   CACHELET_BENCH_SECONDS=120           how long `cost` reads
 //   CACHELET_BENCH_GIGABYTES=6           the data for `server`
 //   CACHELET_BENCH_MAXMEMORY=128mb       its `maxmemory`, which leaves half of 256 MB to Node

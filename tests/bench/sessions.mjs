@@ -4,7 +4,8 @@
 //   node tests/bench/sessions.mjs object      measure some groups of the existing build
 //
 //   CACHELET_BENCH_SIZES=200000,2000000              the numbers of sessions for `object`
-//   CACHELET_BENCH_ROWS='wake|cpu|rows|space|expiry' its measurements
+//   CACHELET_BENCH_ROWS='wake|cpu'                   some of: wake, cpu, slowest, pipelines, rows, space and expiry
+//   CACHELET_BENCH_REQUESTS=20000                    the requests among which `slowest` searches, for each row
 //   CACHELET_BENCH_STORE=DIR                         keeps the filled stores for the next run, unless `expiry` runs
 //   CACHELET_BENCH_MEGABYTES=100                     the data of each shard for `shards`
 //   CACHELET_BENCH_USERS=500000                      the users for `better-auth`

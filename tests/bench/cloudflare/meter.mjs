@@ -23,6 +23,13 @@ export function takeCounts() {
   return taken;
 }
 
+/** Returns the counts of `work` alone. */
+export async function countsOf(work) {
+  takeCounts();
+  await work();
+  return takeCounts();
+}
+
 /** Resolves once no metered object has used its storage for `ms` milliseconds. */
 export async function untilIdle(ms) {
   for (let last; last !== JSON.stringify(counts); await sleep(ms)) last = JSON.stringify(counts);

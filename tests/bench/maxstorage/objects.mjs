@@ -1,6 +1,7 @@
 // `maxstorage` in a Durable Object, beside a plain object on `ctx.storage.sql` in the same workerd.
 import { median, ratio } from "../measure.mjs";
 import { keyOf, VALUE_BYTES } from "./data.mjs";
+import { sampleRequests, sampleWakeUps, slowestRow } from "./slowest.mjs";
 import { count, infoOf, inTurns, metered, sum, verdict, withWorkerd } from "./workerd.mjs";
 
 const WORKER = {
@@ -72,6 +73,25 @@ async function commands(workerd, { plain, stored, inMemory }) {
   ];
 }
 
+/** For a step, the action that sends one command. */
+const single = (action, keys) => (step) => [action, { first: step, end: step + 1, keys }];
+
+async function slowest(workerd, { plain, stored }) {
+  const row = (label, measure) => slowestRow(label, [plain, stored], measure);
+  const rows = [];
+  for (const [label, actionOf] of [
+    ["GET from storage", single("get")],
+    ["GET from memory", single("get", HOT_KEYS)],
+    ["SET", single("set")],
+  ])
+    rows.push(await row(label, (target) => sampleRequests(workerd, target, actionOf)));
+  for (const action of ["get", "set"]) {
+    const measure = (target) => sampleWakeUps(workerd, target, single(action), single("set"));
+    rows.push(await row(`${action.toUpperCase()} at a wake-up`, measure));
+  }
+  return rows;
+}
+
 async function memory(workerd, { stored }) {
   const usedBy = async (target) => {
     await workerd.call("stop", target);
@@ -118,10 +138,11 @@ export const measureObjects = (keys, passes) =>
     };
     const rows = [[`${count(keys)} keys of 20 KB`, "plain", "Cachelet", "ratio", "target"]];
     for (const measure of [wake, commands, memory]) rows.push(...(await measure(workerd, targets)));
-    if (passes === 0) return rows;
+    if (passes === 0) return [...rows, ...(await slowest(workerd, targets))];
     rows.push(...(await overwrites(workerd, targets, passes)));
     const [[, ...figures]] = await wake(workerd, targets);
-    return [...rows, ["Wake-up after the overwrites, ms", ...figures]];
+    rows.push(["Wake-up after the overwrites, ms", ...figures]);
+    return [...rows, ...(await slowest(workerd, targets))];
   });
 
 /** Reads a 1 GB cache for some seconds at the rate of 50 million reads a month, and projects the counts to a month. */

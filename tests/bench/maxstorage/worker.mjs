@@ -2,7 +2,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
 import { sleep } from "../../support/wait.mjs";
-import { countingCalls, counts, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { countingCalls, counts, countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
 import { keyOf, scattered, VALUE_BYTES, valueOf } from "./data.mjs";
 
 /** Applies to objects that start from now on. Metering costs CPU time, so it is off while that is measured. */
@@ -80,10 +80,13 @@ const actions = {
   nothing() {},
   meter: (_env, _target, { isOn }) => void (isMetered = isOn),
   counts: takeCounts,
+  counted: (env, target, [action, options]) => countsOf(() => actions[action](env, target, options)),
   idle: (_env, _target, { ms }) => untilIdle(ms),
   size: (env, target) => stubOf(env, target).size(),
   info: (env, target) => stubOf(env, target).call("INFO"),
   overwrite: (env, target, { first, end }) => stubOf(env, target).overwrite(first, end, target.keys),
+
+  start: (env, target) => clientOf(env, target).get("absent"),
 
   /** Discards an object's instance, as hibernation does. */
   stop: (env, target) =>

@@ -31,9 +31,10 @@ export async function withWorkerd({ directory, classes, ...options }, work) {
   });
   try {
     const url = await miniflare.unsafeGetDirectURL();
-    const tasks = `/proc/${workerdChildren()[0]}/task`;
-    const cpuMs = () =>
-      sum(readdirSync(tasks).map((task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, "utf8")))) / 1e6;
+    const [pid] = workerdChildren();
+    const tasks = `/proc/${pid}/task`;
+    const threadMs = (task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, "utf8")) / 1e6;
+    const cpuMs = () => sum(readdirSync(tasks).map(threadMs));
     const call = async (...action) => {
       const [response] = await once(
         request(url, { method: "POST", agent: false }).end(JSON.stringify(action)),
@@ -48,7 +49,7 @@ export async function withWorkerd({ directory, classes, ...options }, work) {
       await call(...action);
       return cpuMs() - start;
     };
-    return await work({ call, time });
+    return await work({ call, time, mainThreadMs: () => threadMs(pid) });
   } finally {
     await miniflare.dispose();
   }

@@ -1,4 +1,5 @@
 // One object full of sessions, beside a plain SQLite object with an expiry index in the same workerd.
+import { sampleRequests, sampleWakeUps, slowestRow } from "../maxstorage/slowest.mjs";
 import { count, inTurns, metered, sum, verdict } from "../maxstorage/workerd.mjs";
 import { isSelected, median, ratio } from "../measure.mjs";
 import { MIN_TTL_SECONDS, RECORD_BYTES } from "./data.mjs";
@@ -9,6 +10,10 @@ const OVERWRITES = 3;
 
 /** More sessions than memory holds, so that a measurement includes unloading and checkpoints. */
 const CYCLE = 60_000;
+
+/** The size that the manual recommends, and the most keys that a new object gets in such pipelines. */
+const PIPELINE_LENGTH = 1_000;
+const MAX_PIPELINED_KEYS = 200_000;
 
 /** Writes every key from `first` on. Returns the largest size of the database between two requests. */
 async function fill({ call }, target, { first = 0, sortedKeys } = {}) {
@@ -52,6 +57,35 @@ async function* cpu(workerd, plain, stored) {
       yield [`${command}, ${label} keys, µs`, Math.round(base), Math.round(own), `${ratio(own, base)} ×`, target];
     }
   }
+}
+
+/** The action that sends one command for a random key among the first `keys`. */
+const single = (command, keys) => ["repeat", { command, times: 1, keys }];
+
+async function* slowest(workerd, plain, stored) {
+  const row = (label, measure) => slowestRow(label, [plain, stored], measure);
+  for (const [label, keys] of [
+    ["random", stored.keys],
+    ["hot", HOT_KEYS],
+  ]) {
+    for (const command of ["get", "set", "renew"])
+      yield row(`${command}, ${label} keys`, (target) => sampleRequests(workerd, target, () => single(command, keys)));
+  }
+  const write = () => single("set", stored.keys);
+  for (const command of ["get", "set"]) {
+    const first = () => single(command, stored.keys);
+    yield row(`${command} at a wake-up`, (target) => sampleWakeUps(workerd, target, first, write));
+  }
+}
+
+/** Fills a new object. The plain one has no pipelines. */
+async function* pipelines(workerd, _plain, stored) {
+  const target = { kind: stored.kind, name: crypto.randomUUID() };
+  const actionOf = (at) => ["pipeline", { first: at * PIPELINE_LENGTH, end: (at + 1) * PIPELINE_LENGTH }];
+  const requests = Math.ceil(Math.min(stored.keys, MAX_PIPELINED_KEYS) / PIPELINE_LENGTH);
+  const measure = () => sampleRequests(workerd, target, actionOf, requests);
+  yield slowestRow(`pipeline of ${count(PIPELINE_LENGTH)}`, [undefined, target], measure, (medianMs) => 10 * medianMs);
+  await workerd.call("method", target, ["call", "FLUSHALL"]);
 }
 
 async function* rows(workerd, plain, stored) {
@@ -108,6 +142,6 @@ export async function* measureObject(workerd, keys) {
   await fill(workerd, stored, { first: await keyCount(stored), sortedKeys: keys });
   // Replaces the keys in memory with some of every segment, as in real use.
   await metered(workerd, stored, () => fill(workerd, { ...stored, keys: Math.min(keys, CYCLE) }));
-  for (const measure of [wake, cpu, rows, space, expiry])
+  for (const measure of [wake, cpu, slowest, pipelines, rows, space, expiry])
     if (isSelected(measure.name)) yield* measure(workerd, ...targets);
 }

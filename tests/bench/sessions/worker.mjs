@@ -2,7 +2,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 import { keySlot } from "../../../dist/client/scatter.js";
-import { meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
 import { hash, keyOf, SESSION_BYTES, SHARDS, ttlOf, valueOf } from "./data.mjs";
 
 /** The writes that share a log record while an object is being filled. */
@@ -137,6 +137,7 @@ export const actions = {
   nothing() {},
   meter: (_env, _target, { isOn }) => void (isMetered = isOn),
   counts: takeCounts,
+  counted: (env, target, [action, options]) => countsOf(() => actions[action](env, target, options)),
   idle: (_env, _target, { ms }) => untilIdle(ms),
   skip: (_env, _target, { ms }) => void (skippedMs = ms),
   liveBytes() {
@@ -146,6 +147,15 @@ export const actions = {
   status: (env) => clusterOf(env).status(),
   method: (env, target, [name, ...args]) => stubOf(env, target)[name](...args),
   repeat: (env, target, options) => repeat(clientOf(env, target), options),
+
+  /** Writes a range of keys in one pipeline. */
+  async pipeline(env, target, { first, end }) {
+    const pipeline = clientOf(env, target).pipeline();
+    for (let index = first; index < end; index++) commands.set(pipeline, keyOf(index));
+    await pipeline.exec();
+  },
+
+  start: (env, target) => clientOf(env, target).get("absent"),
 
   /** Discards an object's instance, as hibernation does. */
   stop: (env, target) =>
