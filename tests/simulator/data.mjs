@@ -111,7 +111,7 @@ export function* fillPipelines({ group, key, count, size, first, order, batch, f
 }
 
 /** The pipelines that create the many keys of a `populate` step. Each key and field draws its TTL from `ttls`. */
-export function* populatePipelines({ group, prefix, first, count, size, ttls }) {
+export function* populatePipelines({ group, prefix, first, count, size, ttls, batch }) {
   const random = new Random(first);
   const write = (index) => {
     const [key, ttl] = [prefix + index, random.pick(ttls)];
@@ -124,6 +124,6 @@ export function* populatePipelines({ group, prefix, first, count, size, ttls }) 
     return [...ADD[group](key, range(4), size >> 2), ...random.shuffled(expirations)];
   };
   const indexes = range(count, (at) => first + at);
-  for (const part of batches(indexes, Math.ceil(Math.min(count > 10_000 ? 1000 : 100, 100_000 / size))))
+  for (const part of batches(indexes, batch ?? Math.ceil(Math.min(count > 10_000 ? 1000 : 100, 100_000 / size))))
     yield part.flatMap(write);
 }

@@ -55,7 +55,7 @@ const MAX_FIXED_BYTES = MB;
 const MEASURING_ERROR = 0.02;
 
 /** A write up to this size may evict before validation, if earlier writes have filled the memory. */
-const SMALL_WRITE_BYTES = 16 << 10;
+export const SMALL_WRITE_BYTES = 16 << 10;
 
 /** Buffers and the simulator's own commands, which count toward `maxmemory`. */
 const MAXMEMORY_SLACK = 192 << 10;
@@ -228,6 +228,25 @@ export class MemoryRules {
     const remaining = Math.max(cost.named, Math.min(data.bytes, reachable));
     if (fitsLimit(baseline + this.waitingLog + remaining) && fitsMaxmemory(baseline + cost.named))
       report("OOM although the floor leaves room");
+  }
+
+  /** Whether {@link checkIsolation} applies: the request is one small command, and the store has space for any data. */
+  mustSpare(used, request) {
+    const isSmall = request.wire.length === 1 && request.form === "plain" && request.bytes <= SMALL_WRITE_BYTES;
+    return this.maxstorage > 0 && isSmall && !request.usesOtherKeys && !this.isDiskFull && !this.mayKeepValues(used);
+  }
+
+  /**
+   * Checks an OOM reply to such a request, however full the memory is. An oversized value must not make commands on other
+   * keys fail. `pinnedBytes` is the other data that stays in memory, which the manual allows to fill it.
+   */
+  checkIsolation(request, pinnedBytes, cost, error) {
+    if (pinnedBytes > this.maxMovable / 2 || Math.max(cost.reply, cost.result) > SMALL_WRITE_BYTES) return;
+    // Writes leave room to load any stored value, but not to copy it or to let it grow.
+    const onlyLoads = request.hasFlag("fast") && !request.hasFlag("denyoom");
+    if (cost.named > (onlyLoads ? (1 - MEASURING_ERROR) * this.maxMovable : SMALL_WRITE_BYTES)) return;
+    const message = `${error}: its keys have ${kilobytes(cost.named)}`;
+    this.report(new Failure(`other keys cause OOM: ${request.label}`, message));
   }
 
   /** Whether a write may leave a value that can neither move out nor stay beside the `resident` bytes. */

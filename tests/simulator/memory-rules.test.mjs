@@ -94,3 +94,24 @@ test("a value that cannot move out is refused near maxmemory, instead of evictin
   assert.equal(refusal("RPUSH", 44, growth(10), state), "OOM for a value that fits or can move out");
   assert.equal(floor(48, [47 * MB], growth(47), MAXSTORAGE), BELOW_FLOOR);
 });
+
+function isolation(name, cost = {}, { pinned = 0, ...state } = {}) {
+  const request = new Request([[name, "key"]], "plain", []);
+  return verdict({ ...MAXSTORAGE, policy: "noeviction", ...state }, (rules) => {
+    if (rules.mustSpare(94 * MB, request)) rules.checkIsolation(request, pinned * MB, costOf(cost), "-OOM");
+  });
+}
+
+test("oversized values that fill the memory justify no OOM for other keys", () => {
+  for (const name of ["SET", "GET", "LPOP"]) assert.equal(isolation(name), "other keys cause OOM");
+  assert.equal(isolation("LPOP", { named: 20 }), "other keys cause OOM");
+});
+
+test("a command may be refused for its own size, in a full store, or beside other data that stays in memory", () => {
+  assert.equal(isolation("RPUSH", { named: 20 }), "ok");
+  assert.equal(isolation("LPOP", { named: 40 }), "ok");
+  assert.equal(isolation("LPOP", { named: 20, reply: 20 }), "ok");
+  assert.equal(isolation("SETBIT", { result: 20 }), "ok");
+  for (const state of [{ maxstorage: 0 }, { maxstorage: 50 * MB }, { isDiskFull: true }, { pinned: 60 }])
+    assert.equal(isolation("SET", {}, state), "ok");
+});

@@ -1,12 +1,7 @@
 // The steps that check how a store opens: with other limits than before, and without reading much of it.
 import { Failure, kilobytes } from "./failure.mjs";
 import { reopenAfterCrash } from "./maxstorage.mjs";
-import { MAX_RESIDENT_BYTES } from "./memory-rules.mjs";
-
-const CHUNK_BYTES = 256 << 10;
-
-/** An idle database makes a checkpoint if opening would load six chunks, so a wake-up loads five and that of its key. */
-const MAX_LOADED_CHUNKS = 6;
+import { CHUNK_LOAD_BYTES, MAX_LOADED_CHUNKS } from "./work-rules.mjs";
 
 /** docs/persistence-reference.md: a database above this share of `memoryLimit` is loaded completely. */
 const MAX_ON_DEMAND_SHARE = 5 / 8;
@@ -14,22 +9,15 @@ const MAX_ON_DEMAND_SHARE = 5 / 8;
 /** Enough rounds of background work for that checkpoint to begin and end. */
 const IDLE_ROUNDS = 300;
 
-/** The memory of a key whose value is stored. */
-const STORED_KEY_BYTES = 80;
-
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 
 /** Whether the data is certain to fit in these limits. Any hash or stream may have to stay in memory. */
-async function fitOf({ model, settings }, { memoryLimit, maxstorage }) {
+async function fitOf({ model, residency }, { memoryLimit, maxstorage }) {
   const targets = await model.targets();
   const sizes = await model.sizes(targets);
   const types = await model.askEach(targets, (key) => ["TYPE", key]);
-  const residentBytes = (size, at) => {
-    if (maxstorage === 0 || /hash|stream/.test(types[at])) return size;
-    // Recovery cannot page keys, so it needs the memory of those that were resident.
-    if (memoryLimit >= settings.memoryLimit) return 0;
-    return size >= MAX_RESIDENT_BYTES ? STORED_KEY_BYTES : size;
-  };
+  const unmovable = residency.unmovableSizes(targets, sizes, Infinity);
+  const residentBytes = (size, at) => (maxstorage === 0 || /hash|stream/.test(types[at]) ? size : unmovable[at]);
   const resident = sum(sizes.map(residentBytes));
   return {
     fitsInMemory: resident < memoryLimit / 4 && sizes.every((size) => size < memoryLimit / 8),
@@ -63,24 +51,25 @@ export const REOPENING_STEPS = {
     world.count("changes of limits", Number(fitsInMemory));
   },
 
-  /** An idle Durable Object hibernates, and wakes up for one GET. */
-  async wake(world, { key }, run) {
+  /** An idle Durable Object hibernates, and wakes up for one GET. With `isBusy`, it restarts without having been idle. */
+  async wake(world, { key, isBusy }, run) {
     const { disk } = world.subject;
-    await run({ kind: "background", rounds: IDLE_ROUNDS });
+    if (!isBusy) await run({ kind: "background", rounds: IDLE_ROUNDS });
     await disk.event(world.simulation);
     if (world.used > MAX_ON_DEMAND_SHARE * world.settings.memoryLimit) return;
     const [value] = await world.model.sizes([{ db: world.selected, key }]);
     const objects = sum(["manifest", "log/*", "chunk/*.patch*"].map((names) => disk.objectBytes(names)));
-    // Replaying a chunk's patch and journal may read as many bytes of stored values as a chunk has.
-    const allowed = objects + MAX_LOADED_CHUNKS * 2 * CHUNK_BYTES + value;
+    const allowed = objects + MAX_LOADED_CHUNKS * CHUNK_LOAD_BYTES + value;
     const before = disk.bytesRead;
+    const workSoFar = world.meter.start();
     await reopenAfterCrash(world);
     // The checks of world.send() can read further chunks.
     await world.asEvent(() => world.subject.client.send([["GET", key]]));
     const read = disk.bytesRead - before;
+    await world.workload.checkWakeUp(workSoFar(), value);
     await world.absorbEvictions("restart");
     await world.send([["GET", key]]);
-    if (read > allowed)
+    if (read > allowed && !isBusy)
       throw new Failure("a wake-up reads too much", `${kilobytes(read)} instead of at most ${kilobytes(allowed)}`);
     world.count("wake-ups");
     world.count("bytes read by wake-ups", read);

@@ -2,6 +2,7 @@
 // A scenario overrides some settings, and generates its steps with the seed's planner from plan.mjs.
 import { MB, range } from "../memory/support/values.mjs";
 import { PROBE_NAMES } from "./rollbacks.mjs";
+import { STALL_SCENARIOS } from "./stall-scenarios.mjs";
 
 const SQLITE = { disk: "sqlite", appendfsync: "always" };
 const AMPLE_STORAGE = 1024 * MB;
@@ -318,8 +319,11 @@ const SCENARIOS = {
   12: sessions,
 };
 
+/** From seed 3001 on, these take the remainders from 5 on of another prime. Earlier seeds keep their plans. */
+const stallScenarioOf = (seed) => (seed > 3000 ? STALL_SCENARIOS[(seed % 23) - 5] : undefined);
+
 /** Returns undefined for a seed that mixes all steps. */
-export const scenarioOf = (seed) => SCENARIOS[seed % INTERVAL];
+export const scenarioOf = (seed) => stallScenarioOf(seed) ?? SCENARIOS[seed % INTERVAL];
 
 export const scenarioSettings = (scenario, random) => ({
   store: random.pick(["on demand", "on demand", "memory"]),

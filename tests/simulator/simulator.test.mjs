@@ -24,6 +24,10 @@ const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 1181];
 /** These page keys: among all kinds of steps, at `maxstorage`, in a tight SQLite, and with more sessions than memory. */
 const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
 
+/** These follow stall-scenarios.mjs. In the first two, a limit refuses the growth of collections, or KEYS. */
+const REFUSAL_SEEDS = [4421, 3251];
+const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089];
+
 /**
  * These depend on the layout of the heap: many small copies for a snapshot, a push of two large elements, a replica's
  * input buffer, hash order, eviction in a shared log, a replay, and a pipeline whose output cannot grow.
@@ -38,6 +42,7 @@ const SEEDS = new Set([
   ...HEAP_SEEDS,
   ...MAXSTORAGE_SEEDS,
   ...PAGING_SEEDS,
+  ...STALL_SEEDS,
   ...(runsAllCases ? LONG_FORM_SEEDS : []),
 ]);
 
@@ -78,6 +83,10 @@ test("the seeds of CI execute every data command without an error", async () => 
 test("the paging seeds read keys from pages", async () => {
   for (const seed of PAGING_SEEDS)
     assert.ok((await outcomeOf(seed)).statistics["loads of paged keys"] > 0, `seed ${seed}`);
+});
+
+test("the seeds with growing collections and with KEYS reach their limit", async () => {
+  for (const seed of REFUSAL_SEEDS) assert.ok((await outcomeOf(seed)).statistics.refusals > 0, `seed ${seed}`);
 });
 
 test("a seed repeats exactly, although close() waits for an asynchronous store", async () => {

@@ -33,7 +33,7 @@ export class Subject {
   #listener;
   #isOpening = false;
 
-  constructor(t, simulation, settings) {
+  constructor(t, simulation, settings, meter) {
     this.#simulation = simulation;
     this.#settings = settings;
     this.#options = limitsOf(settings);
@@ -46,6 +46,7 @@ export class Subject {
     if (this.disk) Object.assign(this.#options, { storage: this.disk.storage, loadOnDemand: store === "on demand" });
     else if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
     else if (store !== "none") this.#options.storage = STORES[store](t, delay);
+    if (settings.maxstorage) this.#options.storage = meter.watch(this.#options.storage);
     if (store !== "none") this.#options.config.appendfsync = settings.appendfsync ?? (seed % 2 ? "no" : "everysec");
   }
 

@@ -10,6 +10,7 @@ import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
 import { BYTES_PER_ELEMENT, largestOf, MAX_RESIDENT_BYTES, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
+import { Meter } from "./meter.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
@@ -19,6 +20,7 @@ import { Residency } from "./residency.mjs";
 import { SecondInstance, SharedSubject } from "./shared-subject.mjs";
 import { Subject } from "./subject.mjs";
 import { ask, askAll, infoOf } from "./wire.mjs";
+import { Workload } from "./workload.mjs";
 
 const OUT_OF_MEMORY =
   /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM value too large|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
@@ -72,6 +74,9 @@ export class World {
   failurePercent = 0;
   /** @type {import("./maxstorage.mjs").Crash | undefined} */
   crash;
+  /** Counts the work at the store, in seeds with `maxstorage`. */
+  meter = new Meter();
+  workload = new Workload(this);
   #buffered = 0;
   #evictions = 0;
   #keyLoads = 0;
@@ -84,7 +89,7 @@ export class World {
     const world = new World();
     const simulation = new Simulation(t, settings.seed);
     const isShared = settings.store === "shared log";
-    const subject = new (isShared ? SharedSubject : Subject)(t, simulation, settings);
+    const subject = new (isShared ? SharedSubject : Subject)(t, simulation, settings, world.meter);
     Object.assign(world, {
       settings,
       statistics,
@@ -185,7 +190,9 @@ export class World {
     this.count("requests");
     const { used, subject, simulation } = this;
     const started = simulation.now;
+    const workSoFar = this.meter.start();
     const replies = await this.withFaults(() => subject.client.send(request.wire));
+    const work = workSoFar();
     this.crash?.noteReply();
     if (form === "multi" && isOutOfMemory(replies[0]) && !replies.slice(1, -1).every(isRefusal))
       throw new Failure("MULTI is refused, but its commands run", excerpt(replies.map(({ text }) => text).join("")));
@@ -221,6 +228,11 @@ export class World {
       const memory = { used: fullest, baseline: await this.#baseline(used), data: await this.#data(fullest) };
       this.rules.checkRefusal(request, memory, cost, shortage.text.slice(0, 300).trim());
     }
+    if (lacksMemory && this.rules.mustSpare(fullest, request))
+      this.rules.checkIsolation(request, await this.#pinnedBytes(), await this.#costOf(request), shortage.text.trim());
+    await this.workload.checkRequest(request, work, lacksMemory && !refused.includes(false), () =>
+      this.#costOf(request),
+    );
     this.count("refusals", Number(lacksMemory));
 
     const accepted = form === "plain" && refused.includes(true) ? request.only((at) => !refused[at]) : request;
@@ -277,6 +289,7 @@ export class World {
     for (const { name } of request.keys)
       this.rules.largestElement = Math.max(this.rules.largestElement, 2 * name.length);
     if (request.names[0] === "spop" && !replies[0].isError && !isOpen) return this.#mirrorPop(request, replies[0]);
+    if (request.writes) await this.workload.noteWrite(request);
     const expected = await model.run(request);
     const real = await redis?.run(request, expected.at(-1).text.startsWith("-EXECABORT"));
     if (request.names[0] === "select" && !expected[0].isError) this.selected = Number(request.commands[0][1]);
@@ -442,6 +455,12 @@ export class World {
     return { ...data, bytes: data.bytes + this.expiry.dueBytes };
   }
 
+  /** The data that stays in memory although it is not too large to move out. */
+  async #pinnedBytes() {
+    const targets = await this.model.targets();
+    return sum(this.residency.unmovableSizes(targets, await this.model.sizes(targets), Infinity));
+  }
+
   /** The part of `used` that eviction cannot free. */
   async #baseline(used) {
     const info = await infoOf(this.model.control, "memory");
@@ -470,13 +489,16 @@ export class World {
     this.rules.beginObservation();
     let [total, previous] = [this.#evictions, NaN];
     while (total !== previous) {
+      const workSoFar = this.meter.start();
       const info = await infoOf(this.subject.control, "memory", "stats", "persistence");
+      const work = workSoFar();
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
       this.rules.waitingLog = Math.max(Number(info("mem_aof_buffer")), Number(info("aof_buffer_length") ?? 0));
       this.rules.startup = Number(info("used_memory_startup"));
       this.rules.backlog = Number(info("mem_replication_backlog"));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
       if (this.settings.maxstorage) this.#noteStored(info);
+      await this.workload.checkInfo(work);
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }
     const isUnordered = total - this.#evictions > known + victims.length;
@@ -487,6 +509,7 @@ export class World {
 
   #noteStored(info) {
     this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes") ?? 0));
+    this.workload.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_page_bytes") ?? 0));
     const loads = Number(info("stored_keys_storage_hits") ?? 0);
     this.count("loads of paged keys", Math.max(0, loads - this.#keyLoads));
     this.#keyLoads = loads;
