@@ -96,6 +96,17 @@ const STEPS = {
     if (step.ttl) await world.send([["PEXPIRE", step.key, String(step.ttl)]]);
   },
 
+  /** Like `fill`, but the `keys` take turns. Each grows until it is refused. */
+  async grow(world, { keys, ...step }) {
+    const growing = new Map(keys.map((key) => [key, fillPipelines({ ...step, key })]));
+    while (growing.size > 0) {
+      for (const [key, pipelines] of growing) {
+        const { value: commands } = pipelines.next();
+        if (!commands || !(await world.send(commands, { keys: [key] }))) growing.delete(key);
+      }
+    }
+  },
+
   populate: (world, step) => sendAll(world, populatePipelines(step)),
 
   async transfer(world, step) {
