@@ -1,6 +1,7 @@
 // Opens a store and loads its data into an engine.
 import { later } from "../engine/timers.js";
 import { ClosedError, EngineLostError, StorageError } from "../errors/index.js";
+import { ERASE_NOTHING } from "../generated/numbers.js";
 import type { Storage, Store } from "../storage/adapter.js";
 import { erase, listObjects } from "./erase.js";
 import { inTime, isPromise, now, type Steps } from "./steps.js";
@@ -127,7 +128,9 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     }
     instance.persistence = new AttachedStore(instance, store, recovered, onCleared);
     // A new log needs its manifest. Writing that now spares the first command the wait.
-    if (store.synchronous && door.logs()) instance.persistence.flush();
+    // A flush would also finish a checkpoint that is due, which a database that must open quickly leaves to its ticks.
+    const needsFlush = door.logs() && !(options.loadOnDemand && door.isDurable(door.requestDurable(ERASE_NOTHING)));
+    if (store.synchronous && needsFlush) instance.persistence.flush();
     else instance.work(() => {});
   } catch (error) {
     const closed = store.close();
