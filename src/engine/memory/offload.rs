@@ -152,7 +152,7 @@ impl Memory {
     }
 
     /// The size of the largest value that may be moved out.
-    pub(super) fn max_stored(&self) -> usize {
+    fn max_stored(&self) -> usize {
         self.usage().map_or(usize::MAX, |usage| usage.limit / LARGEST_SHARE)
     }
 

@@ -172,17 +172,19 @@ impl Engine {
     }
 
     /// Moves an oversized value out, if it would otherwise make commands on other keys fail. All other data has been
-    /// unloaded. Returns whether it has moved one.
+    /// unloaded. Returns whether it has moved one, or has restarted the snapshots that were in the way.
     pub(super) fn move_out_oversized(&mut self, goal: Goal) -> bool {
         if !self.may_move_out() || !self.is_crowded_by_immovable(goal) {
             return false;
         }
-        // It can be loaded again, because no other data must stay in memory, and writes leave a third for buffers.
+        // A value that growth has allowed can be loaded again, because all other data can then leave memory in turn.
+        let loadable = self.memory.hard_limit() - self.memory.room_beside_immovable();
         let storage = usize::try_from(self.memory.storage_limit).unwrap_or(usize::MAX);
-        let sizes =
-            self.memory.max_storable().saturating_add(1)..=storage.min(self.memory.max_stored().saturating_mul(2));
+        let sizes = self.memory.max_storable().saturating_add(1)..=storage.min(loadable);
         let accepts = |_, entry: &Entry, _| entry.key().len() <= MAX_KEY && sizes.contains(&entry.value_bytes(64));
-        let Some(key) = self.keyspace.cold_resident(usize::MAX, &accepts) else { return false };
+        let Some(key) = self.keyspace.cold_resident(usize::MAX, &accepts) else {
+            return self.keyspace.is_move_blocked_by_cut() && self.restart_snapshots();
+        };
         let name = self.keyspace.entry_of(key, Entry::is_large_resident).and_then(|entry| copy_sparing(entry.key()));
         name.is_some_and(|name| self.move_out(key.db(), &name))
     }
@@ -201,7 +203,7 @@ impl Engine {
             return Err("maxmemory");
         }
         let is_full = |engine: &Engine| engine.memory.free_bytes() + engine.uncounted_bytes() < min_free;
-        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Goal::FreeMemory, Search::All)) {}
+        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Goal::LessData, Search::All)) {}
         (!is_full(self)).then_some(()).ok_or("memoryLimit")
     }
 }

@@ -154,11 +154,15 @@ impl Engine {
         has_restarted
     }
 
-    /// With `maxstorage`, full memory is no reason to refuse a write, so the buffers of a checkpoint give way to it. After two
+    /// With `maxstorage`, full memory is no reason to refuse a write or to load no value, so a checkpoint gives way. After two
     /// such attempts, the checkpoint is written in one step. Returns whether any memory was freed.
     fn discard_snapshot_for(&mut self, need: &Need) -> bool {
-        let is_write = STORES_VALUES && self.memory.storage_limit > 0 && need.stored > 0;
-        if !is_write || self.memory.lacking(&self.keyspace, need, 0) > self.persist.snapshots.heap_bytes() {
+        let is_for_data = need.stored > 0 || self.memory.partly_loaded > 0 || !self.keyspace.keys_in_use().is_empty();
+        if !STORES_VALUES || self.memory.storage_limit == 0 || !is_for_data {
+            return false;
+        }
+        let held = self.persist.snapshots.heap_bytes() + self.keyspace.tracker.held();
+        if self.memory.lacking(&self.keyspace, need, 0) > held {
             return false;
         }
         let has_restarted = self.persist.snapshots.position().is_some() && self.restart_snapshots();
