@@ -17,7 +17,8 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} maxmemory
  * @property {number} pageBytes the size of all pages
  * @property {boolean} hasStoredValues whether any value has moved out by itself
- * @property {number} largest the size of the largest collection or hash tag, which can only be loaded or stored whole
+ * @property {number} largest the size of the largest collection or hash tag, which can only be loaded or stored whole, plus
+ *   that of a lagging replica's buffer, which is copied whole when it grows
  */
 
 /** The bounds below are the design's worst cases, but its sizes are approximate. A request fails at this multiple. */

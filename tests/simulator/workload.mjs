@@ -15,11 +15,17 @@ export class Workload {
   #world;
   #pageBytes = 0;
   #hasStoredValues = false;
+  /** The output that replicas had not read before the request. */
+  #replicaOutput = 0;
   /** The largest size so far, because a chunk keeps a deleted key until it is rewritten. */
   #largest = 0;
 
   constructor(world) {
     this.#world = world;
+  }
+
+  noteReplicaOutput(bytes) {
+    this.#replicaOutput = bytes;
   }
 
   noteStored(valueBytes, pageBytes) {
@@ -53,7 +59,7 @@ export class Workload {
     const { memoryLimit, maxmemory, maxstorage } = world.settings;
     if (!maxstorage) return;
     const database = { memoryLimit, maxmemory, pageBytes: this.#pageBytes, hasStoredValues: this.#hasStoredValues };
-    const judge = (demand) => rule(label, work, demand, { ...database, largest: this.#largest });
+    const judge = (demand) => rule(label, work, demand, { ...database, largest: this.#largest + this.#replicaOutput });
     world.count("checks of work");
     if (judge(minDemand).length === 0) return;
     const demand = await demandOf();
@@ -85,7 +91,9 @@ export class Workload {
 
   /** The simulator's INFO follows each request, so it is the one that meets any work that the request has left. */
   checkInfo(work) {
-    return this.#check(WORK_RULES.small, "INFO", work, NO_DEMAND, () => NO_DEMAND);
+    // It counts keys, so it loads the chunks with expired ones. Those are bounded by the memory, not by the request.
+    const demandOf = () => (this.#world.expiry.dueBytes > 0 ? undefined : NO_DEMAND);
+    return this.#check(WORK_RULES.small, "INFO", work, NO_DEMAND, demandOf);
   }
 
   /** Checks open() and one GET of a value of this size. */

@@ -510,6 +510,7 @@ export class World {
   #noteStored(info) {
     this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes") ?? 0));
     this.workload.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_page_bytes") ?? 0));
+    this.workload.noteReplicaOutput(Number(info("mem_clients_slaves")));
     const loads = Number(info("stored_keys_storage_hits") ?? 0);
     this.count("loads of paged keys", Math.max(0, loads - this.#keyLoads));
     this.#keyLoads = loads;
