@@ -151,6 +151,12 @@ export const VALUE_OPERATION_SIZE = 6;
 /** Returns 1 if the store is full, and the host will call `free_storage`. */
 export const VALUE_OPERATION_LACKS_SPACE = 7;
 
+/** Returns 1 if as many bytes as the offset would fit in the store. */
+export const VALUE_OPERATION_HAS_SPACE = 8;
+
+/** Returns the size of all objects that `rewrite_in_place` would replace. */
+export const VALUE_OPERATION_OBJECT_BYTES = 9;
+
 // Steps of `door_file`.
 
 /** Begins an import, or its next file, in the session whose ID is `count`. */

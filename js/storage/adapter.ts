@@ -62,6 +62,10 @@ export interface Reclaimer {
   lacking: number;
   /** The total length of the objects, without the values. */
   objectBytes(): number;
+  /** Reads the size at which an earlier instance found the store full. Returns whether there is one. */
+  loadLimit(): boolean;
+  /** Whether so many more bytes fit. It is true until the store has been full. */
+  hasSpace(bytes: number): boolean;
   /** Commits all changes that `work` makes, or none. If it throws, the database must restart. */
   transaction(work: () => void): void;
 }

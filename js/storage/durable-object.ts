@@ -25,6 +25,7 @@ import { OpenTransaction } from "./internal/open-transaction.js";
 import { RedoLog } from "./internal/redo-log.js";
 import { ROLLED_BACK, RollbackGuard } from "./internal/rollback-guard.js";
 import { RowReader } from "./internal/row-reader.js";
+import { isFullError, SpaceLimit } from "./internal/space-limit.js";
 import { ValueTable } from "./internal/value-table.js";
 
 const limits: Limits = { object: 8 << 20, operations: 1_000, bytes: 32 << 20 };
@@ -36,7 +37,7 @@ const TAIL = 8_000;
 /** What is used of a Durable Object's `ctx.storage`. */
 export interface ObjectStorage {
   deleteAll?(...options: never[]): Promise<void>;
-  readonly sql: { exec(query: string, ...bindings: unknown[]): { toArray(): Record<string, unknown>[] } };
+  readonly sql: { exec(query: string, ...bindings: unknown[]): { toArray(): Record<string, unknown>[] }; readonly databaseSize?: number };
   transactionSync<T>(work: () => T): T;
 }
 
@@ -90,7 +91,13 @@ class SqlStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly values: ValueTable;
-  readonly reclaimer: Reclaimer = { lacking: 0, objectBytes: () => this.#try(() => this.#table.totalBytes()), transaction: (work) => this.#reclaim(work) };
+  readonly reclaimer: Reclaimer = {
+    lacking: 0,
+    objectBytes: () => (this.#objectBytes ??= this.#try(() => this.#table.totalBytes())),
+    loadLimit: () => this.#canRestart && this.#try(() => this.#space.load()),
+    hasSpace: (bytes) => this.#hasSpace(bytes),
+    transaction: (work) => this.#reclaim(work),
+  };
   openTransaction: OpenTransaction | undefined;
   readonly #storage: ObjectStorage;
   readonly #table: ObjectTable;
@@ -98,6 +105,9 @@ class SqlStore implements Store {
   readonly #tails = new Map<string, { part: number; bytes: Uint8Array }>();
   readonly #sql: RedoLog;
   readonly #guard: RollbackGuard;
+  readonly #space: SpaceLimit;
+  /** The total length of the objects, until the next write. */
+  #objectBytes: number | undefined;
   /** Whether there is an `onRollback`. Without it, a full database is left to SQLite, which rolls back the turn. */
   readonly #canRestart: boolean;
   #isRestartDue = false;
@@ -119,6 +129,7 @@ class SqlStore implements Store {
     // If deleting values frees too little, only a restart can withdraw the replies of the turn.
     this.#canRestart = onRollback !== undefined;
     this.#table = new ObjectTable(this.#sql, this.#canRestart);
+    this.#space = new SpaceLimit(this.#sql, this.#table, () => storage.sql.databaseSize ?? 0);
     this.values = new ValueTable(this.#sql, this.#guard, (work, bytes) => (this.sync(), this.#try(work, bytes)));
     // What `deleteAll` takes was not rolled back.
     this.onEmptied(() => {});
@@ -130,6 +141,8 @@ class SqlStore implements Store {
       this.#tails.clear();
       this.#table.reset();
       this.#guard.reset();
+      this.#space.reset();
+      this.#objectBytes = undefined;
       this.#reader = undefined;
       listener(done);
     });
@@ -177,11 +190,21 @@ class SqlStore implements Store {
     if (this.#guard.hasFailed) this.#guard.check();
   }
 
+  #hasSpace(bytes: number): boolean {
+    if (this.#try(() => this.#space.isKnownToFit(bytes))) return true;
+    this.sync();
+    this.#guard.check();
+    this.#dropReader();
+    return this.#try(() => this.#space.hasSpace(bytes));
+  }
+
   #reclaim(work: () => void): void {
     warnOnce(`${this.description} is full. Delete keys or your own rows, or lower maxstorage if it is set`);
     try {
       this.#sql.transaction(work);
+      this.#space.store();
     } catch (error) {
+      this.#space.handOver();
       this.#guard.fail((error as Error).message.replace(`${this.description}: `, ""));
     }
   }
@@ -202,8 +225,11 @@ class SqlStore implements Store {
     } catch (error) {
       this.#table.reset();
       const text = error instanceof Error ? error.message : String(error);
-      const isFull = /SQLITE_FULL/.test(text);
-      if (isFull && this.#canRestart) this.reclaimer.lacking = Math.max(bytes, 1);
+      const isFull = isFullError(error);
+      if (isFull && this.#canRestart) {
+        this.reclaimer.lacking = Math.max(bytes, 1);
+        this.#space.noteFull(bytes);
+      }
       throw new StorageError(`${this.description}: ${isFull ? "storage is full" : text}`, error);
     }
   }
@@ -261,6 +287,7 @@ class SqlStore implements Store {
     this.sync();
     check(this, operations);
     this.#dropReader();
+    this.#objectBytes = undefined;
     if (operations.length === 1 && this.#extendLast(operations[0]!)) return;
     this.#guard.check();
     const work = () => {

@@ -136,6 +136,10 @@ numbers! {
         SIZE = 6,
         /// Returns 1 if the store is full, and the host will call `free_storage`.
         LACKS_SPACE = 7,
+        /// Returns 1 if as many bytes as the offset would fit in the store.
+        HAS_SPACE = 8,
+        /// Returns the size of all objects that `rewrite_in_place` would replace.
+        OBJECT_BYTES = 9,
     }
     /// Steps of `door_file`.
     file: u32 {

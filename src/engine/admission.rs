@@ -12,6 +12,7 @@ use super::table::Command;
 use super::Engine;
 use crate::bytes::key_slot;
 use crate::commands::spec::{flags, marks};
+use crate::keyspace::STORES_VALUES;
 use crate::resp::{Args, Fault};
 
 /// Declares [`Rule`], and the loops over all rules. They are unrolled even in a build that is optimized for size.
@@ -64,6 +65,8 @@ rules! {
     Permissions,
     /// Keys may belong to another node, or be in transit.
     Routing,
+    /// The store of a Durable Object is or has been full.
+    Space,
     /// Memory usage is checked against a limit.
     Memory,
     /// The store is failing.
@@ -95,6 +98,7 @@ impl Rule {
             Rule::Transaction => session.transaction.is_some(),
             Rule::Permissions => !session.unrestricted,
             Rule::Routing => engine.cluster.routes_commands(),
+            Rule::Space => STORES_VALUES && engine.space_check.is_on,
             Rule::Memory => engine.memory.is_metered(),
             Rule::Store => engine.persist.refuses(),
             Rule::Evictions => engine.persist.may_postpone_evictions(),
@@ -114,6 +118,7 @@ impl Rule {
     fn clearly_accepts(self, engine: &Engine, session: &Session, command: &Command, args: Args) -> bool {
         match self {
             Rule::Routing => engine.cluster.serves_locally(session, command, args),
+            Rule::Space => !command.spec.has(flags::WRITE),
             Rule::Memory => engine.memory.suffices(command, args) && !engine.keyspace.stored.is_full(),
             Rule::Shared => !command.spec.has(flags::ADMIN),
             _ => false,
@@ -136,6 +141,7 @@ impl Rule {
                 let session = engine.sessions.get_mut(id).expect("the caller is open");
                 engine.cluster.check_slots(&mut engine.keyspace, session, command, args, writes)
             }
+            Rule::Space => engine.check_space(id, command, args),
             // A pause prevents eviction, so memory is checked when the command resumes.
             Rule::Memory if engine.pauses.is_active() && engine.pauses.applies_to(session(), command, request()) => Ok(()),
             Rule::Memory => engine.check_memory(id, command, args),
@@ -240,7 +246,7 @@ impl Engine {
     pub fn copies_for(&self, id: SessionId) -> Option<usize> {
         let session = self.sessions.get(id)?;
         // These rules accepted the first read, and do not treat a second one differently.
-        let is_settled = |rule| matches!(rule, Rule::Routing | Rule::Memory | Rule::Store | Rule::Role);
+        let is_settled = |rule| matches!(rule, Rule::Routing | Rule::Space | Rule::Memory | Rule::Store | Rule::Role);
         let is_admitted = is_unobserved(self, session)
             && Rule::all(
                 #[inline(always)]

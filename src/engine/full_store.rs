@@ -1,5 +1,6 @@
 //! Frees space when a Durable Object's store is full: by rewriting the snapshot in place, or by evicting the stored
-//! values of `maxstorage`. `js/database/store/full-store.ts` has the host's part.
+//! values of `maxstorage`. `js/database/store/full-store.ts` has the host's part, and `space_check.rs` refuses the writes
+//! for which too little can be freed.
 //!
 //! Both delete data before its replacement is stored, because there is no room for the usual order. The host must therefore
 //! make all changes durable in the same transaction, or else roll it back and discard the engine.
@@ -31,12 +32,7 @@ impl Engine {
     pub fn rewrite_in_place(&mut self, bytes: u64, object_bytes: u64, is_last_resort: bool) -> bool {
         let Some(ledger) = self.reclaimable() else { return false };
         let replaced = ledger.orphaned + object_bytes;
-        let is_wanted = if self.persist.replaces_all_objects() {
-            true
-        } else if is_last_resort {
-            let gain = replaced.saturating_sub(self.resident_bytes() as u64).max(ledger.orphaned);
-            gain >= bytes || self.persist.has_unlogged_deletions(&self.keyspace)
-        } else {
+        let is_wanted = is_last_resort || self.persist.replaces_all_objects() || {
             let max_snapshot = replaced.checked_sub(goal(bytes, ledger).max(replaced / MIN_GAIN_SHARE));
             self.may_sweep() && max_snapshot.is_some_and(|max_bytes| self.fit_snapshot(max_bytes))
         };

@@ -87,6 +87,7 @@ mod session;
 mod shared;
 mod shutdown;
 mod full_store;
+mod space_check;
 mod storage_eviction;
 mod store_requests;
 mod stored_values;
@@ -120,6 +121,7 @@ pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
 pub use session::{OutputLimit, ReplyMode, Session, SessionId, SessionLimits, Sessions};
 pub use shared::Shared;
 pub use shutdown::Shutdown;
+use space_check::SpaceCheck;
 pub use table::{Command, List as CommandList, Table};
 
 use crate::commands::Handled;
@@ -214,6 +216,8 @@ pub struct Engine {
     pub shared: Shared,
     /// The pending shutdown request.
     pub shutdown: Shutdown,
+    /// Whether writes are checked against the space of a full store.
+    space_check: SpaceCheck,
     /// The commands and their names.
     pub table: Table,
 
@@ -250,6 +254,7 @@ impl Engine {
             scripts: Scripts::default(),
             shared: Shared::default(),
             shutdown: Shutdown::default(),
+            space_check: SpaceCheck::default(),
             waits: Waits::default(),
             watches: Watches::default(),
             subscriptions: Subscriptions::default(),

@@ -71,6 +71,7 @@ mod writer;
 pub use log::LogBuffer;
 pub use on_demand::{Journal, Note, OnDemand, Reader};
 pub use recovery::{Cause, Damaged, EarlyReads, Failure, LoadError, Mode, Recovery, Report, Target};
+pub(crate) use snapshot::measure_snapshot;
 pub use store::{Action, Erase, Goal, Operation, Replies, Store, Write, WriteError};
 pub(crate) use writer::{FailedAttempt, Reason, Remedy};
 pub use writer::{Fsync, Persistence, ReadResult, Spill};

@@ -7,6 +7,8 @@
 
 mod chunk;
 
+pub(crate) use chunk::measure_snapshot;
+
 use super::manifest::{Chunk, Manifest};
 use super::on_demand::{Fate, PatchWriter, Patches};
 use crate::keyspace::{Cut, Keyspace, SEGMENTS};

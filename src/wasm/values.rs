@@ -56,6 +56,15 @@ impl ValueStore for HostValues {
     fn lacks_space(&self) -> bool {
         self.ask(operation::LACKS_SPACE, 0) == Ok(1.0)
     }
+
+    fn has_space(&self, bytes: u64) -> bool {
+        // The write itself reports any other failure.
+        self.call(operation::HAS_SPACE, 0, bytes, (std::ptr::dangling_mut(), 0)) != Ok(0.0)
+    }
+
+    fn object_bytes(&self) -> u64 {
+        self.ask(operation::OBJECT_BYTES, 0).map_or(0, |bytes| bytes as u64)
+    }
 }
 
 #[wasm_bindgen]
@@ -70,6 +79,13 @@ impl Door {
     /// See [`crate::engine::Engine::free_storage`].
     pub fn free_storage(&mut self, bytes: u32) -> bool {
         STORES_VALUES && self.inner.engine.free_storage(bytes.into())
+    }
+
+    /// See [`crate::engine::Engine::watch_space`].
+    pub fn watch_space(&mut self) {
+        if STORES_VALUES {
+            self.inner.engine.watch_space();
+        }
     }
 
     /// With `maxstorage`, makes commands unload data while more than `bytes` of memory are in use. Unlike the memory limits,

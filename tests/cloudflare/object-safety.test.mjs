@@ -130,3 +130,41 @@ test("a store without any space evicts a few values, so that the others can move
   t.diagnostic(`${share} of the pages remain`);
   assert.ok(share > 0.8);
 });
+
+const NO_MAXSTORAGE = { maxstorage: 0 };
+const PAGED = { maxmemory: "2mb" };
+
+for (const [keys, config, bytes] of [
+  ["small keys", {}, 300],
+  ["small keys without maxstorage", NO_MAXSTORAGE, 300],
+  ["large keys without maxstorage", NO_MAXSTORAGE, 20_000],
+  ["stored values", {}, 20_000],
+  ["paged keys", PAGED, 300],
+  ["stored values that the policy may not evict", { "maxmemory-policy": "volatile-lru" }, 20_000],
+  ["paged keys that the policy may not evict", { ...PAGED, "maxmemory-policy": "volatile-lru" }, 300],
+])
+  test(`a store full of ${keys} refuses writes without restarts, until keys are deleted`, async (t) => {
+    const result = await run("refuseAndResume", config, bytes);
+    t.diagnostic(JSON.stringify(result));
+    assert.ok(result.share > 0.7);
+  });
+
+for (const [keys, config, bytes] of [
+  ["small keys", {}, 300],
+  ["stored values", {}, 20_000],
+])
+  test(`a store full of ${keys} takes writes again after expiration and FLUSHALL`, () =>
+    run("resumeAfterExpiry", config, bytes));
+
+for (const [name, config] of [
+  ["with maxstorage", {}],
+  ["without maxstorage", NO_MAXSTORAGE],
+]) {
+  test(`${name}, writes are refused while the application's rows fill the store`, async (t) =>
+    t.diagnostic(JSON.stringify(await run("applicationFillsStore", config))));
+  test(`${name}, a value that exceeds the free space is refused after one restart`, () =>
+    run("writeLargerThanFreeSpace", config));
+}
+test("a store whose limit is raised takes writes again, and stops probing", () => run("raiseLimitOfFullStore"));
+test("refused writes leave a full store's sockets open", () => run("keepSocketOfFullStore"));
+test("full shards refuse writes without restarts, until keys are deleted", () => run("refuseOnFullShards"));

@@ -212,6 +212,7 @@ export class MemoryRules {
       if (!this.#mayOutgrowMemory(baseline + data.bytes, cost)) report("OOM for a value that fits or can move out");
       return;
     }
+    if (error.includes("storage is full")) return this.isDiskFull ? undefined : report("OOM although SQLite has space");
     if (error.includes("'maxstorage'") && this.#mayFillStorage(used, cost.request + cost.result)) return;
     // With an eviction policy, one write may not store a value that exceeds `maxmemory`.
     if (this.#overMaxmemory(0, 1.25 * Math.max(cost.result, cost.deleted)) > 0 && this.policy !== "noeviction") return;

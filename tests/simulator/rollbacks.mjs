@@ -168,11 +168,14 @@ export const ROLLBACK_STEPS = {
     // The log, the snapshots and partly used pages take an unknown share, but eviction must not empty the cache.
     rules.maxstorage = Math.max(1, stored / 2);
     rules.isDiskFull = true;
+    let hasRestarted = false;
     for (const step of during) {
       disk.limitTo(limit);
       // Without eviction, a snapshot may not fit, which fails SAVE.
       if (!(await aborts(disk, () => run({ ...step, mayFail: !mustSucceed })))) continue;
       if (mustSucceed) throw new Failure("a full SQLite restarts instead of evicting", disk.abortReason);
+      if (hasRestarted) throw new Failure("a full SQLite restarts again instead of refusing", disk.abortReason);
+      hasRestarted = true;
       await reopenAfterCrash(world);
       disk.limitTo(Infinity);
       await compareAfterRestart(world, "full SQLite");

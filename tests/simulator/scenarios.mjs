@@ -161,7 +161,17 @@ const fullSqlite = {
         planner.background(),
       ]);
     const isEvictable = ttl > 0 || settings.policy.startsWith("allkeys");
-    const full = { kind: "full", spare: random.logUniform(1, MB), isEvictable, during: range(10, write) };
+    const single = (at) =>
+      request([
+        random.pick([
+          ["SET", `single:${at}`, `<bytes:${at}:900>`],
+          ["SET", `single:${at}`, `<bytes:${at}:5000>`],
+          ["PEXPIRE", `session:${at}`, String(LONG_TTL)],
+          ["DEL", `session:${at}`],
+        ]),
+      ]);
+    const during = [...range(10, write), ...range(30, single)];
+    const full = { kind: "full", spare: random.logUniform(1, MB), isEvictable, during };
     return [
       ...residentKeys(random),
       pages("page:", 8 * MB),

@@ -5,6 +5,8 @@ import { built } from "../memory/support/build.mjs";
 import { Failure } from "./failure.mjs";
 
 const { durableObject } = await built("storage/durable-object.js");
+// Release 0.3.0, which may be the subject, has no such state.
+const { isolate = {} } = await built("storage/internal/space-limit.js").catch(() => ({}));
 const { Database } = await initSqlJs();
 
 const PAGE_BYTES = 4096;
@@ -34,6 +36,8 @@ export class SqliteDisk {
 
   constructor(t) {
     t.after(() => this.#db.close());
+    // A seed must not depend on those before it.
+    isolate.limit = undefined;
     this.#db.run(`PRAGMA page_size = ${PAGE_BYTES}; PRAGMA journal_mode = MEMORY; BEGIN`);
     this.storage = { description: "SQLite", open: (options) => this.#open(options) };
   }

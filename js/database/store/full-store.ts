@@ -3,8 +3,10 @@
 // 1. Rewrite the snapshot in place, if the old one, the log and the orphaned values take much more space than a new one.
 // 2. Evict stored values.
 // 3. Postpone the write, if no client depends on it.
-// 4. Rewrite the snapshot in place, if that may help at all.
+// 4. Rewrite the snapshot in place, whatever that frees.
 // 5. Restart the object.
+//
+// From then on, the engine refuses the writes that would reach the last step (src/engine/space_check.rs).
 //
 // Data is normally deleted only after its replacement is stored, but a full store has no room for both. Here the deletions
 // go first, and one transaction commits them together with the writes.
@@ -43,8 +45,7 @@ class Reclamation {
       try {
         return this.#finish();
       } catch (error) {
-        // Deletions that are not stored could come up again after every restart, so they justify any rewrite.
-        if (!this.#rewrite(this.#hasFreedSinceRewrite ? 0 : this.#lacking, true)) throw error;
+        if (!this.#rewrite(true)) throw error;
       }
     }
   }
@@ -78,7 +79,7 @@ class Reclamation {
   #free(): boolean {
     if (this.#reclaimer.lacking === 0) return false;
     this.#lacking = this.#reclaimer.lacking;
-    if (this.#rewrite(this.#lacking, false)) return true;
+    if (this.#rewrite(false)) return true;
     this.#reclaimer.lacking = 0;
     if (!this.#door.rarely((engine) => engine.free_storage(this.#lacking))) return false;
     this.#hasFreedSinceRewrite = true;
@@ -86,10 +87,10 @@ class Reclamation {
     return true;
   }
 
-  #rewrite(bytes: number, isLastResort: boolean): boolean {
+  #rewrite(isLastResort: boolean): boolean {
     if (this.#hasRewritten && !this.#hasFreedSinceRewrite) return false;
     const objectBytes = this.#reclaimer.objectBytes();
-    if (!this.#door.rarely((engine) => engine.rewrite_in_place(bytes, objectBytes, isLastResort))) return false;
+    if (!this.#door.rarely((engine) => engine.rewrite_in_place(this.#lacking, objectBytes, isLastResort))) return false;
     this.#hasRewritten = true;
     this.#hasFreedSinceRewrite = false;
     this.#write = undefined;
@@ -102,5 +103,6 @@ class Reclamation {
 
 /** Frees space, and repeats the write in progress if that has `failed`. */
 export function reclaimSpace(door: Door, store: Store, failed?: Write): void {
+  door.rarely((engine) => engine.watch_space());
   store.reclaimer!.transaction(() => new Reclamation(door, store, failed).run());
 }

@@ -4,9 +4,11 @@ import type { Door } from "../../engine/door.js";
 import {
   VALUE_OPERATION_DELETE,
   VALUE_OPERATION_FINISH,
+  VALUE_OPERATION_HAS_SPACE,
   VALUE_OPERATION_LACKS_SPACE,
   VALUE_OPERATION_LAST,
   VALUE_OPERATION_LIST,
+  VALUE_OPERATION_OBJECT_BYTES,
   VALUE_OPERATION_READ,
   VALUE_OPERATION_SIZE,
 } from "../../generated/numbers.js";
@@ -95,6 +97,10 @@ export function provideValues(door: Door, { values: store, reclaimer }: Store): 
         return store.size?.() ?? -1;
       case VALUE_OPERATION_LACKS_SPACE:
         return reclaimer?.lacking ? 1 : 0;
+      case VALUE_OPERATION_HAS_SPACE:
+        return reclaimer?.hasSpace(offset) === false ? 0 : 1;
+      case VALUE_OPERATION_OBJECT_BYTES:
+        return reclaimer?.objectBytes();
       default:
         return parts.write(id, buffer, operation === VALUE_OPERATION_FINISH);
     }
@@ -107,6 +113,7 @@ export function provideValues(door: Door, { values: store, reclaimer }: Store): 
     }
   };
   door.rarely((engine) => engine.set_value_store(call));
+  if (reclaimer?.loadLimit()) door.rarely((engine) => engine.watch_space());
 }
 
 /** Ends a recovery. Throws if the store's values and `maxstorage` do not go together. */

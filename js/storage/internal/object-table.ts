@@ -25,6 +25,9 @@ export interface Sql {
 const RANGE = 2 ** 24;
 const RANGES = 2 ** 28;
 
+/** The longest row of {@link ObjectTable.pad}. */
+const MAX_PADDING = 1 << 20;
+
 const CREATE = "CREATE TABLE cachelet (id INTEGER PRIMARY KEY, name TEXT, part INTEGER, bytes BLOB)";
 
 /** Bytes at the start of a row that, with its length, distinguish it from the row it replaced. They include a checksum. */
@@ -77,6 +80,11 @@ export class ObjectTable {
     if (/WITHOUT ROWID/.test(table["sql"] as string))
       return of("legacy", this.#sql.exec("SELECT name FROM cachelet WHERE +part = 0").toArray());
     return of("current", this.#sql.exec("SELECT id, name FROM cachelet WHERE part = 0").toArray());
+  }
+
+  /** Whether the table exists, and needs no conversion. */
+  get isCurrent(): boolean {
+    return this.#directory.layout === "current";
   }
 
   names(): string[] {
@@ -157,6 +165,12 @@ export class ObjectTable {
       ? "INSERT OR REPLACE INTO cachelet SELECT ?, ?, ?, ?"
       : "INSERT OR REPLACE INTO cachelet VALUES (?, ?, ?, ?)";
     this.#sql.exec(query, id + part, name, part, bytes);
+  }
+
+  /** Takes up space with rows that belong to no object. The caller must roll them back. */
+  pad(bytes: number): void {
+    for (let left = bytes, id = -1; left > 0; left -= MAX_PADDING, id--)
+      this.#sql.exec("INSERT INTO cachelet SELECT ?, NULL, NULL, zeroblob(?)", id, Math.min(left, MAX_PADDING));
   }
 
   /** Deletes an object's rows from a part on. From part 0, that deletes the object, and returns the ID that it had. */

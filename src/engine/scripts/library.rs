@@ -319,6 +319,9 @@ impl Engine {
             if spec.has(flags::DENYOOM) && run.lacks_memory && !run.has(Script::ALLOW_OOM) {
                 return Err(Fault::lacking_room(self.keyspace.stored.is_full()));
             }
+            if self.space_check.is_on && request.writes() {
+                self.check_space_in_script(spec, args)?;
+            }
         }
         if self.cluster.is_enabled() && spec.visits_keys() {
             let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);

@@ -62,6 +62,12 @@ pub trait ValueStore {
 
     /// Whether a write has failed for lack of space, which the host is about to ask the engine to free.
     fn lacks_space(&self) -> bool;
+
+    /// Whether `bytes` more would fit, as far as the host knows.
+    fn has_space(&self, bytes: u64) -> bool;
+
+    /// The total length of the snapshot's and the log's objects, if they share their space with the values.
+    fn object_bytes(&self) -> u64;
 }
 
 /// The totals of the stored values. The manifest and every log frame record them, so that opening need not load any key.

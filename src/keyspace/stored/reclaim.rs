@@ -151,6 +151,11 @@ impl StoredValues {
         self.ledger().map_or(0, |ledger| ledger.orphaned)
     }
 
+    /// The size of the released values that have not been deleted yet.
+    pub fn released_bytes(&self) -> u64 {
+        self.reclaim.released.iter().map(|one| u64::from(one.length())).sum()
+    }
+
     /// Whether any released values have not been deleted yet.
     pub fn has_released(&self) -> bool {
         !self.reclaim.released.is_empty()
@@ -249,7 +254,7 @@ impl Keyspace {
 
     /// Deletes the released values without waiting for the log, and returns their size. See `Engine::free_storage`.
     pub fn delete_released_now(&mut self) -> u64 {
-        let bytes = self.stored.reclaim.released.iter().map(|one| u64::from(one.length())).sum();
+        let bytes = self.stored.released_bytes();
         // A replica's snapshot may still contain them.
         if bytes > 0 && self.tracker.has_other_cuts() {
             self.give_up_cuts();

@@ -5,12 +5,12 @@
 //! any byte, and each part is handed out for writing as soon as it is full.
 
 use super::Object;
-use crate::keyspace::{Cut, Keyspace, Summary, SEGMENTS};
+use crate::keyspace::{Cut, Entry, Keyspace, Summary, REFERENCE_BYTES, SEGMENTS};
 use crate::memory::{leaving, reserve_urgently};
 use crate::persist::extended::is_extended_type;
 use crate::persist::frame::{self, Kind};
 use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk};
-use crate::rdb::{types, Piece, SegmentCursor, Writer};
+use crate::rdb::{dump_in_pieces, types, Piece, SegmentCursor, Writer};
 use std::ops::Range;
 
 /// A frame ends once it has this many bytes.
@@ -18,6 +18,40 @@ const FRAME: usize = 32 << 10;
 
 /// The shortest part that is tried when memory is fragmented.
 const MIN_PART: usize = 2 << 10;
+
+/// An upper bound on the header of a segment's frame.
+const FRAME_HEADER: usize = 24;
+
+/// The version and the checksum that end a DUMP payload.
+const DUMP_FOOTER: usize = 10;
+
+/// The fields between a key and its value.
+fn metadata(entry: &Entry) -> impl serde::Serialize {
+    (entry.expire_at(), entry.access())
+}
+
+/// About the size of a snapshot of the loaded keys. Returns `None` if there is no memory for encoding a value. O(bytes).
+pub fn measure_snapshot(space: &Keyspace) -> Option<u64> {
+    let mut total = space.encode_page_tables()?.len();
+    let mut header = Vec::new();
+    for db in 0..space.databases() {
+        let mut keys = 0;
+        for entry in space.database(db).iter().filter(|entry| !entry.is_copy()) {
+            keys += 1;
+            header.clear();
+            frame::put(&mut header, &(entry.key().len(), metadata(entry)));
+            total += header.len() + entry.key().len();
+            if entry.reference().is_some() {
+                total += 1 + REFERENCE_BYTES;
+            } else {
+                dump_in_pieces(entry.value(), &mut |piece| total += piece.len())?;
+                total -= DUMP_FOOTER;
+            }
+        }
+        total += FRAME_HEADER * SEGMENTS.min(keys);
+    }
+    Some(total as u64)
+}
 
 #[derive(Default)]
 pub(super) struct ChunkWriter {
@@ -68,7 +102,7 @@ impl ChunkWriter {
         let empty = writer.bytes().len();
         let piece = cursor.write((space, Cut::SNAPSHOT, position), writer, FRAME, &mut |writer, entry| {
             frame::put_bytes(writer.buffer(), entry.key());
-            frame::put(writer.buffer(), &(entry.expire_at(), entry.access()));
+            frame::put(writer.buffer(), &metadata(entry));
             match entry.reference() {
                 Some(_) => writer.byte(types::STORED),
                 None => writer.kind(entry.value()),

@@ -135,7 +135,7 @@ impl Persistence {
                 false => state.end_indexing(recovered.is_deferred, space),
             }
         }
-        self.note_logged(space);
+        self.note_logged();
         if store.in_browser {
             self.erasure.enable();
             // A database that has data only in the store cannot make room by clearing it.

@@ -18,8 +18,6 @@ pub(super) struct Postponement {
     saved: u64,
     /// The changes when the log was last written completely.
     logged: u64,
-    /// The number of keys at that time.
-    logged_keys: usize,
     /// The changes when a write was last postponed, until a snapshot succeeds.
     since: Option<u64>,
     /// The log's last failure was a postponement.
@@ -41,18 +39,12 @@ impl Persistence {
     }
 
     /// Follows a recovery, and each write to the log.
-    pub(super) fn note_logged(&mut self, space: &Keyspace) {
+    pub(super) fn note_logged(&mut self) {
         self.postponement.has_log = false;
         if !self.log.has_unwritten() {
             self.postponement.logged = self.client_changes();
-            self.postponement.logged_keys = space.key_count();
             self.postponement.has_evictions = false;
         }
-    }
-
-    /// Whether the unwritten effects delete more keys than they add.
-    pub(crate) fn has_unlogged_deletions(&self, space: &Keyspace) -> bool {
-        space.key_count() < self.postponement.logged_keys
     }
 
     /// Takes the count of the evictions that are being logged, if their write could be postponed.

@@ -184,7 +184,7 @@ impl Persistence {
         match step {
             Step::Frame(write) => {
                 self.log.frame_stored(&write, space.now());
-                self.note_logged(space);
+                self.note_logged();
                 self.keep_up_with(write.frame.bytes.len());
                 return write.durable;
             }

@@ -205,7 +205,7 @@ impl Persistence {
         self.erasure.finish_snapshot();
         self.snapshot_fits(covered);
         if begins_log && self.log.needs_snapshot() {
-            self.note_logged(space);
+            self.note_logged();
         }
         if begins_log {
             self.log.establish(covered);

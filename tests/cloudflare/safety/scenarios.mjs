@@ -1,8 +1,10 @@
 // Runs in workerd: the scenarios of object-safety.test.mjs.
+import { isolate } from "../../../dist/storage/internal/space-limit.js";
 import { takeCounts } from "../../bench/cloudflare/meter.mjs";
 import { check, range, same } from "../../contract/registry.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 import { FULL_STORE_SCENARIOS, untilIdle } from "./full-store.mjs";
+import { SPACE_CHECK_SCENARIOS } from "./space-check.mjs";
 import { below, createClasses, docs, isAcknowledged, MB, rollBack, Subject, subject, text } from "./subject.mjs";
 
 const ENTRY_BYTES = 100_000;
@@ -224,11 +226,14 @@ const SCENARIOS = {
   },
 
   ...FULL_STORE_SCENARIOS,
+  ...SPACE_CHECK_SCENARIOS,
 };
 
 const handler = {
   async fetch(request, env) {
     const [name, ...args] = await request.json();
+    // Unlike the objects of an account, the scenarios have different limits.
+    isolate.limit = undefined;
     const result = await SCENARIOS[name](env, ...args);
     if (subject.cookie) await subject.checkSignedIn();
     // Its background work would count in the next scenario.

@@ -25,7 +25,8 @@ const testable = (Base) =>
       if (subject.capacity) ctx.storage.sql.setMaxPageCountForTest(subject.capacity / SQLITE_PAGE_BYTES);
       super(ctx, env);
       Object.assign(this, subject.fields);
-      subject.starts++;
+      // An alarm may wake the object of an earlier scenario.
+      if (String(ctx.id) === String(subject.namespace.idFromName(subject.name))) subject.starts++;
     }
 
     run() {
