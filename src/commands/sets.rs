@@ -4,6 +4,7 @@ mod algebra;
 #[cfg(test)]
 mod tests;
 
+use super::estimate::set_members;
 use super::gather::{gather, reply_need};
 use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome, Room, Size};
@@ -24,7 +25,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.insert member...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores set_members,
         run sadd,
     }
     /// Removes members from a set.

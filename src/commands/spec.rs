@@ -204,7 +204,7 @@ pub struct Spec {
     /// and then each option whose values are secret, with the number of values. Other options are assumed to take one value.
     /// List those that do not with a `-`, as in `5 AUTH 1 -COPY 0 -KEYS *`, where `*` stands for all that follow.
     pub secret: &'static str,
-    /// Adds the memory for storing large arguments, in place of the default of [`Spec::add_stored`].
+    /// Adds the memory for storing large arguments and for any lists of them, in place of the default of [`Spec::add_stored`].
     pub stores: Option<fn(&mut crate::memory::Need, Args)>,
     /// Replaces the default of [`Spec::logged_sizes`], unless it returns `None`.
     pub logs: Option<Logs>,

@@ -13,6 +13,7 @@ mod lcs;
 mod ranges;
 mod values;
 
+use super::estimate::paired_elements;
 use super::{Context, DataHandler, Handled, Outcome};
 use conditions::{delex, delifeq, digest};
 use counters::{decr, decrby, incr, incrby, incrbyfloat};
@@ -166,7 +167,7 @@ crate::commands! {
         args "data=(key@OW.update value)...",
         reply "ok",
         tips "request_policy:multi_shard response_policy:all_succeeded",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores paired_elements,
         run mset,
     }
     /// Sets several keys to strings with a TTL, optionally only if all or none of them exist.
@@ -182,7 +183,7 @@ crate::commands! {
         since "1.0.1", cost "O(N) for N keys", flags [WRITE DENYOOM],
         args "data=(key@OW.insert value)...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores paired_elements,
         run msetnx,
     }
     /// Sets a key to a string with a TTL in milliseconds.

@@ -2,6 +2,7 @@
 // lacks, and a value that is too large to move to storage is refused instead of evicting. See docs/memory-reference.md.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { requestBytes } from "../simulator/wire.mjs";
 import { Cache, FORMS, text } from "./support/cache.mjs";
 import { runsAllCases } from "./support/selection.mjs";
 import { STORES } from "./support/stores.mjs";
@@ -299,3 +300,30 @@ for (const maxmemory of alternate([SMALL_LIMIT / 2, 0], 0))
       // The backlog of a master lowers the floor.
       if (what === "subscribers") check();
     });
+
+/** Each command gets as many numbers as this, which are far shorter than their overhead in an estimate. */
+const SHORT_ARGUMENTS = 105_000;
+
+for (const [head, form] of [
+  [["SADD", "wide"], "socket"],
+  [["SADD", "wide"], "plain"],
+  [["RPUSH", "wide"], "socket"],
+  [["HSET", "wide"], "socket"],
+  [["ZADD", "wide"], "socket"],
+  [["MSET"], "socket"],
+])
+  test(`${head[0]} with very many short arguments evicts only its own size below the floor: ${form}`, async (t) => {
+    const config = { maxmemory: 0, "maxmemory-policy": "volatile-lru" };
+    const cache = await Cache.open(t, { memoryLimit: 16 * MB, storage: STORES.files(t), config });
+    const { db } = cache;
+    const names = range(17_000).map((at) => `key:${at}`);
+    await cache.load(names.length, (at) => ["SET", names[at], text(at, 800), "EX", 9999]);
+    const keyBytes = db.call("MEMORY", "USAGE", names.at(-1));
+    const command = [...head, ...range(SHORT_ARGUMENTS).map((at) => String(1_000_000 + at))];
+    await cache.run(command, form);
+    const left = names.filter((name) => db.exists(name)).length * keyBytes;
+    const stored = head[0] === "MSET" ? 0 : db.call("MEMORY", "USAGE", "wide", "SAMPLES", 0);
+    const own = Math.max(stored, requestBytes([command]).length);
+    t.diagnostic(`${left} bytes are left, and ${stored} are stored`);
+    assert.ok(left + own >= 0.9 * floorOf(cache), `${left} bytes are left after a write of ${own}`);
+  });

@@ -97,6 +97,8 @@ fn first_field(args: Args) -> usize {
 
 pub(super) fn hsetex_need(need: &mut crate::memory::Need, args: Args) {
     super::add_pairs(need, args, first_field(args));
+    // The fields are listed for an effect.
+    need.piece(super::LISTED * args.len());
 }
 
 /// The first effect refers to the pairs, and a second one copies the fields. Both copy the key.

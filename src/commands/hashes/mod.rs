@@ -262,7 +262,7 @@ fn limits(ctx: &mut Context) -> Limits {
 
 /// Adds the memory for the key and the pairs from argument `first` on. A field and its value share an allocation.
 fn add_pairs(need: &mut Need, args: Args, first: usize) {
-    let pairs = (first + 1..args.len()).step_by(2).map(|at| args.at(at - 1).len() + args.at(at).len() + ELEMENT);
+    let pairs = (first + 1..args.len()).step_by(2).map(|at| args.at(at - 1).len() + args.at(at).len() + ELEMENT / 2);
     add_elements(need, &mut pairs.chain([args.at(1).len()]));
 }
 

@@ -5,6 +5,7 @@ mod inside;
 #[cfg(test)]
 mod tests;
 
+use super::estimate::packed_elements;
 use super::{Context, DataHandler};
 use crate::keyspace::Class;
 use crate::resp::Fault;
@@ -21,7 +22,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores packed_elements,
         run lpush,
     }
     /// Adds elements at the tail of a list, creating it if needed.
@@ -29,7 +30,7 @@ crate::commands! {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores packed_elements,
         run rpush,
     }
     /// Adds elements at the head of a list that exists.
@@ -37,7 +38,7 @@ crate::commands! {
         since "2.2.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores packed_elements,
         run lpushx,
     }
     /// Adds elements at the tail of a list that exists.
@@ -45,7 +46,7 @@ crate::commands! {
         since "2.2.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
-        marks [OWN_EFFECT VALIDATES],
+        marks [OWN_EFFECT VALIDATES], stores packed_elements,
         run rpushx,
     }
     /// Removes and returns the first element of a list, or the first `count` elements.
