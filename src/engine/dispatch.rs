@@ -144,7 +144,7 @@ impl Engine {
                 session.transaction = None;
                 self.unwatch_all(id);
                 // A cluster redirection is returned unchanged, so that the client can follow it.
-                let fault = if fault.is_redirection() { fault } else { exec_abort(&fault) };
+                let fault = if fault.is_redirection() { fault } else { exec_abort(&self.reported(fault)) };
                 self.refuse(id, &fault, out);
             }
             Err(fault) => {

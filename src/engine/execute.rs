@@ -212,6 +212,7 @@ impl Engine {
     }
 
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
+        let fault = &self.reported(fault.clone());
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
         let tag_full = Fault::Text(TAG_FULL);

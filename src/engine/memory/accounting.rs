@@ -5,6 +5,7 @@
 use super::rule::{Cause, Levels, SLACK_SHARE};
 use crate::engine::Engine;
 use crate::keyspace::STORES_VALUES;
+use crate::resp::Fault;
 
 /// The memory that buffers keep between commands.
 const ORDINARY_BUFFERS: usize = 320 << 10;
@@ -76,6 +77,16 @@ impl Engine {
             levels.oversized = oversized.min(levels.data);
         }
         levels
+    }
+
+    /// The error that a client gets for a fault. If data has filled the heap, `memoryLimit` acts as `maxmemory`, and clients
+    /// expect Redis' message for a full database.
+    pub(in crate::engine) fn reported(&self, fault: Fault) -> Fault {
+        let is_full = |levels: Levels| levels.data > levels.floor() + levels.slack();
+        if fault == Fault::NO_MEMORY && is_full(self.levels(false)) {
+            return Fault::OVER_MAXMEMORY;
+        }
+        fault
     }
 
     /// By how much memory would be over `maxmemory` with `incoming` more bytes of data.

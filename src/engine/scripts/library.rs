@@ -332,7 +332,7 @@ impl Engine {
                 return Err(Fault::Text("ERR Script attempted to access keys that do not hash to the same slot"));
             }
         }
-        self.check_room(id, command.for_call(args), args)?;
+        self.check_room(id, command.for_call(args), args).map_err(|fault| self.reported(fault))?;
         run.has_written |= request.writes();
         self.scripts.resp3 = run.resp3;
         if let Some(tracks) = self.sessions.get_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
