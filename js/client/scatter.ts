@@ -31,10 +31,13 @@ export interface Nodes<N> extends Transport<N> {
 }
 
 /** The parts of a command, and how to merge their replies. */
-interface Plan<N> {
+export interface Plan<N> {
   readonly parts: readonly Part<N>[];
   join(replies: Reply[]): Reply;
 }
+
+/** The reply of a command whose parts all have theirs. */
+export const replyOf = <N>({ parts, join }: Plan<N>): Reply => join(parts.map(({ reply }) => reply!));
 
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 
@@ -243,9 +246,17 @@ export class Scatter<N> implements Router<N> {
     earlier: readonly Args[] = [],
     onBlocked?: () => void,
   ): Promise<Reply[]> {
+    const plans = this.plan(commands, binary);
+    const all = plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts);
+    await new Delivery(this, binary, onBlocked).run(all, earlier);
+    return plans.map(replyOf);
+  }
+
+  /** Divides each command of a pipeline into its parts. */
+  plan(commands: readonly Args[], binary: boolean): Plan<N>[] {
     // The commands between a refused MULTI and its end must not run outside the transaction.
     let refusal: ReplyError | undefined;
-    const plans = commands.map((args): Plan<N> => {
+    return commands.map((args): Plan<N> => {
       try {
         if (refusal && !/^(?:exec|discard)$/.test(word(args[0]))) throw refusal;
         refusal = undefined;
@@ -256,9 +267,6 @@ export class Scatter<N> implements Router<N> {
         return { parts: [], join: () => error };
       }
     });
-    const all = plans.length === 1 ? plans[0]!.parts : plans.flatMap(({ parts }) => parts);
-    await new Delivery(this, binary, onBlocked).run(all, earlier);
-    return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
   /** Runs a transaction, whose keys must all be in one slot. Returns null if a watched key has changed. */

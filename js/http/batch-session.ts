@@ -4,7 +4,8 @@ import type { Instance } from "../database/instance.js";
 import type { Door } from "../engine/door.js";
 import { ClosedError } from "../errors/index.js";
 import type { Arg } from "../resp/codec.js";
-import { CHUNK_BYTES, MAX_BUFFERED_BYTES } from "./reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "./isolate-memory.js";
+import { CHUNK_BYTES } from "./reply-streams.js";
 import { type Tail, withTail } from "./reply-tail.js";
 
 export class BatchSession {

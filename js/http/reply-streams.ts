@@ -4,7 +4,9 @@ import { later } from "../engine/timers.js";
 import { warnOnce } from "../errors/options.js";
 import { concat } from "../resp/codec.js";
 import type { Awaitable } from "./backend.js";
+import { MAX_BUFFERED_BYTES, type MemoryAccount, roomForStreams } from "./isolate-memory.js";
 import { sizeWithTail, type Tail, takeTail } from "./reply-tail.js";
+import { hasStalled, STALL_CHECK_MS } from "./stall.js";
 
 /** Consecutive replies of a batch. They may have tails. */
 export interface Part {
@@ -20,19 +22,13 @@ export interface Remainder {
   drop(): void;
 }
 
-/** Joining and serializing replies copies them twice, which an isolate of 128 MB cannot afford for more than this. */
-export const MAX_BUFFERED_BYTES = 8 << 20;
-
 export const CHUNK_BYTES = 256 << 10;
-
-/** A stream fails if it is not read during one check while other calls wait, or else during several in a row. */
-const STALL_CHECK_MS = 5_000;
-const MAX_STALL_CHECKS = 6;
 
 export const sizeOf = (replies: readonly Uint8Array[]): number =>
   replies.reduce((sum, reply) => sum + sizeWithTail(reply), 0);
 
 export interface StreamHost {
+  readonly account: MemoryAccount;
   /** Resolves when all writes so far are committed. The result of a call waits for that by itself, but chunks may not. */
   committed(): Promise<void>;
   /** Whether other calls are waiting for a stream. */
@@ -64,7 +60,7 @@ export class ReplyStreams {
   get allowance(): number {
     let free = MAX_BUFFERED_BYTES;
     for (const buffer of this.#open) free -= buffer.size;
-    return Math.max(free, CHUNK_BYTES);
+    return Math.max(Math.min(free, roomForStreams()), CHUNK_BYTES);
   }
 
   /** Streams a part and those after it, and empties its array. Every command runs, even if the caller stops reading. */
@@ -80,9 +76,9 @@ export class ReplyStreams {
       void buffer.discard();
       end();
     };
-    const watch = (controller: ReadableByteStreamController, checks = 1) => {
+    const watch = (controller: ReadableByteStreamController, progressAt = Date.now()) => {
       stopWatching = later(() => {
-        if (checks < MAX_STALL_CHECKS && !host.isContended?.()) return watch(controller, checks + 1);
+        if (!hasStalled(progressAt, host.isContended?.() ?? false)) return watch(controller, progressAt);
         const reason = "a large reply was discarded, because its caller stopped reading";
         warnOnce(reason);
         abandon();
@@ -129,6 +125,7 @@ class ReplyBuffer {
   #tails = 0;
   #rest: Remainder | undefined;
   #filling: Promise<void> | undefined;
+  #accountedBytes = 0;
 
   constructor(first: Part, host: StreamHost) {
     this.#host = host;
@@ -159,6 +156,7 @@ class ReplyBuffer {
       pieces.push(reply.subarray(0, room));
       room -= reply.length;
     }
+    this.#account();
     return concat(pieces) as Uint8Array<ArrayBuffer>;
   }
 
@@ -178,6 +176,15 @@ class ReplyBuffer {
 
   #clear(): void {
     for (const reply of this.#replies.splice(0)) if (!(reply instanceof Uint8Array)) reply.drop();
+    this.size = 0;
+    this.#account();
+  }
+
+  /** The bytes of a tail are mostly in the engine, which is counted already. */
+  #account(): void {
+    const bytes = this.hasTail ? Math.min(this.size, MAX_BUFFERED_BYTES) : this.size;
+    this.#host.account.streamBytes += bytes - this.#accountedBytes;
+    this.#accountedBytes = bytes;
   }
 
   /** Runs the remaining commands without keeping their replies. */
@@ -212,5 +219,6 @@ class ReplyBuffer {
     });
     this.#replies = added.reverse().concat(this.#replies);
     this.#rest = rest;
+    this.#account();
   }
 }

@@ -24,6 +24,9 @@ const KEEP_AWAKE_MS = 5_000;
 /** A cluster's socket is one Worker invocation, which may make 1,000 subrequests. A batch takes one for each of its shards. */
 const BATCHES_PER_CLUSTER_SOCKET = 200;
 
+/** A cluster fetches large replies in several calls, so this many bytes of them count as another batch. */
+const REPLY_BYTES_PER_BATCH = 1 << 20;
+
 /** A cluster's Worker holds the requests that wait for a shard, within a limit that all of its clients share. */
 const MAX_CLUSTER_WINDOW_BYTES = 1 << 20;
 
@@ -76,6 +79,7 @@ class WebSocketConnection implements Connection {
   #socket!: WebSocketStream;
   #resp: RespConnection | undefined;
   #batches = 0;
+  #receivedBytes = 0;
   /** The size of the requests to a cluster since all were last answered. */
   #windowBytes = 0;
   /** Whether a cluster has accepted CLIENT CAPA, and so answers empty messages. */
@@ -124,7 +128,8 @@ class WebSocketConnection implements Connection {
 
   /** A new socket would lose watched keys and messages, and could not cancel a command that blocks on this one. */
   get #isUsedUp(): boolean {
-    if (!this.#peer.isCluster || this.#batches <= BATCHES_PER_CLUSTER_SOCKET || this.#isWatching) return false;
+    const batches = this.#batches + Math.floor(this.#receivedBytes / REPLY_BYTES_PER_BATCH);
+    if (!this.#peer.isCluster || batches <= BATCHES_PER_CLUSTER_SOCKET || this.#isWatching) return false;
     return this.#role === "blocking" ? !this.#resp!.isBusy : this.#role !== "subscription";
   }
 
@@ -140,6 +145,7 @@ class WebSocketConnection implements Connection {
       const message = (bytes: Uint8Array) => {
         wasHeard = true;
         this.#silenceMs = 0;
+        this.#receivedBytes += bytes.length;
         onData(bytes);
         if (this.#isRetiring) this.#retireIfIdle();
       };

@@ -8,6 +8,7 @@ import { sleep, until } from "../support/wait.mjs";
 const MB = 1 << 20;
 const LIMIT_BYTES = 48 * MB;
 const BLOCK_BYTES = 256 << 10;
+const STALL_TIMEOUT_MS = 5_000;
 
 const endOfTurn = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -65,15 +66,46 @@ test("the largest backlog is dropped, and its own request finds out", async (t) 
 });
 
 test("a client that has stopped reading is dropped before a larger one", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
   const [stuck, large] = [createClient(t), createClient(t)];
   stuck.write(MB);
   stuck.write(10 * MB);
   const sent = stuck.backlog.sent();
-  await sleep(1100);
-  await sleep(1100);
+  await endOfTurn();
+  t.mock.timers.tick(STALL_TIMEOUT_MS);
   assert.equal(large.backlog.count(40 * MB), true);
   await until(() => stuck.overflows === 1);
   await sent;
+});
+
+test("a pipeline waits for a client that reads, and displaces one that has stalled", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
+  const [slow, next] = [createClient(t), createClient(t)];
+  for (let count = 0; count < 22; count++) slow.backlog.write({ length: MB }, true);
+  await endOfTurn();
+  const waited = next.backlog.waitForRoom(10 * MB);
+  const isWaiting = () => Promise.race([waited.then(() => false), sleep(50).then(() => true)]);
+  for (let round = 0; round < 3; round++) {
+    t.mock.timers.tick(STALL_TIMEOUT_MS - 1);
+    slow.backlog.drained();
+    assert.ok(await isWaiting());
+  }
+  assert.equal(slow.backlog.count(0), true);
+  t.mock.timers.tick(STALL_TIMEOUT_MS);
+  assert.equal(await waited, true);
+  assert.equal(slow.backlog.count(0), false);
+});
+
+test("pipelines that hold all the room while they wait for more take turns", async (t) => {
+  const clients = [createClient(t), createClient(t), createClient(t)];
+  for (const { backlog } of clients) backlog.count(8 * MB, true);
+  const finish = async ({ backlog }) => {
+    assert.equal(await backlog.waitForRoom(5 * MB), true);
+    backlog.reserve(0);
+    backlog.count(-8 * MB, true);
+  };
+  await Promise.all(clients.map(finish));
+  assert.equal(clients[0].backlog.window, 6 * MB);
 });
 
 test("a client that reads each block of a burst keeps up without a timer", async (t) => {

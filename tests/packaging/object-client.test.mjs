@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { installed } from "../js/package.mjs";
 
 /** Kilobytes after gzip. A cluster's client includes the REST and WebSocket server behind `fetch()`. */
-const BUDGETS = { cacheletClient: 30, cluster: 50 };
+const BUDGETS = { cacheletClient: 30, cluster: 54 };
 
 /**
  * Bundles with the esbuild options of `wrangler deploy --minify`. Wrangler uploads every wasm file that it resolves,

@@ -184,19 +184,15 @@ for (const kind of ["object", "own", "cluster"]) {
   });
 }
 
-test("cluster: a pipeline whose replies exceed the limit ends its connection with the reason", async (t) => {
+test("cluster: a single reply that exceeds the limit ends its connection with the reason", async (t) => {
   const { client, stalledSocket } = await setUp(t, "cluster");
   await client.set("large", MEGABYTE);
-  for (const start of ["PING", "WATCH large"]) {
-    const { seen, socket, resume } = await stalledSocket(start, start === "PING" ? "PONG" : "+OK\r\n+OK");
-    resume();
-    socket.send("GET large\r\n".repeat(300));
-    await until(() => seen.isClosed);
-    assert.match(seen.reason, /send smaller pipelines/);
-  }
-  const read = (count) => Promise.all(sequence(count).map(() => client.get("large")));
-  await assert.rejects(read(300), /send smaller pipelines/);
-  assert.ok((await read(40)).every((value) => value === MEGABYTE));
+  const { seen, socket, resume } = await stalledSocket("PING", "PONG");
+  resume();
+  socket.send(`MGET${" large".repeat(LIMIT_MB + 4)}\r\n`);
+  await until(() => seen.isClosed);
+  assert.match(seen.reason, /request less at once/);
+  assert.equal(await client.strlen("large"), MEGABYTE.length);
 });
 
 for (const [what, header] of [

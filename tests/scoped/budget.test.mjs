@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "cachelet";
+import { MemoryAccount, shareIsolateMemory } from "../../dist/http/isolate-memory.js";
 import { ScopedHub } from "../../dist/http/scoped/hub.js";
 import { encodeCommands } from "../../dist/resp/codec.js";
 import { until } from "../support/wait.mjs";
@@ -81,11 +82,11 @@ test("pages get LIMIT before they hold 24 MB, also after hibernation", async (t)
   assert.equal(await addPage(), true);
 });
 
-async function openHub(t, maxBytes) {
+async function openHub(t, maxBytes, account) {
   const db = await open();
   t.after(() => db.close());
   const revocations = { revokedUntil: () => 0 };
-  return { db, hub: new ScopedHub({ instance: db.instance, secret: () => SECRET, revocations, maxBytes }) };
+  return { db, hub: new ScopedHub({ instance: db.instance, secret: () => SECRET, revocations, maxBytes, account }) };
 }
 
 function newPage() {
@@ -131,4 +132,22 @@ test("waking with a smaller budget closes the pages that no longer fit", async (
   assert.ok(hub.restore(first, saved));
   assert.equal(hub.restore(second, saved), undefined);
   assert.ok(second.isClosed && second.text.includes(REFUSAL));
+});
+
+test("the pages of an object get what the other objects of its isolate leave", async (t) => {
+  const accounts = range(3).map(() => Object.assign(new MemoryAccount(), { memoryLimit: 32 * MB }));
+  const budgets = [];
+  for (const [at, account] of accounts.entries()) {
+    const { db, hub } = await openHub(t, undefined, account);
+    shareIsolateMemory(`object ${at}`, db.instance, account);
+    budgets.push(hub.budget);
+  }
+  const [first, second, third] = budgets;
+  for (const budget of [first, second]) {
+    assert.ok(budget.fits(50 * MB));
+    budget.addLasting(50 * MB);
+  }
+  assert.deepEqual([third.fits(10 * MB), third.fits(20 * MB)], [true, false]);
+  first.addLasting(-50 * MB);
+  assert.ok(third.fits(50 * MB));
 });

@@ -13,6 +13,13 @@ export class Cache extends CacheletObject {
   token = "${TOKEN}";
   #instanceId = crypto.randomUUID();
   instanceId() { return this.#instanceId; }
+  #runs = 0;
+  /** The number of calls that have run commands on this shard. */
+  runs() { return this.#runs; }
+  cacheletCluster(cluster, call, ...args) {
+    if (call === "run") this.#runs++;
+    return super.cacheletCluster(cluster, call, ...args);
+  }
   clients() { return this.db.call("INFO", "clients"); }
   fetch(request) {
     if (!request.url.includes("/own/")) return super.fetch(request);
@@ -42,11 +49,12 @@ export default {
   },
 };`;
 
-/** Starts workerd. `database("object" | "own" | "cluster")` names a new database in it. */
-export async function startDeployment() {
+/** Starts workerd with these options of production mode. `database("object" | "own" | "cluster")` names a new database in it. */
+export async function startDeployment(production = {}) {
   const wasm = readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm")));
   const bundle = await bundleWorker(SOURCE, { directory: import.meta.dirname, wasm });
   const worker = startWorker(bundle, {
+    production,
     durableObjects: { CACHE: "Cache" },
     unsafeDirectSockets: [{ host: "127.0.0.1" }],
   });

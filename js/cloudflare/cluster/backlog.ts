@@ -1,13 +1,19 @@
 // Holds a cluster's output in the Worker while its client reads too slowly.
 //
-// Neither shards nor WebSockets can be made to wait, so all clients of an isolate share one limit for their requests, replies
-// and messages. Beyond it, clients that have stopped reading are disconnected first, and then those with the most.
+// All clients of an isolate share one limit. Replies can be asked for later, so pipelines take turns in half of it.
+// Requests and messages cannot be made to wait, so beyond the limit, the clients that do not read are disconnected.
+import { sleep } from "../../client/core/watchdog.js";
 import type { Transport } from "../../database/connection.js";
 import { soon, timer } from "../../engine/timers.js";
+import {
+  addQueuedBytes,
+  backlogLimit,
+  MAX_QUEUED_BYTES,
+  onBacklogLimitChange,
+  queuedBytes,
+} from "../../http/isolate-memory.js";
+import { hasStalled, STALL_CHECK_MS } from "../../http/stall.js";
 import { concat } from "../../resp/codec.js";
-
-/** The same as the working space of a default object. A reply exists twice while it is encoded. */
-export const MAX_QUEUED_BYTES = 48 << 20;
 
 /** A shard sends up to this much at once, so a transport that has room must take as much to keep up. */
 const BLOCK_BYTES = 256 << 10;
@@ -15,36 +21,69 @@ const BLOCK_BYTES = 256 << 10;
 /** The memory that waiting output takes besides its bytes. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
-/** One request cannot use another's connection, so each checks at this interval whether its backlog was dropped or is stuck. */
-const CHECK_MS = 1_000;
+/** Nothing says how many pipelines will follow, so a window takes only this share of the free room. */
+const WINDOW_SHARE = 1 / 4;
 
-/** If a request is cancelled without notice, its entry stays until it is the largest. */
-const queuedBytes = new Map<Backlog, number>();
-let totalBytes = 0;
+/** Once that room is gone, a window borrows this share of the rest of the limit. Most reserved room is never used. */
+const BORROWED_SHARE = 1 / 32;
+
+/** One request cannot wake another, so a pipeline that waits for room polls. */
+const ROOM_POLL_MS = 10;
+
+/** The backlogs that hold or expect anything. If a request is cancelled without notice, its backlog counts as stalled. */
+const backlogs = new Set<Backlog>();
+
+/** The pipelines that wait for room, in their order, with the bytes that they need. */
+const waiting = new Map<Backlog, number>();
 
 type Outlet = Pick<Transport, "write" | "hasDrained">;
 
+interface Output {
+  readonly bytes: Uint8Array;
+  readonly isReply: boolean;
+}
+
+const sumOf = (some: Iterable<Backlog>, bytesOf: (backlog: Backlog) => number): number =>
+  Array.from(some, bytesOf).reduce((sum, bytes) => sum + bytes, 0);
+
+const largestOf = (some: readonly Backlog[], bytesOf: (backlog: Backlog) => number): Backlog | undefined =>
+  some.length === 0 ? undefined : some.reduce((largest, one) => (bytesOf(one) > bytesOf(largest) ? one : largest));
+
+const replyLimit = (): number => backlogLimit() / 2;
+
 export class Backlog {
   readonly #transport: Outlet;
+  readonly #onDrop: (() => void) | undefined;
   #onOverflow: (() => void) | undefined;
   /** Output, and the callbacks of {@link sent}. */
-  #entries: (Uint8Array | (() => void))[] = [];
+  #entries: (Output | (() => void))[] = [];
+  /** All memory that is held for the client. */
+  #bytes = 0;
+  /** The part of it that is replies. */
+  #replyBytes = 0;
+  /** The replies that the shards have been asked for. */
+  #reservedBytes = 0;
   #isFull = false;
   #isFlushDue = false;
   #isDropped = false;
-  /** The number of checks since the full transport last had room. */
-  #checksWhileFull = 0;
+  /** When its own request last saw room in the transport. */
+  #progressAt = Date.now();
   #cancelCheck: (() => void) | undefined;
 
-  /** `onOverflow` is called if the backlog was dropped for the limit, and must end the connection. */
-  constructor(transport: Outlet, onOverflow: () => void) {
+  /**
+   * `onOverflow` is called if the backlog was dropped for the limit, and must end the connection. That can take until the
+   * next check, so `onDrop` must first release the counted memory. It may run in another request.
+   */
+  constructor(transport: Outlet, onOverflow: () => void, onDrop?: () => void) {
+    this.#onDrop = onDrop;
     this.#transport = transport;
     this.#onOverflow = onOverflow;
+    onBacklogLimitChange(Backlog.#enforceLimit);
   }
 
   /** Adds output, which leaves at the end of this turn if the transport has room. */
-  write(bytes: Uint8Array): void {
-    if (this.count(bytes.length + ENTRY_OVERHEAD_BYTES)) this.#add(bytes);
+  write(bytes: Uint8Array, isReply = false): void {
+    if (this.count(bytes.length + ENTRY_OVERHEAD_BYTES, isReply)) this.#add({ bytes, isReply });
   }
 
   /** Resolves when the output so far has been passed to the transport. It also does once that was discarded. */
@@ -53,13 +92,42 @@ export class Backlog {
   }
 
   /** Counts memory that is held for the client, or releases it if `bytes` is negative. Returns false if the backlog was dropped. */
-  count(bytes: number): boolean {
+  count(bytes: number, isReply = false): boolean {
     if (!this.#isDropped) {
-      this.#adjust(bytes);
-      while (totalBytes > MAX_QUEUED_BYTES) Backlog.#victim().#drop();
+      if (!this.#isFull) this.#progressAt = Date.now();
+      this.#adjust(bytes, isReply);
+      Backlog.#enforceLimit();
     }
     if (this.#isDropped) this.#overflow();
-    else if (queuedBytes.has(this)) this.#cancelCheck ??= timer(this.#check, CHECK_MS, true);
+    // One request cannot use another's connection, so each must find out by itself that its backlog was dropped.
+    else if (backlogs.has(this)) this.#cancelCheck ??= timer(this.#check, STALL_CHECK_MS, true);
+    return !this.#isDropped;
+  }
+
+  /** The size of the replies that a pipeline may ask for now. It always allows some, so that small commands never wait. */
+  get window(): number {
+    const free = this.#freeRoom();
+    const borrowed = (free + backlogLimit() - replyLimit()) * BORROWED_SHARE;
+    return Math.floor(Math.max(free * WINDOW_SHARE, borrowed, BLOCK_BYTES));
+  }
+
+  /** Sets room aside for replies that are on their way, in place of the previous reservation. */
+  reserve(bytes: number): void {
+    this.#reservedBytes = bytes;
+    this.count(0);
+  }
+
+  /** Waits until replies of this size fit, and reserves their room. Returns false if the backlog was dropped. */
+  async waitForRoom(bytes: number): Promise<boolean> {
+    waiting.set(this, bytes);
+    while (this.count(0) && !this.#mayProceed(bytes)) {
+      const isInTheWay = (other: Backlog) => other.#windowBytes > 0 || waiting.has(other);
+      const stalled = Backlog.#stalled().find(isInTheWay);
+      if (stalled) stalled.#drop();
+      else await sleep(ROOM_POLL_MS);
+    }
+    waiting.delete(this);
+    this.reserve(bytes);
     return !this.#isDropped;
   }
 
@@ -67,7 +135,7 @@ export class Backlog {
   drained(): void {
     if (this.#isDropped) return this.#overflow();
     this.#isFull = false;
-    this.#checksWhileFull = 0;
+    this.#progressAt = Date.now();
     this.#flush();
   }
 
@@ -86,19 +154,58 @@ export class Backlog {
     onOverflow?.();
   }
 
-  static #victim(): Backlog {
-    const all = [...queuedBytes];
-    const stuck = all.filter(([backlog]) => backlog.#checksWhileFull > 1);
-    return (stuck.length > 0 ? stuck : all).reduce((largest, entry) => (entry[1] > largest[1] ? entry : largest))[0];
+  get #windowBytes(): number {
+    return this.#replyBytes + this.#reservedBytes;
+  }
+
+  /** The room for replies, without that which the pipelines ahead of this one are waiting for. */
+  #freeRoom(): number {
+    let free = replyLimit();
+    for (const backlog of backlogs) free -= backlog.#windowBytes;
+    for (const [backlog, bytes] of waiting) {
+      if (backlog === this) break;
+      free -= bytes;
+    }
+    return free;
+  }
+
+  #mayProceed(bytes: number): boolean {
+    if (bytes <= this.#freeRoom()) return true;
+    // The room may never come: a reply can exceed the limit, and waiting pipelines hold replies that they cannot send yet.
+    const [first] = waiting.keys();
+    const movingBytes = sumOf(backlogs, (backlog) => (waiting.has(backlog) ? 0 : backlog.#windowBytes));
+    return first === this && movingBytes <= replyLimit() / 2;
+  }
+
+  /** The backlogs whose clients have stopped reading, largest first. */
+  static #stalled(): Backlog[] {
+    const stalled = [...backlogs].filter((backlog) => hasStalled(backlog.#progressAt, true));
+    return stalled.sort((a, b) => b.#bytes - a.#bytes);
+  }
+
+  static #enforceLimit(): void {
+    for (let victim = Backlog.#victim(); victim; victim = Backlog.#victim()) victim.#drop();
+  }
+
+  /** The backlog that must be dropped, if any. */
+  static #victim(): Backlog | undefined {
+    const limit = backlogLimit();
+    if (queuedBytes() <= limit) return undefined;
+    const [stalled] = Backlog.#stalled();
+    if (stalled) return stalled;
+    // Requests and messages can pile up behind a full transport long before its client counts as stalled.
+    const piledUp = (backlog: Backlog) => (backlog.#isFull ? backlog.#bytes - backlog.#replyBytes : 0);
+    if (sumOf(backlogs, piledUp) > limit - replyLimit()) return largestOf([...backlogs], piledUp);
+    // A large request or reply of a client that reads is soon gone.
+    return queuedBytes() > MAX_QUEUED_BYTES ? largestOf([...backlogs], (backlog) => backlog.#bytes) : undefined;
   }
 
   readonly #check = (): void => {
     this.#cancelCheck = undefined;
-    if (this.#isFull) this.#checksWhileFull++;
     this.count(0);
   };
 
-  #add(entry: Uint8Array | (() => void)): void {
+  #add(entry: Output | (() => void)): void {
     this.#entries.push(entry);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -118,9 +225,9 @@ export class Backlog {
       if (typeof entry === "function") entry();
       else if (this.#isFull && written >= BLOCK_BYTES) break;
       else {
-        this.#adjust(-entry.length - ENTRY_OVERHEAD_BYTES);
-        this.#isFull = !this.#transport.write(entry);
-        written += entry.length;
+        this.#adjust(-entry.bytes.length - ENTRY_OVERHEAD_BYTES, entry.isReply);
+        this.#isFull = !this.#transport.write(entry.bytes);
+        written += entry.bytes.length;
       }
     }
     this.#entries = entries.slice(at);
@@ -129,15 +236,19 @@ export class Backlog {
   #drop(): void {
     this.#isDropped = true;
     this.#entries = this.#entries.filter((entry) => typeof entry === "function");
-    this.#adjust(-(queuedBytes.get(this) ?? 0));
+    this.#reservedBytes = 0;
+    waiting.delete(this);
+    this.#adjust(-this.#bytes, true);
+    this.#onDrop?.();
   }
 
-  #adjust(change: number): void {
-    const before = queuedBytes.get(this) ?? 0;
-    const bytes = Math.max(before + change, 0);
-    totalBytes += bytes - before;
-    if (bytes > 0) queuedBytes.set(this, bytes);
-    else queuedBytes.delete(this);
+  #adjust(change: number, isReply: boolean): void {
+    const bytes = Math.max(this.#bytes + change, 0);
+    addQueuedBytes(bytes - this.#bytes);
+    this.#bytes = bytes;
+    if (isReply) this.#replyBytes = Math.max(this.#replyBytes + change, 0);
+    if (bytes > 0 || this.#reservedBytes > 0 || waiting.has(this)) backlogs.add(this);
+    else backlogs.delete(this);
   }
 }
 

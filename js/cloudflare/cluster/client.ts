@@ -18,6 +18,7 @@ import { type Region, regionOf } from "./regions.js";
 import { answerRest, RestExecutor } from "./rest.js";
 import { upgradeScoped } from "./scoped.js";
 import { type Executors, upgrade } from "./socket.js";
+import { type PipelineClient, SocketExecutor } from "./socket-executor.js";
 import { restoredWithoutMap } from "./restore-messages.js";
 import { checkShards, rangesOf, shardsOf } from "./table.js";
 import { type ClusterCost, View } from "./view.js";
@@ -97,6 +98,12 @@ function withReadCache(
 const restExecutorOf = (view: View, sync: SyncState): CachingExecutor =>
   withReadCache(new RestExecutor(view, sync), view, undefined, sync);
 
+function socketExecutorOf(view: View, resp2: boolean, client: PipelineClient): CachingExecutor {
+  const inner = new SocketExecutor(view, resp2, client, (commands) => executor.noteAnswered(commands));
+  const executor = withReadCache(inner, view);
+  return executor;
+}
+
 /**
  * The client of a cluster. It has the methods of `db.asyncClient()`, and methods to resize, inspect and serve the
  * cluster.
@@ -128,8 +135,7 @@ export class Cluster extends AsyncClient {
       });
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
-    const executors: Executors = (resp2, onReplyBytes) =>
-      withReadCache(new ClusterExecutor(this.#view, { resp2, onReplyBytes }), this.#view);
+    const executors: Executors = (resp2, client) => socketExecutorOf(this.#view, resp2, client);
     if (header("upgrade")?.toLowerCase() === "websocket") {
       const offered = offeredProtocols(header);
       if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);

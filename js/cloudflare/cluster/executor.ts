@@ -35,7 +35,7 @@ const limitedBy = (sync: SyncState, { region, maxStale }: Replicas): Replicas =>
 const MAX_REWINDS = 3;
 
 /** Whether a command depends on which shards there are. */
-const isForCluster = (args: Args) => isForAll(args) || commandName(args) === "scan";
+export const isForCluster = (args: Args): boolean => isForAll(args) || commandName(args) === "scan";
 
 export class ClusterExecutor extends ShardedExecutor<number> {
   /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */
@@ -76,14 +76,14 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   ): Promise<Reply[] | null> {
     const view = this.#view;
     const { replicas } = view;
-    if (!replicas) return this.#sendToShard(shard, commands, atomic, binary);
+    if (!replicas) return this.sendToShard(shard, commands, atomic, binary);
     this.#hasState ||= commands.some((args) => isMarked(args, "state"));
     if (!commands.every((args) => reads.has(word(args[0]))))
-      return view.writing(shard, this.#sendToShard(shard, commands, atomic, binary));
+      return view.writing(shard, this.sendToShard(shard, commands, atomic, binary));
     const sync = this.#sync;
     const isTokenTooRecent = sync !== undefined && sync.maxAge < Math.min(replicas.maxStale, MIN_SYNCED_AGE_MS);
     if (atomic || this.#hasState || isTokenTooRecent || view.isAhead(shard) || view.isUnreplicated(shard))
-      return this.#sendToShard(shard, commands, atomic, binary);
+      return this.sendToShard(shard, commands, atomic, binary);
     const replica =
       this.#replicas.get(shard) ??
       new SessionExecutor(
@@ -94,7 +94,12 @@ export class ClusterExecutor extends ShardedExecutor<number> {
   }
 
   /** The session that WATCH opens would keep its shard awake, so it is closed when the transaction ends. */
-  #sendToShard(shard: number, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+  protected sendToShard(
+    shard: number,
+    commands: readonly Args[],
+    atomic: boolean,
+    binary: boolean,
+  ): Promise<Reply[] | null> {
     const replies = super.send(shard, commands, atomic, binary);
     const session = this.executors.get(shard)?.session;
     const mayUnwatch = session?.state.isInTransaction || commands.some((args) => commandName(args) === "unwatch");
@@ -122,7 +127,8 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     // A blocked command may be waiting for one of the later commands.
     const onBlocked = () => liftBarrier?.();
     const send = () => {
-      if (!isClusterWide) return this.route(commands, atomic, binary, onBlocked);
+      if (!isClusterWide)
+        return atomic ? this.route(commands, true, binary) : this.runPipeline(commands, binary, [], onBlocked);
       // Such a transaction is allowed only with a single shard, so the number of shards must be current.
       return atomic
         ? view.refresh().then(() => this.route(commands, true, binary))
@@ -138,6 +144,16 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }
     return this.track(commands, replies);
+  }
+
+  /** Runs consecutive commands of a pipeline, of which only the last may be for the whole cluster. */
+  protected runPipeline(
+    commands: readonly Args[],
+    binary: boolean,
+    earlier: readonly Args[],
+    onBlocked: () => void,
+  ): Promise<Reply[]> {
+    return this.scatter.run(commands, binary, earlier, onBlocked);
   }
 
   /**
@@ -156,19 +172,19 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       if (isOfLibraries) await this.#view.refresh();
       let { changes } = known;
       const { rewinds } = known;
-      const replies = await this.scatter.run(commands.slice(from, at + 1), binary, commands.slice(0, from), onBlocked);
+      const replies = await this.runPipeline(commands.slice(from, at + 1), binary, commands.slice(0, from), onBlocked);
       // If the table has changed, the command may have missed new shards.
       while (changes !== known.changes) {
         if (known.rewinds - rewinds > MAX_REWINDS)
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");
         ({ changes } = known);
         const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1), onBlocked);
-        if (!isOfLibraries) replies[at - from] = renewed!;
+        if (!isOfLibraries) replies[replies.length - 1] = renewed!;
       }
       parts.push(replies);
       from = at + 1;
     }
-    return [...parts, await this.scatter.run(commands.slice(from), binary, commands.slice(0, from), onBlocked)].flat();
+    return [...parts, await this.runPipeline(commands.slice(from), binary, commands.slice(0, from), onBlocked)].flat();
   }
 
   async durable(): Promise<void> {

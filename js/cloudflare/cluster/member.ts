@@ -41,6 +41,7 @@ import {
 } from "./peers.js";
 import type { Region } from "./regions.js";
 import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
+import { withinWindow } from "./reply-window.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { type BatchHost, ShardBatches, startsWith } from "./shard-batches.js";
 import { EngineSlots } from "./slots.js";
@@ -339,7 +340,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     this.#feeds?.prune();
     this.#batches ??= new ShardBatches(this.#host, shard, this.#slots!);
     const round = this.#messages!.round;
-    const { part, table } = await this.#batches.run(commands, resp2);
+    const { part, table } = await this.#batches.run(commands, resp2, run.window);
     // The caller's next message on the same channel must not overtake those of this batch.
     const delivered = this.#messages!.deliveredSince(round);
     if (delivered) await delivered;
@@ -366,7 +367,8 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
     if (found) {
       checkRouting(caller, found.table);
-      return this.#ran(found, found.table, run.epoch);
+      const replies = run.window ? withinWindow(run.commands, found.replies, run.window) : found.replies;
+      return this.#ran({ replies }, found.table, run.epoch);
     }
     const { replies, table } = (await this.#stubOf(index).cacheletCluster(caller, "run", index, run)) as Ran;
     const { isRefused } = this.#replica;

@@ -9,7 +9,7 @@ import type { Instance } from "../../database/instance.js";
 import { type Delivery, Slots } from "../../database/slots.js";
 import { later } from "../../engine/timers.js";
 import { ReplyError } from "../../errors/index.js";
-import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
 import type { OpenTransaction } from "../../storage/internal/open-transaction.js";

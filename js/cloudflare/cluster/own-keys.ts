@@ -3,7 +3,7 @@
 import { word } from "../../client/marks.js";
 import { keySlot } from "../../client/scatter.js";
 import type { Arg } from "../../engine/types.js";
-import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { dropTails, hasTail } from "../../http/reply-tail.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";

@@ -7,6 +7,7 @@ import type { ReshardFailure, Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
 import type { Region } from "./regions.js";
 import type { Position, Update } from "./replica.js";
+import type { ReplyWindow } from "./reply-window.js";
 import type { Batch, Pull } from "./shard.js";
 import type { SlotTable } from "./table.js";
 import type { WitnessRecord, WitnessUpdate } from "./witness.js";
@@ -50,6 +51,7 @@ export interface Run {
   /** The epoch of the caller's slot table. */
   readonly epoch: number;
   readonly resp2: boolean;
+  readonly window?: ReplyWindow | undefined;
 }
 
 /** The replies, and the table under which the commands ran if it may differ from the caller's. */

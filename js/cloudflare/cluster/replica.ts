@@ -15,7 +15,7 @@ import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
-import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";

@@ -9,13 +9,13 @@ import { Router } from "../../http/router.js";
 import { type Commands, type RunBatch, RunnerRequest, subscribeForEvents } from "../../http/runner-request.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
-import { Backlog, MAX_QUEUED_BYTES } from "./backlog.js";
+import { Backlog } from "./backlog.js";
 import { ClusterExecutor } from "./executor.js";
 import { explained, runWithDynamicLimits } from "./ratelimit.js";
 import { revokeOnShards } from "./scoped.js";
 import type { View } from "./view.js";
 
-const TOO_SLOW = `ERR the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued in this Worker`;
+const TOO_SLOW = "ERR the subscriber is too slow: too many messages are queued in this Worker";
 
 const encoder = new TextEncoder();
 

@@ -5,11 +5,13 @@
 import { word } from "../../client/marks.js";
 import { keySlot, keysOf } from "../../client/scatter.js";
 import { andThen } from "../../http/backend.js";
-import { MAX_BUFFERED_BYTES, type Part } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
+import type { Part } from "../../http/reply-streams.js";
 import { encode } from "../../resp/text.js";
 import type { CallQueue } from "../object/call-queue.js";
 import { withOwnKeys } from "./own-keys.js";
 import type { Run } from "./peers.js";
+import { type ReplyWindow, WindowFiller } from "./reply-window.js";
 import type { Shard } from "./shard.js";
 import type { EngineSlots } from "./slots.js";
 import type { SlotTable } from "./table.js";
@@ -51,17 +53,22 @@ export class ShardBatches {
     this.#slots = slots;
   }
 
-  /** Runs commands in order, waiting whenever the engine refuses one because slots are held. */
-  async run(commands: Commands, resp2: boolean): Promise<{ part: Part; table: SlotTable }> {
+  /** Runs commands in order until `window` is full, waiting whenever the engine refuses one because slots are held. */
+  async run(commands: Commands, resp2: boolean, window?: ReplyWindow): Promise<{ part: Part; table: SlotTable }> {
     const { queue } = this.#host;
     const ticket = queue.ticket();
     let done: Uint8Array[] = [];
-    const attempt = () => this.#attempt(commands.slice(done.length), resp2);
+    const filler = window && new WindowFiller(window);
+    const attempt = () => this.#attempt(commands.slice(done.length), resp2, filler);
     for (;;) {
       const { replies, rest, table, resumesAfter } = await queue.inTurn(attempt, ticket);
       done = done.concat(replies);
-      if (!resumesAfter) return { part: this.#withOwnKeys({ replies: done, rest }, commands, 0), table };
-      await resumesAfter;
+      if (resumesAfter) {
+        await resumesAfter;
+        continue;
+      }
+      if (filler) done = filler.complete(commands, done);
+      return { part: this.#withOwnKeys({ replies: done, rest }, commands, 0), table };
     }
   }
 
@@ -69,10 +76,11 @@ export class ShardBatches {
    * A script can return any error, so TRYAGAIN counts only if slots were held when the command ran. During a hold, the
    * engine starts no script that may write, so a command that is repeated has had no effect.
    */
-  async #attempt(commands: Commands, resp2: boolean): Promise<Attempt> {
+  async #attempt(commands: Commands, resp2: boolean, filler: WindowFiller | undefined): Promise<Attempt> {
     // Read in the same synchronous step that runs the commands.
     const { table, settled } = this.#shard;
-    if (!settled || commands.length === 0) return { ...(await this.#host.run(commands, resp2)), table };
+    if (!settled || commands.length === 0)
+      return { ...(await this.#host.run(commands, resp2, filler?.stopsAt)), table };
     // This also keeps later batches behind one that was stopped for its size.
     if (this.#heldBytes > MAX_BUFFERED_BYTES || slotsOf(commands).some((slot) => this.#waitingSlots.has(slot))) {
       this.#noteWaiting(settled, commands, 0);
@@ -86,6 +94,7 @@ export class ShardBatches {
       size += reply.length;
       count++;
       isRefused = startsWith(reply, TRY_AGAIN);
+      if (!isRefused && filler?.stopsAt(reply)) return true;
       isStopped = isRefused || (size > MAX_BUFFERED_BYTES && count < commands.length);
       if (isStopped) this.#noteWaiting(settled, commands.slice(count - 1), size);
       return isStopped;

@@ -1,6 +1,6 @@
 // Serves RESP over WebSocket for a whole cluster. The Worker keeps each connection's state, such as its protocol,
 // transaction and subscriptions, and forwards commands to the shards. The commands of one message cost one request per
-// shard that they touch.
+// shard that they touch, unless they or their replies exceed a window.
 import { takesOver } from "../../client/arguments.js";
 import { word } from "../../client/marks.js";
 import type { Backend, SubscriptionHandle } from "../../client/backend.js";
@@ -8,7 +8,6 @@ import { mayBlock } from "../../client/core/traits.js";
 import { ABANDONED } from "../../client/core/unblock.js";
 import { textOf } from "../../client/subscription.js";
 import type { Reply } from "../../resp/codec.js";
-import { RequestReader } from "../../resp/requests.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { InterruptedError, ReplyError } from "../../errors/index.js";
@@ -18,18 +17,21 @@ import { type BufferingSocket, socketSender } from "../../http/socket-sender.js"
 import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
-import { Backlog, blocksOf, MAX_QUEUED_BYTES } from "./backlog.js";
+import { Backlog, blocksOf } from "./backlog.js";
+import { isForCluster } from "./executor.js";
+import { RequestQueue } from "./request-queue.js";
+import type { PipelineClient } from "./socket-executor.js";
 
 type Args = readonly Arg[];
 
-/** The largest request, in bytes. */
-const MAX_REQUEST_BYTES = 32 << 20;
+/** Requests of this weight are parsed and sent together however busy the Worker is: a thousand small commands, or more. */
+const MIN_BATCH_WEIGHT = 2 << 20;
 
 /** The reason in a close frame, which may have 123 bytes. */
-const OVERFLOW = `over ${MAX_QUEUED_BYTES >> 20} MB are queued for this Worker's clients. Read faster, or send smaller pipelines`;
+const OVERFLOW = "too many bytes are queued for this Worker's clients. Read faster, or send and request less at once";
 
-/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. It reports the size of replies as they arrive. */
-export type Executors = (resp2: boolean, onReplyBytes: (bytes: number) => void) => Backend;
+/** Creates the backend that runs a connection's commands, for RESP2 or RESP3. It may send a pipeline's first replies early. */
+export type Executors = (resp2: boolean, client: PipelineClient) => Backend;
 
 /** The client says itself which command was interrupted. */
 const causeOf = (error: Error): Error =>
@@ -50,7 +52,10 @@ export class ClusterSession implements Connection {
   readonly #transport: Transport;
   readonly #backlog: Backlog;
   readonly #executors: Executors;
-  #requests = new RequestReader(MAX_REQUEST_BYTES);
+  #requests = new RequestQueue();
+  readonly #client: PipelineClient;
+  /** The weight of the requests that have been parsed and not yet served. */
+  #parsedWeight = 0;
   #executor: Backend;
   #resp2 = true;
   #queue: Args[] | undefined;
@@ -70,30 +75,27 @@ export class ClusterSession implements Connection {
 
   constructor(executors: Executors, transport: Transport, onOverflow: () => void) {
     this.#executors = executors;
-    this.#executor = executors(true, this.#countReply);
     this.#transport = transport;
-    this.#backlog = new Backlog(transport, onOverflow);
+    // A socket whose client does not read can outlive its session.
+    this.#backlog = new Backlog(transport, onOverflow, () => (this.#requests = new RequestQueue()));
+    this.#client = {
+      backlog: this.#backlog,
+      onReplyBytes: (bytes) => this.#countReply(bytes),
+      sendEarly: (replies, heldBytes) => {
+        this.#reply(replies);
+        this.#countReply(heldBytes);
+        return this.#replySent!;
+      },
+    };
+    this.#executor = executors(true, this.#client);
   }
 
-  /** Parses at once, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
   receive(bytes: Uint8Array): void {
     if (bytes.length === 0 && this.#canReconnect) return this.#push([encode("alive")]);
+    // A request counts from its first byte until its message has been served.
     if (!this.#backlog.count(bytes.length)) return;
-    // A request counts from its first byte until it has been served.
-    let size = this.#requests.partialBytes + bytes.length;
-    const requests: [Args, AbortSignal][] = [];
-    this.#enqueue(() => this.#serve(requests).finally(() => this.#backlog.count(-size)));
-    try {
-      for (const args of this.#requests.take(bytes)) {
-        requests.push([args, this.#unblock.signal]);
-        if (!isClientCommand(args, "unblock", "0")) continue;
-        this.#unblock.abort();
-        this.#unblock = new AbortController();
-      }
-      size -= this.#requests.partialBytes;
-    } catch (error) {
-      this.#enqueue(() => Promise.reject(error));
-    }
+    this.#requests.add(bytes);
+    this.#parseAhead();
   }
 
   drained(): void {
@@ -103,8 +105,32 @@ export class ClusterSession implements Connection {
   close(): void {
     this.#end();
     this.#backlog.discard();
-    // A socket whose client does not read can outlive its session.
-    this.#requests = new RequestReader(MAX_REQUEST_BYTES);
+  }
+
+  /** Parses before earlier requests are served, so that CLIENT UNBLOCK does not wait behind the command that it cancels. */
+  #parseAhead(): void {
+    while (this.#isOpen && !this.#requests.isEmpty && this.#parsedWeight < MIN_BATCH_WEIGHT) {
+      const maxWeight = Math.max(this.#backlog.window, MIN_BATCH_WEIGHT);
+      const { requests, weight, finishedBytes, error } = this.#requests.take(maxWeight);
+      const signed = requests.map((args): [Args, AbortSignal] => [args, this.#signalFor(args)]);
+      this.#parsedWeight += weight;
+      this.#enqueue(async () => {
+        await this.#serve(signed).finally(() => this.#backlog.count(-finishedBytes));
+        if (error) throw error;
+        this.#parsedWeight -= weight;
+        this.#parseAhead();
+      });
+    }
+  }
+
+  /** Returns the signal that cancels a request if it blocks. CLIENT UNBLOCK fires that of the requests before it. */
+  #signalFor(args: Args): AbortSignal {
+    const { signal } = this.#unblock;
+    if (isClientCommand(args, "unblock", "0")) {
+      this.#unblock.abort();
+      this.#unblock = new AbortController();
+    }
+    return signal;
   }
 
   #enqueue(work: () => Promise<void>): void {
@@ -136,20 +162,21 @@ export class ClusterSession implements Connection {
   }
 
   /** Throwing makes the executor stop reading. */
-  readonly #countReply = (bytes: number): void => {
+  #countReply(bytes: number): void {
     this.#replyBytes += bytes;
-    if (!this.#backlog.count(bytes)) throw new ReplyError(`ERR ${OVERFLOW}`);
-  };
+    if (!this.#backlog.count(bytes, true)) throw new ReplyError(`ERR ${OVERFLOW}`);
+  }
 
   #reply(replies: readonly Reply[]): void {
-    this.#backlog.count(-this.#replyBytes);
+    this.#backlog.count(-this.#replyBytes, true);
     this.#replyBytes = 0;
-    this.#send(replies.flatMap((reply) => encodeReply(reply, this.#resp2)));
+    const parts = replies.flatMap((reply) => encodeReply(reply, this.#resp2));
+    if (parts.length > 0) this.#send(parts, true);
     this.#replySent = this.#backlog.sent();
   }
 
-  #send(parts: Uint8Array[]): void {
-    if (this.#isOpen) for (const block of blocksOf(parts)) this.#backlog.write(block);
+  #send(parts: Uint8Array[], isReply = false): void {
+    if (this.#isOpen) for (const block of blocksOf(parts)) this.#backlog.write(block, isReply);
   }
 
   async #serve(requests: readonly [Args, AbortSignal][]): Promise<void> {
@@ -165,6 +192,8 @@ export class ClusterSession implements Connection {
       const own = this.#localHandler(args);
       if (!own && !mayBlock(args)) {
         together.push(args);
+        // The executor would wait for this command anyway, and later replies must not be sent before its own.
+        if (isForCluster(args)) await send();
         continue;
       }
       await send();
@@ -312,7 +341,7 @@ export class ClusterSession implements Connection {
     this.#queue = undefined;
     this.#resp2 = resp2;
     void this.#executor.close();
-    this.#executor = this.#executors(resp2, this.#countReply);
+    this.#executor = this.#executors(resp2, this.#client);
   }
 
   async #hello(args: Args): Promise<Reply> {

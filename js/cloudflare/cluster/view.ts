@@ -17,6 +17,7 @@ import {
   stubOf,
 } from "./peers.js";
 import type { Region } from "./regions.js";
+import type { ReplyWindow } from "./reply-window.js";
 import { ownerOf, ownersOf, type SlotTable, initialTable } from "./table.js";
 
 /** A client's usage, counted as Cloudflare bills it. */
@@ -260,6 +261,8 @@ const isRan = (result: Ran | RpcReplies): result is Ran => typeof result === "ob
 
 export interface ShardOptions {
   readonly onReplyBytes?: ((bytes: number) => void) | undefined;
+  /** Returns the window for the next call, if it has one. */
+  readonly window?: () => ReplyWindow | undefined;
   readonly resp2?: boolean;
   readonly replicas?: Replicas | undefined;
   /** The shard ends the session when one of these slots moves away. */
@@ -289,11 +292,11 @@ class ShardStub implements VersionedStub {
 
   async execute(commands: readonly Args[]): Promise<RpcReplies> {
     const { cluster, cost, known } = this.#view;
-    const { replicas, resp2 = false } = this.#options;
+    const { replicas, resp2 = false, window } = this.#options;
     cost.requests++;
     cost.commands += commands.length;
     const assumed = known.table;
-    const run = { commands, epoch: assumed.epoch, resp2 };
+    const run = { commands, epoch: assumed.epoch, resp2, ...(window && { window: window() }) };
     const result = await (replicas
       ? this.#stub.cacheletCluster(cluster, "read", this.#index, run, replicas.region, replicas.maxStale)
       : this.#stub.cacheletCluster(cluster, "run", this.#index, run, true));

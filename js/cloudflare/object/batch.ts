@@ -6,7 +6,7 @@ import { commandName } from "../../client/names.js";
 import type { Instance } from "../../database/instance.js";
 import { ClosedError } from "../../errors/index.js";
 import { BatchSession } from "../../http/batch-session.js";
-import { MAX_BUFFERED_BYTES } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { dropTails } from "../../http/reply-tail.js";
 import type { Arg } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";

@@ -8,9 +8,10 @@ import type { Cachelet } from "../../client/client.js";
 import { type Connection, MAX_OBJECT_TIMER_MS, type Transport } from "../../database/instance.js";
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
-import { type Size, warnOnce } from "../../errors/options.js";
+import { type Size, toBytes, warnOnce } from "../../errors/options.js";
 import type { Awaitable } from "../../http/backend.js";
 import { isOpen, isSecret } from "../../http/guard.js";
+import { MemoryAccount, shareIsolateMemory } from "../../http/isolate-memory.js";
 import { type Part, ReplyStreams } from "../../http/reply-streams.js";
 import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
@@ -35,11 +36,10 @@ import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
-import { shareIsolateMemory } from "./isolate-memory.js";
 import { runInParts } from "./parts.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
-import { scopedBudget, ScopedSockets } from "./scoped-sockets.js";
+import { ScopedSockets } from "./scoped-sockets.js";
 import { Settings } from "./settings.js";
 import { SettingsTable } from "./settings-table.js";
 import { Sockets } from "./sockets.js";
@@ -106,9 +106,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   readonly #alarms: Alarms;
   /** The function that replaces a subclass's `alarm()` on the instance. */
   readonly #alarmWrapper: unknown;
-  readonly #queue = new CallQueue(() => committed(this.ctx));
+  readonly #account = new MemoryAccount();
+  readonly #queue = new CallQueue(() => committed(this.ctx), this.#account);
   /** REST requests have no order among each other, so they wait for nothing. */
-  readonly #restStreams = new ReplyStreams({ committed: () => committed(this.ctx) });
+  readonly #restStreams = new ReplyStreams({ account: this.#account, committed: () => committed(this.ctx) });
   #db: Cachelet | undefined;
   #settings: Settings | undefined;
   #batches!: BatchRunner;
@@ -186,7 +187,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         following?.prepared(instance);
         instance.door.beforeRecovery = () => {
           settings.restore(instance.door);
-          shareIsolateMemory(String(ctx.id), instance);
+          this.#account.memoryLimit = toBytes("memoryLimit", this.memoryLimit ?? 0) || Infinity;
+          shareIsolateMemory(String(ctx.id), instance, this.#account);
         };
       },
       memoryLimit: this.memoryLimit,
@@ -207,7 +209,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     this.#scoped = new ScopedSockets(ctx, {
       instance,
       revocations: new RevocationTable(ctx.storage),
-      maxBytes: scopedBudget(this.memoryLimit),
+      account: this.#account,
       secret: () => this.#fullToken,
       ownsSlot: (slot) => this.#member?.ownsSlot(slot),
     });
@@ -292,7 +294,9 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           const { instance } = openSync({ memoryLimit: this.memoryLimit, config: { maxmemory: 0 } });
           // A timer would keep the object awake.
           instance.onSchedule = () => {};
-          shareIsolateMemory(`${ctx.id} replica`, instance);
+          const account = new MemoryAccount();
+          account.memoryLimit = this.#account.memoryLimit;
+          shareIsolateMemory(`${ctx.id} replica`, instance, account);
           return instance;
         },
         run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),

@@ -5,7 +5,8 @@
 // engine, where it takes the memory that their own replies may need.
 import { later, soon } from "../../engine/timers.js";
 import type { Awaitable } from "../../http/backend.js";
-import { CHUNK_BYTES, MAX_BUFFERED_BYTES, ReplyStreams } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES, MemoryAccount } from "../../http/isolate-memory.js";
+import { CHUNK_BYTES, ReplyStreams } from "../../http/reply-streams.js";
 
 /** With two, one caller that is slow to read its last replies delays nobody. */
 const MAX_STREAMS = 2;
@@ -18,8 +19,9 @@ export class CallQueue {
   #blockers = 0;
   #producedBytes = 0;
 
-  constructor(committed: () => Promise<void>) {
+  constructor(committed: () => Promise<void>, account = new MemoryAccount()) {
     this.streams = new ReplyStreams({
+      account,
       committed,
       isContended: () => this.#waiting.length > 0,
       ended: () => soon(() => this.#advance()),

@@ -1,6 +1,7 @@
 // Converts RESP replies to values that Workers RPC can return.
 import { ReplyError } from "../../errors/index.js";
-import { MAX_BUFFERED_BYTES, type Part, type ReplyStreams, sizeOf } from "../../http/reply-streams.js";
+import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
+import { type Part, type ReplyStreams, sizeOf } from "../../http/reply-streams.js";
 import { dropTails } from "../../http/reply-tail.js";
 import { isBytes } from "../../resp/bytes.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";

@@ -1,7 +1,6 @@
 // Connections with scoped tokens over hibernatable WebSockets. A socket's attachment holds the token's claims, but not its
 // signature, and the keys and channels that the client follows.
 import type { Connection } from "../../database/connection.js";
-import { type Size, toBytes } from "../../errors/options.js";
 import type { ScopedTransport } from "../../http/scoped/connection.js";
 import { type HubHost, ScopedHub } from "../../http/scoped/hub.js";
 import { upgraded } from "../../http/subprotocol.js";
@@ -17,17 +16,6 @@ declare const WebSocketRequestResponsePair: new (request: string, response: stri
 interface AutoResponder {
   getWebSocketAutoResponse(): { request: string } | null;
   setWebSocketAutoResponse(pair: object): void;
-}
-
-/** The memory of an isolate that the engine and the scoped connections share. The rest is for code and replies. */
-const SHARED_BYTES = 120 << 20;
-const MIN_BUDGET_BYTES = 24 << 20;
-const MAX_BUDGET_BYTES = 64 << 20;
-
-/** The memory for the scoped connections of an object with this `memoryLimit`. */
-export function scopedBudget(memoryLimit: Size | undefined): number {
-  const left = SHARED_BYTES - (toBytes("memoryLimit", memoryLimit ?? 0) || Infinity);
-  return Math.min(Math.max(left, MIN_BUDGET_BYTES), MAX_BUDGET_BYTES);
 }
 
 export class ScopedSockets {

@@ -147,6 +147,11 @@ export class CachingExecutor implements SessionBackend {
     return this.#inner.close();
   }
 
+  /** Invalidates the keys of writes whose replies are used before their batch has settled. */
+  noteAnswered(commands: readonly Args[]): void {
+    void this.#send(commands, () => Promise.resolve());
+  }
+
   /**
    * A write invalidates its keys when it settles, whatever its outcome. That includes entries whose call is still
    * outstanding, because it may have run before the write.

@@ -1,5 +1,6 @@
 // The memory that all scoped connections of a database may hold in JavaScript, which `memoryLimit` does not cover.
 // The costs are upper estimates for V8. tests/scoped/budget.test.mjs compares them with workerd's heap.
+import type { MemoryAccount } from "../isolate-memory.js";
 import type { Claims } from "./token.js";
 
 const CONNECTION_BYTES = 2_300;
@@ -31,48 +32,58 @@ export const connectionCost = ({ user = "", read, subscribe }: Claims): number =
   );
 
 export class Budget {
-  /** The error for whatever does not fit. */
-  readonly refusal: string;
   readonly #maxBytes: number;
+  readonly #account: MemoryAccount | undefined;
   #lastingBytes = 0;
   #waitingBytes = 0;
   /** For each waiting message, the number of connections that share it. */
   readonly #messages = new Map<Uint8Array, number>();
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, account?: MemoryAccount) {
     this.#maxBytes = maxBytes;
-    this.refusal = `LIMIT the scoped connections of this database have used their ${maxBytes} bytes of memory`;
+    this.#account = account;
+  }
+
+  get #limit(): number {
+    return Math.min(this.#maxBytes, this.#account?.socketLimit ?? Infinity);
+  }
+
+  /** The error for whatever does not fit. */
+  get refusal(): string {
+    return `LIMIT the scoped connections of this database have used their ${this.#limit} bytes of memory`;
   }
 
   get isExceeded(): boolean {
-    return this.#lastingBytes + this.#waitingBytes > this.#maxBytes;
+    return this.#lastingBytes + this.#waitingBytes > this.#limit;
   }
 
   /** Whether a connection, name or read of this cost may be added. */
   fits(bytes: number): boolean {
-    return this.#lastingBytes + bytes <= this.#maxBytes * LASTING_SHARE;
+    return this.#lastingBytes + bytes <= this.#limit * LASTING_SHARE;
   }
 
   /** Counts connections, names and reads. A negative number releases them. */
   addLasting(bytes: number): void {
     this.#lastingBytes += bytes;
+    if (this.#account) this.#account.socketBytes += bytes;
   }
 
   /** The same for input that is waiting. */
   addWaiting(bytes: number): void {
     this.#waitingBytes += bytes;
+    if (this.#account) this.#account.socketBytes += bytes;
   }
 
   retainMessage(push: Uint8Array): void {
     const holders = this.#messages.get(push) ?? 0;
     this.#messages.set(push, holders + 1);
-    this.#waitingBytes += REFERENCE_BYTES + (holders === 0 ? BYTE_ARRAY_BYTES + push.length : 0);
+    this.addWaiting(REFERENCE_BYTES + (holders === 0 ? BYTE_ARRAY_BYTES + push.length : 0));
   }
 
   releaseMessage(push: Uint8Array): void {
     const holders = this.#messages.get(push)! - 1;
     if (holders === 0) this.#messages.delete(push);
     else this.#messages.set(push, holders);
-    this.#waitingBytes -= REFERENCE_BYTES + (holders === 0 ? BYTE_ARRAY_BYTES + push.length : 0);
+    this.addWaiting(-REFERENCE_BYTES - (holders === 0 ? BYTE_ARRAY_BYTES + push.length : 0));
   }
 }

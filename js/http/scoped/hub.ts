@@ -3,6 +3,7 @@ import type { Connection, Instance } from "../../database/instance.js";
 import { soon } from "../../engine/timers.js";
 import { warnOnce } from "../../errors/options.js";
 import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
+import type { MemoryAccount } from "../isolate-memory.js";
 import { Budget, connectionCost } from "./budget.js";
 import { type ConnectionOwner, ScopedConnection, type ScopedTransport } from "./connection.js";
 import { ScopedEngine } from "./engine.js";
@@ -17,6 +18,8 @@ export interface HubHost {
   readonly revocations: RevocationStore;
   /** The memory that all connections together may hold. Default: no limit. */
   readonly maxBytes?: number;
+  /** Counts that memory towards an isolate's, which limits it too. */
+  readonly account?: MemoryAccount;
   /** The full token. */
   secret(): string | null | undefined;
   /** Whether this shard of a cluster owns a slot. Undefined outside a cluster. */
@@ -47,7 +50,7 @@ export class ScopedHub implements ConnectionOwner {
 
   constructor(host: HubHost) {
     this.#host = host;
-    this.budget = new Budget(host.maxBytes ?? Infinity);
+    this.budget = new Budget(host.maxBytes ?? Infinity, host.account);
     this.#engine = new ScopedEngine(host.instance);
   }
 

@@ -4,12 +4,11 @@ import type { Transport } from "../../database/connection.js";
 import { concat } from "../../resp/codec.js";
 import { encodePush } from "../../resp/encode-reply.js";
 import { encode } from "../../resp/text.js";
+import { hasStalled } from "../stall.js";
 
 /** Unconfirmed bytes at which the client is asked, and at which further output waits. */
 const ASK_BYTES = 256 << 10;
 const WINDOW_BYTES = 1 << 20;
-
-const UNRESPONSIVE_MS = 4_000;
 
 export class Output {
   readonly #transport: Transport;
@@ -31,7 +30,7 @@ export class Output {
   }
 
   get isUnresponsive(): boolean {
-    return this.#question !== undefined && Date.now() - this.#question.askedAt >= UNRESPONSIVE_MS;
+    return this.#question !== undefined && hasStalled(this.#question.askedAt, true);
   }
 
   add(bytes: Uint8Array): void {

@@ -36,8 +36,11 @@ export function trackWasmMemories(currentObjectId) {
   };
 }
 
-/** The wasm memory that V8 counts and the model does not. */
-function uncountedWasmBytes() {
+/**
+ * The wasm memory that V8 counts and the model does not.
+ * @param {number} objects
+ */
+function uncountedWasmBytes(objects) {
   let unused = 0;
   const bytesByObject = new Map();
   for (const entry of memories) {
@@ -51,19 +54,22 @@ function uncountedWasmBytes() {
     if (bytes > initialBytes) unused += 2 ** Math.ceil(Math.log2(bytes)) - bytes;
     if (objectId) bytesByObject.set(objectId, (bytesByObject.get(objectId) ?? 0) + bytes);
   }
-  const elsewhere = [...bytesByObject.values()].sort((a, b) => b - a).slice(OBJECTS_PER_ISOLATE);
+  const elsewhere = [...bytesByObject.values()].sort((a, b) => b - a).slice(objects);
   return elsewhere.reduce((total, bytes) => total + bytes, unused);
 }
 
-/** Collects garbage, and returns the size of the JavaScript heap, ArrayBuffers and wasm memories. */
-export function liveBytes() {
+/**
+ * Collects garbage, and returns the size of the JavaScript heap, ArrayBuffers and wasm memories.
+ * @param {number} [objects] How many of the largest objects count with their wasm memory.
+ */
+export function liveBytes(objects = OBJECTS_PER_ISOLATE) {
   gc();
   // V8 frees ArrayBuffers in the background, and finishes before the next collection.
   gc();
   const statistics = getV8Statistics();
   const spaces = Object.keys(statistics).filter((name) => name.endsWith("_space_live_bytes"));
   const heap = spaces.reduce((total, name) => total + statistics[name], 0);
-  return heap + statistics.amount_of_external_allocated_memory - uncountedWasmBytes();
+  return heap + statistics.amount_of_external_allocated_memory - uncountedWasmBytes(objects);
 }
 
 let threshold = MEMORY_LIMIT;
