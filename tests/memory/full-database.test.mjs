@@ -216,7 +216,7 @@ test("a large message needs no memory for copies that nobody gets", async (t) =>
 
 test("the events of tiny keys do not multiply the eviction for a write", async (t) => {
   const config = { "maxmemory-policy": "allkeys-lru", "notify-keyspace-events": "Ee" };
-  const [db, size] = [await new Simulation(t).open({ memoryLimit: 8 * MB, config }), 180_000];
+  const [db, size] = [await new Simulation(t).open({ memoryLimit: 8 * MB, config }), 210_000];
   range(size, (index) => db.set(`${index}`, "v"));
   sendRaw(db, "PSUBSCRIBE __keyevent@*:evicted\r\n");
   const members = range(30_000, (index) => `member:${index}`);

@@ -18,7 +18,7 @@ use super::room::{is_large, LARGE};
 use super::rule::Cause;
 use super::shortage::Eviction;
 use super::state::{Memory, GARBAGE_BATCH};
-use crate::commands::spec::{flags, marks};
+use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
@@ -212,6 +212,15 @@ impl Engine {
             Eviction::sparing(command, args).apply(&mut self.keyspace, &[]);
         }
         Ok(())
+    }
+
+    /// Follows a client's command. A write that has exceeded `maxmemory` unloads the excess itself, or the next command would
+    /// have to, however small that is.
+    #[inline(always)]
+    pub(in crate::engine) fn unload_after(&mut self, spec: &Spec) {
+        if self.keyspace.stored.is_active() && spec.has(flags::WRITE) {
+            self.release_for(0, Some(Search::Sample));
+        }
     }
 
     /// Evicts until memory is within its limit. Unless the excess is urgent, it stops after one slice and `bulk_keys`

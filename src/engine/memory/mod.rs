@@ -10,6 +10,7 @@
 
 mod admission;
 mod accounting;
+mod budget;
 mod buffers;
 mod clients;
 mod compaction;

@@ -6,15 +6,16 @@
 //! Sizes are estimates and limits can be lowered, so such values can still exceed their share. One then moves out after all.
 
 use super::eviction::MAX_BULK;
-use super::offload::{Goal, Search, MAX_KEY};
+use super::offload::{Goal, Search};
 use super::paging::TAG_FULL;
 use super::room::LARGE;
 use super::Memory;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{position_of, Entry, STORES_VALUES};
-use crate::memory::{copy_sparing, is_margin_waived, largest_stored};
+use crate::keyspace::{position_of, Keyspace, STORES_VALUES};
+use crate::memory::{is_margin_waived, largest_stored};
 use crate::resp::{Args, Fault};
+use std::ops::RangeInclusive;
 
 /// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
 /// Half is for the journal, and the rest for a checkpoint and the margin of other writes.
@@ -33,6 +34,29 @@ impl Memory {
     /// The part of that which a small write needs: the journal's and its own margin. A checkpoint gives way to it.
     pub(super) fn min_working_space(&self) -> usize {
         self.room_beside_immovable() / 3 * 2
+    }
+
+    /// The sizes of the oversized values that can move out after all. One that growth has allowed can be loaded again,
+    /// because the others can then leave memory in turn.
+    pub(super) fn loadable_oversized(&self) -> RangeInclusive<usize> {
+        let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
+        self.max_storable().saturating_add(1)..=storage.min(self.hard_limit() - self.room_beside_immovable())
+    }
+
+    /// Whether the oversized values alone take more than their growth may, and so are in the way of this goal.
+    pub(super) fn is_crowded_by_oversized(&self, space: &mut Keyspace, goal: Goal) -> bool {
+        let mut counted = Vec::new();
+        let mut bytes = self.startup;
+        space.visit_residents(&mut |key, entry| {
+            if entry.value_bytes(64) > self.max_storable() && !counted.contains(&key) {
+                counted.push(key);
+                bytes += entry.value_bytes(0);
+            }
+            true
+        });
+        let exceeds_maxmemory = self.limit > 0 && bytes > self.limit - self.room_for_keys() / 2;
+        let wanted = bytes.saturating_add(largest_stored()).saturating_add(self.min_working_space());
+        !counted.is_empty() && (exceeds_maxmemory || goal == Goal::FreeMemory && wanted > self.capacity())
     }
 }
 
@@ -169,31 +193,6 @@ impl Engine {
         let has_room = self.keep_free(self.memory.room_for_keys(), self.memory.room_beside_immovable());
         // A `Fault::Text` would be retried.
         has_room.map_err(|_| Fault::made(TAG_FULL))
-    }
-
-    /// Moves an oversized value out, if it would otherwise make commands on other keys fail. All other data has been
-    /// unloaded. Returns whether it has moved one, or has restarted the snapshots that were in the way.
-    pub(super) fn move_out_oversized(&mut self, goal: Goal) -> bool {
-        if !self.may_move_out() || !self.is_crowded_by_immovable(goal) {
-            return false;
-        }
-        // A value that growth has allowed can be loaded again, because all other data can then leave memory in turn.
-        let loadable = self.memory.hard_limit() - self.memory.room_beside_immovable();
-        let storage = usize::try_from(self.memory.storage_limit).unwrap_or(usize::MAX);
-        let sizes = self.memory.max_storable().saturating_add(1)..=storage.min(loadable);
-        let accepts = |_, entry: &Entry, _| entry.key().len() <= MAX_KEY && sizes.contains(&entry.value_bytes(64));
-        let Some(key) = self.keyspace.cold_resident(usize::MAX, &accepts) else {
-            return self.keyspace.is_move_blocked_by_cut() && self.restart_snapshots();
-        };
-        let name = self.keyspace.entry_of(key, Entry::is_large_resident).and_then(|entry| copy_sparing(entry.key()));
-        name.is_some_and(|name| self.move_out(key.db(), &name))
-    }
-
-    /// Whether the data in memory exceeds `maxmemory` or, if that is the goal, leaves less free than [`Engine::check_growth`] does.
-    fn is_crowded_by_immovable(&self, goal: Goal) -> bool {
-        let wanted = largest_stored().saturating_add(self.memory.room_beside_immovable());
-        let lacks_room = || self.memory.free_bytes().saturating_add(self.uncounted_bytes()) < wanted;
-        self.excess_after(0) > 0 || goal == Goal::FreeMemory && lacks_room()
     }
 
     /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot

@@ -1,0 +1,164 @@
+//! The sizes that `maxstorage` derives from the memory limits: how much data stays in memory, which values can move out,
+//! and the room for loading them again. `offload.rs` acts on them.
+
+use super::Memory;
+use crate::keyspace::{Entry, Handle, Keyspace, ValueRef, STORES_VALUES};
+use crate::memory::{largest_stored, lower_largest_stored, Need, UNCHECKED};
+
+/// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
+pub(super) const CACHE_SHARE: usize = 4;
+
+/// Values above this fraction of the memory limit stay resident, because there might be no room to load them again.
+const LARGEST_SHARE: usize = 3;
+
+/// The room for loading values may be too large by this fraction of the memory limit. Measuring it visits every key.
+const TOLERATED_SHARE: usize = 32;
+
+/// The longest key whose value is moved out. Its name is copied several times without a check.
+pub(super) const MAX_KEY: usize = UNCHECKED / 8;
+
+impl Memory {
+    /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
+    pub(super) fn budget(&self) -> usize {
+        let half = (self.capacity() / 2).min(self.target_with_unloaded());
+        // Staying below `maxmemory` keeps commands on the fast path.
+        half.min(if self.limit > 0 { self.limit - self.room_for_keys() } else { usize::MAX })
+    }
+
+    /// The host's target does not apply to unloaded chunks, because they take no memory yet.
+    pub(super) fn target_with_unloaded(&self) -> usize {
+        self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded)
+    }
+
+    /// `memoryLimit`, including the part that is set aside for unloaded chunks.
+    pub(super) fn capacity(&self) -> usize {
+        self.hard_limit().saturating_add(self.unloaded)
+    }
+
+    /// The lower of that and `maxmemory`.
+    pub(in crate::engine) fn data_limit(&self) -> usize {
+        self.capacity().min(if self.limit > 0 { self.limit } else { usize::MAX })
+    }
+
+    /// Whether small keys should leave memory before large values do. They cost more to move, so they may fill half of it.
+    pub(super) fn has_too_many_keys(&self, space: &Keyspace) -> bool {
+        let budget = self.budget();
+        self.storage_limit > 0
+            && space.max_cached_bytes() <= budget / CACHE_SHARE
+            && space.pageable_bytes() > budget / 2
+    }
+
+    /// The part of `maxmemory` that large values leave free.
+    pub(super) fn room_for_keys(&self) -> usize {
+        self.limit / 16
+    }
+
+    /// The memory of the working set, and of the stored values that the running command has loaded.
+    pub(super) fn loaded_bytes(&self, space: &Keyspace) -> usize {
+        let mut bytes = self.working_set.bytes() + self.partly_loaded;
+        for &key in space.keys_in_use().iter().filter(|&&key| STORES_VALUES && !self.working_set.contains(key)) {
+            let entry = space.entry_of(key, |entry| entry.reference().is_some() && !entry.is_unloaded());
+            bytes += entry.map_or(0, |entry| entry.value_bytes(64));
+        }
+        bytes
+    }
+
+    /// An upper bound on the memory of a key's value. It is exact if `added` bytes may make it too large to move out.
+    pub(super) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8], added: usize) -> usize {
+        let known = self.working_set.bytes_of(space.handle(db, key)).map(|bytes| bytes + bytes / 8);
+        let measure = || space.find(db, key).map_or(0, |entry| entry.value_bytes(64));
+        known.filter(|&bytes| bytes.saturating_add(added) < self.max_storable()).unwrap_or_else(measure)
+    }
+
+    /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
+    pub(super) fn may_be_oversized(&self, need: &Need) -> bool {
+        let added = need.added();
+        let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.is_growth_checked;
+        is_unchecked
+            && added > self.room_for_keys() / 2
+            && (1..self.data_bytes().saturating_add(added)).contains(&self.limit)
+    }
+
+    /// The memory of the values that could move out but have not, and of those that are too large to. A snapshot, a reader
+    /// or a failing store can hold a value back. The search ends once the first sum has reached `enough`.
+    pub(super) fn unmoved_bytes(&self, space: &mut Keyspace, enough: usize) -> (usize, usize) {
+        let mut movable = 0;
+        let mut oversized = 0;
+        space.visit_residents(&mut |key, entry| {
+            let bytes = if self.working_set.contains(key) { 0 } else { entry.value_bytes(64) };
+            if bytes > self.max_storable() {
+                oversized += bytes;
+            } else if !self.is_store_full && entry.key().len() <= MAX_KEY {
+                movable += bytes;
+            }
+            movable < enough && !self.is_store_full
+        });
+        (movable, oversized)
+    }
+
+    /// The size of the largest value that may be moved out.
+    fn max_stored(&self) -> usize {
+        self.usage().map_or(usize::MAX, |usage| usage.limit / LARGEST_SHARE)
+    }
+
+    /// The memory that writes leave free, so that every stored value can still be loaded.
+    pub(super) fn room_for_values(&self) -> usize {
+        let largest = if STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
+        // Their sizes are rounded up by as much as an eighth.
+        largest.min(self.max_stored().saturating_add(self.max_stored() / 8))
+    }
+
+    /// Lowers [`Memory::room_for_values`] if the largest value is gone, has shrunk or can no longer be stored. Returns
+    /// whether it did. All keys are visited only if the one that was found last time no longer needs the room.
+    pub(super) fn shrink_room_for_values(&mut self, space: &Keyspace) -> bool {
+        let room = self.room_for_values();
+        let min_bytes = self.usage().map_or(0, |usage| room.saturating_sub(usage.limit / TOLERATED_SHARE));
+        let needs_room = |key| space.entry_of(key, |entry| self.room_for_value(key, entry) >= min_bytes).is_some();
+        if min_bytes == 0 || self.largest_value.is_some_and(needs_room) {
+            return false;
+        }
+        // The references in an unloaded chunk raise the bound when that is loaded.
+        let mut largest = 0;
+        for db in 0..space.databases() {
+            for entry in space.database(db).iter().filter(|entry| entry.is_storable()) {
+                let key = space.handle(db, entry.key());
+                let bytes = self.room_for_value(key, entry);
+                if bytes > largest {
+                    (largest, self.largest_value) = (bytes, Some(key));
+                }
+            }
+        }
+        lower_largest_stored(largest);
+        largest < room
+    }
+
+    /// The room that a value needs. A resident one makes its own by being moved out, but a string needs more for its
+    /// reply, and the working set stays loaded by occupying this room.
+    fn room_for_value(&self, key: Handle, entry: &Entry) -> usize {
+        if let Some(reference) = entry.reference() {
+            return reference.memory_to_read();
+        }
+        let bytes = match entry.value() {
+            ValueRef::Str(string) if self.may_store(entry) => string.len().saturating_mul(2),
+            _ => self.working_set.bytes_of(key).unwrap_or(0),
+        };
+        // Its reference will round the size up by as much as an eighth.
+        bytes.saturating_add(bytes / 8)
+    }
+
+    /// Whether neither the name nor the value is too large for the value to be moved out.
+    pub(super) fn may_store(&self, entry: &Entry) -> bool {
+        entry.key().len() <= MAX_KEY && entry.value_bytes(64) <= self.max_storable()
+    }
+
+    /// [`Memory::max_stored`] within the configured limits. A value above `maxstorage` would evict every key.
+    pub(super) fn max_storable(&self) -> usize {
+        let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
+        self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
+    }
+
+    /// Whether values should be moved out of memory.
+    pub(in crate::engine) fn is_over_budget(&self) -> bool {
+        self.data_bytes() > self.budget()
+    }
+}
