@@ -119,8 +119,17 @@ impl Engine {
         if excess == 0 || self.pauses.is_active() || self.loading.is_recovering() {
             return true;
         }
+        if self.may_pass_through(incoming) {
+            return true;
+        }
         self.keyspace.spare(Vec::new());
         self.evicts() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded), usize::MAX)
+    }
+
+    /// Whether a write may exceed `maxmemory` until its data has moved out, because an oversized value has taken its place.
+    fn may_pass_through(&mut self, incoming: usize) -> bool {
+        let can_move_out = STORES_VALUES && self.may_move_out() && incoming <= self.memory.max_storable();
+        can_move_out && self.excess_after(0) == 0 && self.memory.unmoved_bytes(&mut self.keyspace, usize::MAX).1 > 0
     }
 
     /// Sets `maxmemory`, in bytes.
