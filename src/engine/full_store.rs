@@ -8,6 +8,7 @@
 use super::memory::{Cause, Choice, MAX_BULK};
 use super::Engine;
 use crate::keyspace::{Ledger, Victims};
+use crate::rdb::pages::compact;
 
 /// A full store frees this fraction of its values beyond what it lacks, so that the next writes fit, including the
 /// application's own.
@@ -43,6 +44,23 @@ impl Engine {
         self.memory.retry_store();
         self.finish();
         true
+    }
+
+    /// Follows the deletion of all objects, which took `object_bytes`. While their space is free, this rewrites the pages
+    /// with the most dead records, until that frees enough for a write of `bytes` and pays for the rewrite.
+    ///
+    /// Deleting or expiring paged keys first takes space, so a full store could otherwise not shrink.
+    pub fn compact_pages(&mut self, bytes: u64, object_bytes: u64) {
+        let mut wanted = bytes + (object_bytes / MIN_GAIN_SHARE).max(MAX_PAGE_HEADROOM);
+        while wanted > 0 {
+            let Some((dead_bytes, position)) = self.keyspace.compactable_tables().max() else { break };
+            if compact(&mut self.keyspace, position).is_err() {
+                break;
+            }
+            self.record_pages();
+            self.keyspace.delete_released_now();
+            wanted = wanted.saturating_sub(dead_bytes);
+        }
     }
 
     /// Whether a snapshot would take at most `max_bytes`.

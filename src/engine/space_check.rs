@@ -11,8 +11,6 @@ use crate::keyspace::{position_of, Entry, SEGMENTS};
 use crate::persist::measure_snapshot;
 use crate::resp::{Args, Fault};
 
-const STORAGE_FULL: Fault = Fault::Text("OOM command not allowed when storage is full.");
-
 /// Data is added only while this much is free. The rest is for the log of other writes, such as deletions.
 const RESERVE: u64 = 64 << 10;
 
@@ -49,6 +47,8 @@ enum Growth {
 pub(super) struct SpaceCheck {
     /// The host knows roughly at which size the store is full.
     pub is_on: bool,
+    /// At the last check, the reserve was neither free nor evictable. Merging keys into pages would use it up.
+    pub is_short: bool,
     measured: Option<Measurement>,
 }
 
@@ -79,6 +79,7 @@ impl Engine {
     /// Checks all further writes, because the store is or has been full.
     pub fn watch_space(&mut self) {
         self.space_check.is_on = true;
+        self.space_check.is_short = true;
     }
 
     /// The admission check for a client's request.
@@ -98,14 +99,14 @@ impl Engine {
         if growth == Growth::None && self.takes_paged_key(id, command.spec, args) {
             growth = Growth::Incidental;
         }
-        self.make_space(growth, bytes).then_some(()).ok_or(STORAGE_FULL)
+        self.make_space(growth, bytes).then_some(()).ok_or(Fault::STORAGE_FULL)
     }
 
     /// The check for the first write of a script. Any other write may follow it, and can no longer be refused.
     #[cold]
     pub(super) fn check_space_in_script(&mut self, spec: &Spec, args: Args) -> Result<(), Fault> {
         let growth = growth_of(spec).max(Growth::Incidental);
-        self.has_space(growth, logged_bytes(args)).then_some(()).ok_or(STORAGE_FULL)
+        self.has_space(growth, logged_bytes(args)).then_some(()).ok_or(Fault::STORAGE_FULL)
     }
 
     /// Whether a write would copy a key from its page to the log.
@@ -145,6 +146,7 @@ impl Engine {
         let waiting = self.persist.log.waiting_bytes() as u64;
         let reserve = if growth == Growth::Data { RESERVE } else { 0 };
         let needed = waiting + (bytes + MIN_RESERVE).max(reserve) + self.reserve_for_pages();
+        self.space_check.is_short = false;
         if disk.store.has_space(needed) {
             return true;
         }
@@ -154,11 +156,14 @@ impl Engine {
         if needed == 0 {
             return true;
         }
-        // A rewrite replaces the objects and the waiting effects with a snapshot.
+        self.space_check.is_short = true;
+        // A rewrite replaces the objects and the waiting effects with a snapshot, and compacts the pages.
         let replaced = disk.store.object_bytes() + waiting;
         let snapshot = self.snapshot_size().unwrap_or(replaced);
         let min_gain = if growth == Growth::Data { snapshot / MIN_GAIN_SHARE } else { 0 };
-        let needed = needed.saturating_sub(replaced.saturating_sub(snapshot + min_gain));
+        let dead: u64 = self.keyspace.compactable_tables().map(|(bytes, _)| bytes).sum();
+        let gain = (replaced + dead).saturating_sub(snapshot + min_gain);
+        let needed = needed.saturating_sub(gain);
         needed == 0 || disk.store.has_space(needed)
     }
 

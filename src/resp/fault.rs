@@ -59,6 +59,9 @@ impl Fault {
     /// Redis' error for a write whose data does not fit below `maxmemory`.
     pub const OVER_MAXMEMORY: Fault = Fault::Text("OOM command not allowed when used memory > 'maxmemory'.");
 
+    /// The error for a write that the store of a Durable Object has no space for.
+    pub const STORAGE_FULL: Fault = Fault::Text("OOM command not allowed when storage is full.");
+
     /// The reply to a command that needs data which is not loaded yet.
     pub const LOADING: Fault = Fault::Text("LOADING Redis is loading the dataset in memory");
 

@@ -81,6 +81,13 @@ impl Door {
         STORES_VALUES && self.inner.engine.free_storage(bytes.into())
     }
 
+    /// See [`crate::engine::Engine::compact_pages`].
+    pub fn compact_pages(&mut self, bytes: u32, object_bytes: f64) {
+        if STORES_VALUES {
+            self.inner.engine.compact_pages(bytes.into(), object_bytes as u64);
+        }
+    }
+
     /// See [`crate::engine::Engine::watch_space`].
     pub fn watch_space(&mut self) {
         if STORES_VALUES {

@@ -8,19 +8,22 @@ import { transform } from "esbuild";
 import { runsAllCases } from "../memory/support/selection.mjs";
 import { parseExamples } from "../packaging/doc-examples.mjs";
 import { MB, range, text } from "../persistence/maxstorage/place.mjs";
+import { batches } from "../simulator/data.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 /** Adds a meter, a clock that skips ahead and a route for the tests to the documented Worker. */
 const INSTRUMENTS = `
 import { meterStorage, takeCounts, untilIdle } from ${JSON.stringify(join(import.meta.dirname, "../bench/cloudflare/meter.mjs"))};
 
-const state = { skippedMs: 0, isDefault: false };
+const state = { skippedMs: 0, isDefault: false, sqlitePages: 0, starts: {} };
 const realNow = Date.now;
 Date.now = () => realNow() + state.skippedMs;
 
 export class Measured extends Cache {
   constructor(ctx, env) {
     meterStorage(ctx.storage);
+    if (state.sqlitePages) ctx.storage.sql.setMaxPageCountForTest(state.sqlitePages);
+    state.starts[ctx.id] = (state.starts[ctx.id] ?? 0) + 1;
     super(ctx, env);
     if (state.isDefault) Object.assign(this, { memoryLimit: "96mb", config: {} });
   }
@@ -43,6 +46,7 @@ const actions = {
   // The timers of an object's background work are shorter than this.
   idle: () => untilIdle(1_200),
   restart: (env, name) => env.CACHE.getByName(name).restart().catch(() => {}),
+  starts: (env, name) => [state.starts[env.CACHE.idFromName(name)]],
   inside: (env, name, commands) => env.CACHE.getByName(name).inside(commands),
   pipeline(env, name, commands) {
     const db = cacheletClient(env.CACHE, name);
@@ -68,6 +72,7 @@ const { code } = await transform(examples.find((example) => example.code.include
 });
 const worker = startWorker(await bundleWorker(code.replace("export default app;", INSTRUMENTS)), {
   durableObjects: { CACHE: "Measured" },
+  compatibilityFlags: ["experimental"],
   production: { except: { memory: "a restarted object's engine and the test's requests share the isolate" } },
 });
 after(() => worker.dispose());
@@ -139,6 +144,7 @@ for (const [order, groups] of Object.entries(ORDERS)) {
         assert.equal(await call("app", "SET", "session:1", "ada"), "OK");
         assert.equal(await call("app", "LPOP", "jobs"), text(round * sizes.length + at, 100));
       }
+      assert.equal(await call("app", "SET", "page", text(round, 2 * MB)), "OK");
       await act("restart", "app");
     }
   });
@@ -182,6 +188,48 @@ test("a default object that is deployed again with less memory and maxstorage ke
     }
   }
 });
+
+for (const removal of ["expire", "are deleted"]) {
+  test(`a full SQLite refuses writes without a restart, until a tenth of the sessions ${removal}`, async (t) => {
+    const name = `full until they ${removal}`;
+    const startsOf = async () => (await act("starts", name)).replies[0];
+    await act("configure", name, { sqlitePages: (12 * MB) / 4_096 });
+    t.after(() => act("configure", name, { sqlitePages: 0, skippedMs: 0 }));
+    // Such values take far less space in a snapshot than in a page.
+    const set = (at) => ["SET", keyOf(at), `${at}:`.repeat(60), "EX", at % 10 === 0 ? 600 : 86_400];
+    const stored = [];
+    for (let first = 0, refusals = 0; refusals < 3; first += BATCH) {
+      const indexes = range(BATCH).map((at) => first + at);
+      const { replies } = await pipeline(name, indexes.map(set));
+      stored.push(...indexes.filter((_, at) => replies[at] === "OK"));
+      refusals += Number(replies.every(isError));
+    }
+    const starts = await startsOf();
+    assert.ok(starts <= 2, `${starts} starts`);
+    assert.match(await call(name, "INFO", "persistence"), /^stored_keys:\d{5}/m);
+    let accepted = 0;
+    for (let refusals = 0; refusals < 100;) {
+      const reply = await call(name, "SET", `small:${accepted}`, text(accepted, 900));
+      assert.match(reply, /^(?:OK|-OOM command not allowed when storage is full\.)$/);
+      if (reply === "OK") accepted++;
+      else refusals++;
+    }
+
+    const removed = stored.filter((at) => at % 10 === 0);
+    if (removal === "expire") await act("configure", name, { skippedMs: 3_600_000 });
+    else
+      for (const part of batches(removed, BATCH))
+        assert.equal(await call(name, "DEL", ...part.map(keyOf)), part.length);
+    await call(name, "DBSIZE");
+    await act("idle");
+    assert.equal(await call(name, "SET", "page", text(0, 200_000)), "OK");
+    assert.equal(await startsOf(), starts);
+    await act("restart", name);
+    await call(name, "DBSIZE");
+    await act("idle");
+    assert.equal(await call(name, "DBSIZE"), stored.length - removed.length + accepted + 1);
+  });
+}
 
 test("KEYS is refused before it moves data out, if its reply exceeds the memory", async () => {
   if (runsAllCases) await fill("keys", 1_000_000);

@@ -3,7 +3,7 @@
 // 1. Rewrite the snapshot in place, if the old one, the log and the orphaned values take much more space than a new one.
 // 2. Evict stored values.
 // 3. Postpone the write, if no client depends on it.
-// 4. Rewrite the snapshot in place, whatever that frees.
+// 4. Rewrite the snapshot in place, whatever that frees. Each rewrite also removes dead records from pages.
 // 5. Restart the object.
 //
 // From then on, the engine refuses the writes that would reach the last step (src/engine/space_check.rs).
@@ -96,6 +96,7 @@ class Reclamation {
     this.#write = undefined;
     this.#reclaimer.lacking = 0;
     now(deleteObjects(this.#store));
+    this.#door.rarely((engine) => engine.compact_pages(this.#lacking, objectBytes));
     this.#goal = this.#door.requestDurable(ERASE_NOTHING);
     return true;
   }

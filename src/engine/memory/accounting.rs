@@ -80,8 +80,11 @@ impl Engine {
     }
 
     /// The error that a client gets for a fault. If data has filled the heap, `memoryLimit` acts as `maxmemory`, and clients
-    /// expect Redis' message for a full database.
+    /// expect Redis' message for a full database. If it could not move out, the store is the cause.
     pub(in crate::engine) fn reported(&self, fault: Fault) -> Fault {
+        if STORES_VALUES && fault == Fault::OVER_MAXMEMORY && self.memory.is_store_full {
+            return Fault::STORAGE_FULL;
+        }
         let is_full = |levels: Levels| levels.data > levels.floor() + levels.slack();
         if fault == Fault::NO_MEMORY && is_full(self.levels(false)) {
             return Fault::OVER_MAXMEMORY;

@@ -183,7 +183,8 @@ impl Engine {
         // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
         let position = self.persist.snapshots.position();
         let is_held_back = position.is_some() && position == self.memory.merge_failed_at;
-        let moves = if self.may_move_out() && !is_held_back { self.memory.moves_for(goal) } else { Moves::NoKeys };
+        let may_merge = self.may_move_out() && !is_held_back && !self.space_check.is_short;
+        let moves = if may_merge { self.memory.moves_for(goal) } else { Moves::NoKeys };
         self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(moves)
     }
 

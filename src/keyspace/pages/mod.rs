@@ -144,6 +144,12 @@ impl Keyspace {
         tables.filter(|(_, table)| table.directory.exists())
     }
 
+    /// The dead bytes and the position of each table that a full store would compact.
+    pub fn compactable_tables(&self) -> impl Iterator<Item = (u64, usize)> + '_ {
+        let tables = self.page_tables().filter(|(_, table)| table.is_worth_compacting());
+        tables.map(|(position, table)| (table.dead_bytes.into(), position))
+    }
+
     /// The position of a random table, each as likely as its weight. Returns `None` if all weights are 0.
     pub fn draw_page_table(&mut self, weight: &dyn Fn(usize, &Counts) -> u32) -> Option<usize> {
         let total = self.databases.iter().enumerate().map(|(db, one)| u64::from(weight(db, &one.pages.counts))).sum();

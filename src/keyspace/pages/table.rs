@@ -27,6 +27,9 @@ const BYTES_PER_AMENDMENT: usize = 1024;
 /// Pages are rewritten once this fraction of their records' bytes is dead.
 const DEAD_SHARE: u64 = 3;
 
+/// In a full store, this fraction suffices.
+const COMPACTED_SHARE: u64 = 32;
+
 /// A page or a directory in the value store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Blob {
@@ -169,6 +172,10 @@ impl PageTable {
     pub(super) fn has_many_amendments(&self) -> bool {
         self.amendments.len() / AMENDMENT_BYTES
             >= MAX_AMENDMENTS.max(self.directory.length as usize / BYTES_PER_AMENDMENT)
+    }
+
+    pub(super) fn is_worth_compacting(&self) -> bool {
+        u64::from(self.dead_bytes) * COMPACTED_SHARE > self.counts.bytes
     }
 
     pub(super) fn is_untidy(&self) -> bool {

@@ -35,6 +35,8 @@ fn push<T>(items: &mut Vec<T>, item: T) -> Outcome<()> {
 /// The result of a merge, as far as it has been written.
 #[derive(Default)]
 struct Output {
+    /// All pages are rewritten, instead of only those that need it.
+    is_compaction: bool,
     /// The last ID that has been used.
     last_id: u64,
     /// The two parts of the new directory.
@@ -133,7 +135,8 @@ impl Output {
             let dead_bytes = directory.dead_bytes(&page);
             let gets_key = keys.first().is_some_and(|&(order, _)| u64::from(order) < page.orders.end);
             let record_bytes = u64::from(page.blob.length).saturating_sub(CHECKSUM as u64);
-            let is_wasteful = !page.blob.exists() || PageTable::is_wasteful(dead_bytes.into(), record_bytes);
+            let is_wasteful =
+                !page.blob.exists() || PageTable::is_wasteful(dead_bytes.into(), record_bytes) || self.is_compaction;
             // A small remainder joins the next page, or pages could only become more.
             let has_remainder = (1..PAGE_BYTES / 4).contains(&self.pending.len());
             if !gets_key && !is_wasteful && !has_remainder {
@@ -207,13 +210,23 @@ fn choose_keys(space: &Keyspace, position: usize, moves: Moves) -> Outcome<Vec<(
 /// Rewrites the pages of a segment, and adds the resident keys that it `moves`. Returns the names of those, which
 /// have left memory. The caller must log that, together with the page tables. After an error, nothing has changed.
 pub fn merge(space: &mut Keyspace, position: usize, moves: Moves) -> Outcome<Vec<Vec<u8>>> {
+    rewrite(space, position, moves, Output::default())
+}
+
+/// Rewrites all pages of a segment without their dead records. Replacing only some rows of SQLite could leave more space unused
+/// than it frees. The caller must log the page tables.
+pub fn compact(space: &mut Keyspace, position: usize) -> Outcome<()> {
+    rewrite(space, position, Moves::NoKeys, Output { is_compaction: true, ..Output::default() }).map(drop)
+}
+
+fn rewrite(space: &mut Keyspace, position: usize, moves: Moves, mut output: Output) -> Outcome<Vec<Vec<u8>>> {
     let moves_keys = moves != Moves::NoKeys;
     let keys = if moves_keys { choose_keys(space, position, moves)? } else { Vec::new() };
     if moves_keys && keys.is_empty() {
         return Ok(Vec::new());
     }
     let first_id = space.stored.last_id() + 1;
-    let mut output = Output { last_id: first_id - 1, ..Output::default() };
+    output.last_id = first_id - 1;
     let written = output.write(space, position, &keys);
     space.stored.update(|ledger| ledger.last_id = output.last_id);
     let result = written.and_then(|()| space.allocate_page_tables(position / SEGMENTS).map_err(StoredError::NoMemory));

@@ -18,7 +18,7 @@ mod walk;
 
 pub(super) use export::CutPages;
 pub use load::{load_due, load_key, load_slots, load_victims, load_where, Victim};
-pub use merge::{merge, release_dead_pages, MAX_NAME_BYTES};
+pub use merge::{compact, merge, release_dead_pages, MAX_NAME_BYTES};
 pub use record::restore_payload;
 pub use salvage::discard_corrupt;
 pub use walk::{count_in_slots, list_ids, random_key, scan, visit_all, visit_slot, visit_while, walk};
