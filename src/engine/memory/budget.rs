@@ -35,7 +35,12 @@ impl Memory {
         self.hard_limit().saturating_add(self.unloaded)
     }
 
-    /// The lower of that and `maxmemory`.
+    /// The part of that which data and working space can take. The stack and the allocator's reserve have the rest.
+    pub(super) fn allocatable(&self) -> usize {
+        self.data_bytes().saturating_add(self.free_bytes())
+    }
+
+    /// The lower of `memoryLimit` and `maxmemory`.
     pub(in crate::engine) fn data_limit(&self) -> usize {
         self.capacity().min(if self.limit > 0 { self.limit } else { usize::MAX })
     }

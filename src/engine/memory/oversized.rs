@@ -56,7 +56,7 @@ impl Memory {
         });
         let exceeds_maxmemory = self.limit > 0 && bytes > self.limit - self.room_for_keys() / 2;
         let wanted = bytes.saturating_add(largest_stored()).saturating_add(self.min_working_space());
-        !counted.is_empty() && (exceeds_maxmemory || goal == Goal::FreeMemory && wanted > self.capacity())
+        !counted.is_empty() && (exceeds_maxmemory || goal == Goal::FreeMemory && wanted > self.allocatable())
     }
 }
 
@@ -174,7 +174,7 @@ impl Engine {
             return Ok(());
         }
         let (_, oversized) = self.memory.unmoved_bytes(&mut self.keyspace, usize::MAX);
-        let fits = oversized == 0 || self.memory.startup + oversized + wanted <= self.levels(false).capacity;
+        let fits = oversized == 0 || self.memory.startup + oversized + wanted <= self.memory.allocatable();
         fits.then_some(()).ok_or_else(|| refusal("memoryLimit"))
     }
 
