@@ -47,6 +47,8 @@ pub struct Need {
     /// It may use half of the memory that writes leave free. A full database must still take a client's own state, and
     /// a replica the writes that its equally full master has accepted.
     pub halves_margin: bool,
+    /// Memory that a running checkpoint frees when it ends. It counts towards the room for loading stored values.
+    pub returning: usize,
     /// The part of `stored` that exists already. If it has to move, `spare` covers what a replay needs for that.
     pub existing: usize,
     /// Bytes that the operation adds to the log and to the replication stream.

@@ -143,6 +143,7 @@ impl Engine {
             let is_over = (1..self.grown_size(db, spec, args, stated)).contains(&self.memory.limit);
             return (!is_over).then_some(()).ok_or_else(|| refusal("maxmemory"));
         }
+        let mut loaded = 0;
         spec.visit_keys(args, &mut |index, usage| {
             let Some(entry) = args.get(index).and_then(|key| self.keyspace.find(db, key)) else { return };
             let bytes = entry.value_bytes(64);
@@ -153,12 +154,13 @@ impl Engine {
             } else if may_grow(spec, usage) && !is_data {
                 // It is about to leave the working space.
                 incoming = incoming.saturating_add(bytes);
+                loaded = bytes.max(loaded);
             }
         });
         // Writes to other keys must also leave room for the largest stored value, which this one may have been.
         self.memory.shrink_room_for_values(&self.keyspace);
         let for_other_keys = self.memory.room_for_values() + self.memory.min_working_space() / parts;
-        self.keep_free(incoming, min_free.max(for_other_keys)).map_err(refusal)
+        self.keep_free(incoming, (min_free + loaded).max(for_other_keys)).map_err(refusal)
     }
 
     /// Refuses the growth of a value that can move out, if oversized ones leave too little memory to load it again. Every write

@@ -57,7 +57,7 @@ impl Memory {
         let loaded = self.working_set.bytes().saturating_add(self.just_loaded);
         let temporary =
             if need.stored > LARGE { need.total().saturating_add(need.spare).saturating_add(released) } else { 0 };
-        margin + self.room_for_values().saturating_sub(loaded).saturating_sub(temporary)
+        margin + self.room_for_values().saturating_sub(loaded).saturating_sub(temporary).saturating_sub(need.returning)
     }
 
     /// Gives up a value of the working set, unless the margin would only grow by as much. Returns whether it did.
@@ -198,7 +198,7 @@ impl Supply<'_> {
         need
     }
 
-    /// Adds the growth of the log and of the replication stream.
+    /// Adds the growth of the log and of the replication stream, and the memory that a checkpoint is about to free.
     pub(super) fn with_buffers(&mut self, need: &Need) -> Need {
         let (mut all, bytes) = (need.clone(), need.effect_bytes);
         self.persist.begin_frame_for(bytes);
@@ -207,7 +207,18 @@ impl Supply<'_> {
         if bytes > 0 && log.max(stream) > 0 {
             all.piece(log).piece(stream).piece(RESERVE / 2);
         }
+        all.returning = self.returning_bytes();
         all
+    }
+
+    /// See [`Need::returning`].
+    fn returning_bytes(&self) -> usize {
+        if self.memory.room_for_values() == 0 {
+            return 0;
+        }
+        let buffers = self.persist.snapshots.heap_bytes();
+        let state = self.persist.on_demand.as_ref().filter(|_| buffers > 0);
+        buffers + state.map_or(0, |state| state.journal.heap_bytes())
     }
 
     pub(super) fn grow_buffers(&mut self, bytes: usize) -> bool {
@@ -217,6 +228,12 @@ impl Supply<'_> {
     /// Whether a need can be allocated now. If so, the log and the replication stream have room for its effects.
     pub(super) fn has(&mut self, need: &Need) -> bool {
         let Some(usage) = self.memory.usage() else { return need.fits() };
+        let returning = self.returning_bytes();
+        if returning > need.returning {
+            let mut need = need.clone();
+            need.returning = returning;
+            return self.has(&need);
+        }
         let fits = |need: &Need| {
             let required = self.memory.required(need, usage, largest_element());
             (required <= UNCHECKED || required <= usage.free()) && need.fits()
