@@ -116,6 +116,8 @@ pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args
     for index in 0..space.keys_in_use().len() {
         let key = space.keys_in_use()[index];
         while let Some(reference) = unloaded_at(space, key) {
+            // Earlier effects may have replaced a large value with its reference.
+            space.free_garbage();
             match resume(space, &mut ValueLoader::new(reference)) {
                 Ok(value) => space.cache_value(key, reference, value, true),
                 Err(StoredError::NoMemory(bytes)) => return Err(Unloadable::no_memory(bytes.max(total))),

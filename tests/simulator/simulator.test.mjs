@@ -24,8 +24,8 @@ const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 1181];
 /** These page keys: among all kinds of steps, at `maxstorage`, in a tight SQLite, and with more sessions than memory. */
 const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
 
-/** These follow stall-scenarios.mjs. In the first three, a limit refuses the growth of collections, or KEYS. */
-const REFUSAL_SEEDS = [4421, 4214, 3251];
+/** These follow stall-scenarios.mjs. In the first group, a limit refuses the growth of collections, or KEYS. */
+const REFUSAL_SEEDS = [4421, 4214, 3251, 4674, 4766, 4973];
 const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089];
 
 /**
