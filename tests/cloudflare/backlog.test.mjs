@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Backlog, blocksOf } from "../../dist/cloudflare/cluster/backlog.js";
+import { backlogLimit, MemoryAccount, shareIsolateMemory } from "../../dist/http/isolate-memory.js";
 import { Random } from "../simulator/random.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
@@ -76,6 +77,21 @@ test("a client that has stopped reading is dropped before a larger one", async (
   assert.equal(large.backlog.count(40 * MB), true);
   await until(() => stuck.overflows === 1);
   await sent;
+});
+
+test("beside large engines, messages behind a full socket end a connection, but requests and replies do not", async (t) => {
+  const engine = { door: { memory: 90 * MB, rarely() {} } };
+  shareIsolateMemory("large", engine, new MemoryAccount());
+  t.after(() => shareIsolateMemory("large", Object.assign(engine, { closed: true }), new MemoryAccount()));
+  assert.equal(backlogLimit(), 8 * MB);
+  const [reader, subscriber] = [createClient(t), createClient(t)];
+  for (let count = 0; count < 10; count++) reader.backlog.write({ length: MB }, true);
+  subscriber.write(MB);
+  await endOfTurn();
+  assert.equal(reader.backlog.count(20 * MB), true);
+  subscriber.write(5 * MB);
+  assert.equal(subscriber.overflows, 1);
+  assert.equal(reader.backlog.count(0), true);
 });
 
 test("a pipeline waits for a client that reads, and displaces one that has stalled", async (t) => {

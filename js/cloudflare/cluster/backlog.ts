@@ -61,6 +61,8 @@ export class Backlog {
   #bytes = 0;
   /** The part of it that is replies. */
   #replyBytes = 0;
+  /** The part of it that is messages. */
+  #messageBytes = 0;
   /** The replies that the shards have been asked for. */
   #reservedBytes = 0;
   #isFull = false;
@@ -83,6 +85,7 @@ export class Backlog {
 
   /** Adds output, which leaves at the end of this turn if the transport has room. */
   write(bytes: Uint8Array, isReply = false): void {
+    if (!isReply) this.#messageBytes += bytes.length + ENTRY_OVERHEAD_BYTES;
     if (this.count(bytes.length + ENTRY_OVERHEAD_BYTES, isReply)) this.#add({ bytes, isReply });
   }
 
@@ -193,10 +196,10 @@ export class Backlog {
     if (queuedBytes() <= limit) return undefined;
     const [stalled] = Backlog.#stalled();
     if (stalled) return stalled;
-    // Requests and messages can pile up behind a full transport long before its client counts as stalled.
-    const piledUp = (backlog: Backlog) => (backlog.#isFull ? backlog.#bytes - backlog.#replyBytes : 0);
+    // Messages can pile up behind a full transport long before its client counts as stalled.
+    const piledUp = (backlog: Backlog) => (backlog.#isFull ? backlog.#messageBytes : 0);
     if (sumOf(backlogs, piledUp) > limit - replyLimit()) return largestOf([...backlogs], piledUp);
-    // A large request or reply of a client that reads is soon gone.
+    // The requests and replies of a client that reads are soon gone, even if its transport is full now.
     return queuedBytes() > MAX_QUEUED_BYTES ? largestOf([...backlogs], (backlog) => backlog.#bytes) : undefined;
   }
 
@@ -226,6 +229,7 @@ export class Backlog {
       else if (this.#isFull && written >= BLOCK_BYTES) break;
       else {
         this.#adjust(-entry.bytes.length - ENTRY_OVERHEAD_BYTES, entry.isReply);
+        if (!entry.isReply) this.#messageBytes -= entry.bytes.length + ENTRY_OVERHEAD_BYTES;
         this.#isFull = !this.#transport.write(entry.bytes);
         written += entry.bytes.length;
       }
@@ -237,6 +241,7 @@ export class Backlog {
     this.#isDropped = true;
     this.#entries = this.#entries.filter((entry) => typeof entry === "function");
     this.#reservedBytes = 0;
+    this.#messageBytes = 0;
     waiting.delete(this);
     this.#adjust(-this.#bytes, true);
     this.#onDrop?.();
