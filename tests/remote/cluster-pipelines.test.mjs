@@ -12,7 +12,7 @@ import { Random } from "../simulator/random.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
-const test = sampledTest(/120 GETs/, /seed 1:/, /several clients/, /WATCH/, /one call for each shard/);
+const test = sampledTest(/120 GETs/, /seed 1:/, /several clients/, /WATCH/, /one call for each shard/, /disconnects/);
 
 const sequence = (length) => Array.from({ length }, (_, index) => index);
 const valueOf = (name, size) => String(name).padEnd(size, ".");
@@ -166,6 +166,37 @@ test("a pipeline after WATCH gets all replies, and its transaction notices a cha
   await client.set("{tag}:n", 5);
   await expect([...reads(10), ...transaction("$-1\r\n")]);
 });
+
+for (const how of ["close", "terminate"])
+  test(`a client that disconnects with ${how}() has its writes run once, up to a blocking command`, async (t) => {
+    const { client, openSocket, store } = await setUp(t);
+    const reads = (await store(8, 500_000))(120).map(([command]) => command);
+    const counters = sequence(10).map((at) => `n:${at}`);
+    await client.rpush("jobs", "job");
+    const { socket } = await openSocket();
+    socket.once("message", () => socket[how]());
+    socket.send(
+      encodeCommands([
+        ...reads,
+        ...sequence(30_000).map((at) => ["INCR", counters[at % 10]]),
+        ["WATCH", "{a}w"],
+        ["SET", "{a}w", 1],
+        ["MULTI"],
+        ["SET", "{a}aborted", 1],
+        ["EXEC"],
+        ["MULTI"],
+        ["INCR", "{a}done"],
+        ["INCR", "{a}done"],
+        ["EXEC"],
+        ["BLPOP", "jobs", 0],
+        ["SET", "after", 1],
+      ]),
+    );
+    await until(() => client.get("{a}done"));
+    assert.deepEqual(await client.mget(...counters), Array(10).fill("3000"));
+    assert.deepEqual(await client.mget("{a}done", "{a}aborted", "after"), ["2", null, null]);
+    assert.equal(await client.llen("jobs"), 1);
+  });
 
 /** Generates commands of all kinds with the replies that they have if they run once each, in order. */
 function randomSteps(random, count) {

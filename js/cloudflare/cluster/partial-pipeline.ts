@@ -4,8 +4,10 @@
 // of the first command without a reply. The Worker thus holds at most one call's replies for each shard.
 import { sizeOf } from "../../client/core/cacheable.js";
 import type { Args } from "../../client/core/endpoint.js";
+import { isRepeatable, isStateful } from "../../client/core/traits.js";
 import type { Part } from "../../client/delivery.js";
 import { type Plan, replyOf } from "../../client/scatter.js";
+import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import { postponedBytes } from "./reply-window.js";
 
@@ -21,6 +23,9 @@ export interface Round {
 }
 
 const isPending = ({ reply }: Part<number>): boolean => reply === undefined;
+
+const readsKeys = ({ args, slot }: Part<number>): boolean =>
+  slot !== undefined && isRepeatable(args) && !isStateful(args);
 
 export class PartialPipeline {
   /** The commands whose replies have not been taken, and their plans. */
@@ -75,6 +80,13 @@ export class PartialPipeline {
       else delete part.reply;
       if (bytes) this.#expected.set(part, bytes);
     }
+    this.#pending = this.#pending.filter(isPending);
+  }
+
+  /** Answers the pending reads with an error, because nobody will receive their replies. */
+  skipReads(): void {
+    const skipped = new ReplyError("ERR the client has disconnected");
+    for (const part of this.#pending) if (readsKeys(part)) part.reply = skipped;
     this.#pending = this.#pending.filter(isPending);
   }
 

@@ -22,6 +22,8 @@ const MAX_SESSION_COMMANDS = 8;
 /** The connection that a pipeline's replies are for. */
 export interface PipelineClient {
   readonly backlog: Backlog;
+  /** Whether the client has disconnected, so that only its writes matter. */
+  isGone(): boolean;
   /** Called as replies arrive from the shards. */
   readonly onReplyBytes: (bytes: number) => void;
   /** Sends the next replies, and resolves when they have left. Replies of `heldBytes` are still waiting for their turn. */
@@ -56,8 +58,10 @@ export class SocketExecutor extends ClusterExecutor {
   protected override async runPipeline(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
     const { known } = this.#view;
     const pipeline = new PartialPipeline(commands, this.scatter.plan(commands, binary), (slot) => known.owners[slot]!);
+    if (this.#client.isGone()) pipeline.skipReads();
     while (!pipeline.isComplete) {
       await this.#runRound(pipeline, binary);
+      if (this.#client.isGone()) pipeline.skipReads();
       if (pipeline.isComplete) break;
       await this.#sendAnswered(pipeline);
       const { expectedBytes, shards } = pipeline.nextRound();

@@ -1,6 +1,7 @@
 // Serves RESP over WebSocket for a whole cluster. The Worker keeps each connection's state, such as its protocol,
 // transaction and subscriptions, and forwards commands to the shards. The commands of one message cost one request per
 // shard that they touch, unless they or their replies exceed a window.
+import { waitUntil } from "#wait-until";
 import { takesOver } from "../../client/arguments.js";
 import { word } from "../../client/marks.js";
 import type { Backend, SubscriptionHandle } from "../../client/backend.js";
@@ -72,14 +73,29 @@ export class ClusterSession implements Connection {
   /** What has arrived from the shards for the next reply. */
   #replyBytes = 0;
   #isOpen = true;
+  /** Once the client has disconnected, the session runs its remaining commands and discards their replies. */
+  #isClientGone = false;
+  /** Whether the current command may block. Without a client, it would take an element that nobody receives. */
+  #isBlocking = false;
 
   constructor(executors: Executors, transport: Transport, onOverflow: () => void) {
     this.#executors = executors;
     this.#transport = transport;
-    // A socket whose client does not read can outlive its session.
-    this.#backlog = new Backlog(transport, onOverflow, () => (this.#requests = new RequestQueue()));
+    this.#backlog = new Backlog(
+      {
+        write: (bytes) => this.#isClientGone || transport.write(bytes),
+        hasDrained: () => transport.hasDrained?.() ?? false,
+      },
+      () => {
+        this.#end();
+        if (!this.#isClientGone) onOverflow();
+      },
+      // A socket whose client does not read can outlive its session.
+      () => (this.#requests = new RequestQueue()),
+    );
     this.#client = {
       backlog: this.#backlog,
+      isGone: () => this.#isClientGone,
       onReplyBytes: (bytes) => this.#countReply(bytes),
       sendEarly: (replies, heldBytes) => {
         this.#reply(replies);
@@ -103,6 +119,16 @@ export class ClusterSession implements Connection {
   }
 
   close(): void {
+    if (this.#isClientGone) return;
+    this.#isClientGone = true;
+    waitUntil(this.#finish());
+  }
+
+  /** Runs the remaining commands, up to one that blocks. They stay in the backlog, so its limit and windows still apply. */
+  async #finish(): Promise<void> {
+    if (this.#isBlocking) this.#end();
+    this.#backlog.drained();
+    while (this.#isOpen && this.#parsedWeight > 0) await this.#done;
     this.#end();
     this.#backlog.discard();
   }
@@ -152,6 +178,7 @@ export class ClusterSession implements Connection {
 
   /** Releases the session's subscriptions and connections. */
   #end(): void {
+    if (!this.#isOpen) return;
     this.#isOpen = false;
     // The request ends with the socket. A cancellation that takes a round trip could leave the command blocked on its shard.
     this.#unblock.abort(ABANDONED);
@@ -176,7 +203,7 @@ export class ClusterSession implements Connection {
   }
 
   #send(parts: Uint8Array[], isReply = false): void {
-    if (this.#isOpen) for (const block of blocksOf(parts)) this.#backlog.write(block, isReply);
+    if (this.#isOpen && !this.#isClientGone) for (const block of blocksOf(parts)) this.#backlog.write(block, isReply);
   }
 
   async #serve(requests: readonly [Args, AbortSignal][]): Promise<void> {
@@ -198,6 +225,8 @@ export class ClusterSession implements Connection {
       }
       await send();
       if (!this.#isOpen) return;
+      this.#isBlocking = !own;
+      if (this.#isBlocking && this.#isClientGone) return this.#end();
       try {
         const reply = own ? await own() : this.#toProtocol(await this.#executor.wait(args, true, signal));
         if (reply !== undefined) this.#reply([reply]);
@@ -205,6 +234,8 @@ export class ClusterSession implements Connection {
         if (signal.aborted && error === signal.reason) this.#reply([null]);
         else if (error instanceof ReplyError) this.#reply([error]);
         else throw error;
+      } finally {
+        this.#isBlocking = false;
       }
     }
     await send();
