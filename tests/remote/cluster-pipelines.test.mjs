@@ -12,7 +12,15 @@ import { Random } from "../simulator/random.mjs";
 import { startDeployment, TOKEN } from "../support/deployment.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
-const test = sampledTest(/120 GETs/, /seed 1:/, /several clients/, /WATCH/, /one call for each shard/, /disconnects/);
+const test = sampledTest(
+  /120 GETs/,
+  /seed 1:/,
+  /several clients/,
+  /WATCH/,
+  /one call for each shard/,
+  /disconnects/,
+  /its scripts/,
+);
 
 const sequence = (length) => Array.from({ length }, (_, index) => index);
 const valueOf = (name, size) => String(name).padEnd(size, ".");
@@ -197,6 +205,31 @@ for (const how of ["close", "terminate"])
     assert.deepEqual(await client.mget("{a}done", "{a}aborted", "after"), ["2", null, null]);
     assert.equal(await client.llen("jobs"), 1);
   });
+
+test("a pipeline keeps its scripts although the shards lose them between windows", async (t) => {
+  const { client, openSocket, store } = await setUp(t);
+  const reads = (await store(8, 500_000))(120);
+  const [loaded, evaluated] = ["return redis.call('GET', KEYS[1])", "return redis.call('INCR', KEYS[1])"];
+  const shaOf = (source) => createHash("sha1").update(source).digest("hex");
+  const count = ["EVALSHA", shaOf(evaluated), 1, "count"];
+  const { socket, expect } = await openSocket();
+  socket.pause();
+  const answered = expect([
+    [["SCRIPT", "LOAD", loaded], bulk(shaOf(loaded))],
+    [["EVAL", evaluated, 1, "count"], ":1\r\n"],
+    ...reads.map(([[, key], reply]) => [["EVALSHA", shaOf(loaded), 1, key], reply]),
+    [["MULTI"], "+OK\r\n"],
+    [count, "+QUEUED\r\n"],
+    [["EXEC"], "*1\r\n:2\r\n"],
+    [["SCRIPT", "FLUSH"], "+OK\r\n"],
+    [count, "-NOSCRIPT No matching script. Please use EVAL.\r\n"],
+  ]);
+  await until(() => client.get("count"));
+  // This has the effect of hibernation, which takes ten seconds.
+  await client.call("SCRIPT", "FLUSH");
+  socket.resume();
+  await answered;
+});
 
 /** Generates commands of all kinds with the replies that they have if they run once each, in order. */
 function randomSteps(random, count) {

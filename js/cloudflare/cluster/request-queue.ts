@@ -35,6 +35,10 @@ export class RequestQueue {
     return !this.#current && this.#messages.length === 0;
   }
 
+  get hasPartialRequest(): boolean {
+    return this.#reader.hasPartialRequest;
+  }
+
   /** Parses requests until they exceed `maxWeight`. Messages that have piled up are joined, so that they leave faster. */
   take(maxWeight: number): RequestBatch {
     const batch: RequestBatch = { requests: [], weight: 0, finishedBytes: 0 };

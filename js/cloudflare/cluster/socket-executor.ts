@@ -10,6 +10,7 @@ import type { Reply } from "../../resp/codec.js";
 import type { Backlog } from "./backlog.js";
 import { ClusterExecutor } from "./executor.js";
 import { PartialPipeline } from "./partial-pipeline.js";
+import type { PipelineScripts } from "./pipeline-scripts.js";
 import type { ReplyWindow } from "./reply-window.js";
 import type { ShardOptions, View } from "./view.js";
 
@@ -22,6 +23,7 @@ const MAX_SESSION_COMMANDS = 8;
 /** The connection that a pipeline's replies are for. */
 export interface PipelineClient {
   readonly backlog: Backlog;
+  readonly scripts: PipelineScripts;
   /** Whether the client has disconnected, so that only its writes matter. */
   isGone(): boolean;
   /** Called as replies arrive from the shards. */
@@ -56,6 +58,7 @@ export class SocketExecutor extends ClusterExecutor {
 
   /** A waiting async function keeps its variables, so only the other methods refer to replies. */
   protected override async runPipeline(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
+    await this.#client.scripts.note(commands);
     const { known } = this.#view;
     const pipeline = new PartialPipeline(commands, this.scatter.plan(commands, binary), (slot) => known.owners[slot]!);
     if (this.#client.isGone()) pipeline.skipReads();
@@ -70,11 +73,16 @@ export class SocketExecutor extends ClusterExecutor {
     return pipeline.takeAnswered().replies;
   }
 
+  protected override async route(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    await this.#client.scripts.note(commands);
+    return super.route(commands, atomic, binary);
+  }
+
   /** Each call's window has the size of the reply that is expected first, and an equal share of the client's window. */
   async #runRound(pipeline: PartialPipeline, binary: boolean): Promise<void> {
-    const { backlog } = this.#client;
+    const { backlog, scripts } = this.#client;
     const { parts, expectedBytes, shards, pendingShards } = pipeline.nextRound();
-    const maxBytes = expectedBytes + Math.ceil(backlog.window / pendingShards);
+    const maxBytes = scripts.replyBytes + expectedBytes + Math.ceil(backlog.window / pendingShards);
     this.#window = { maxBytes, marker: this.#marker };
     backlog.reserve(maxBytes * shards);
     try {
@@ -99,16 +107,28 @@ export class SocketExecutor extends ClusterExecutor {
     atomic: boolean,
     binary: boolean,
   ): Promise<Reply[] | null> {
-    if (atomic || commands.length <= MAX_SESSION_COMMANDS) return super.sendToShard(shard, commands, atomic, binary);
+    const send = (some: readonly Args[]) =>
+      this.#withScripts(some, (all) => super.sendToShard(shard, all, atomic, binary));
+    if (atomic || commands.length <= MAX_SESSION_COMMANDS) return send(commands);
     const statefulAt = commands.findIndex(needsSession);
     const usesSession = statefulAt >= 0 || this.executors.get(shard)?.session.hasState;
-    if (!usesSession) return super.sendToShard(shard, commands, false, binary);
+    if (!usesSession) return send(commands);
     const stateless = statefulAt < 0 ? commands : commands.slice(0, statefulAt);
     const replies =
       stateless.length > MAX_SESSION_COMMANDS
-        ? this.#sessionlessAt(shard).batch(stateless, false, binary)
-        : super.sendToShard(shard, commands.slice(0, MAX_SESSION_COMMANDS), false, binary);
+        ? this.#withScripts(stateless, (all) => this.#sessionlessAt(shard).batch(all, false, binary))
+        : send(commands.slice(0, MAX_SESSION_COMMANDS));
     return replies.then((some) => commands.map((_, at) => (at < some!.length ? some![at]! : this.#marker)));
+  }
+
+  /** Loads the scripts that `commands` need in the same call. */
+  #withScripts(
+    commands: readonly Args[],
+    send: (all: readonly Args[]) => Promise<Reply[] | null>,
+  ): Promise<Reply[] | null> {
+    const loads = this.#client.scripts.loadsFor(commands);
+    if (loads.length === 0) return send(commands);
+    return send([...loads, ...commands]).then((replies) => replies && replies.slice(loads.length));
   }
 
   #sessionlessAt(shard: number): SessionExecutor {

@@ -20,6 +20,7 @@ import { refusedUpgrade } from "../../http/websocket.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 import { Backlog, blocksOf } from "./backlog.js";
 import { isForCluster } from "./executor.js";
+import { PipelineScripts } from "./pipeline-scripts.js";
 import { RequestQueue } from "./request-queue.js";
 import type { PipelineClient } from "./socket-executor.js";
 
@@ -95,6 +96,7 @@ export class ClusterSession implements Connection {
     );
     this.#client = {
       backlog: this.#backlog,
+      scripts: new PipelineScripts(),
       isGone: () => this.#isClientGone,
       onReplyBytes: (bytes) => this.#countReply(bytes),
       sendEarly: (replies, heldBytes) => {
@@ -145,6 +147,7 @@ export class ClusterSession implements Connection {
         if (error) throw error;
         this.#parsedWeight -= weight;
         this.#parseAhead();
+        if (this.#parsedWeight === 0 && !this.#queue && !this.#requests.hasPartialRequest) this.#client.scripts.clear();
       });
     }
   }
