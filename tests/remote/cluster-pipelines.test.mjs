@@ -101,6 +101,15 @@ test("a pipeline of small commands costs one call for each shard", async (t) => 
   }
 });
 
+test("a single command costs one call for each shard, however large its reply is", async (t) => {
+  const { openSocket, store, shardCalls } = await setUp(t);
+  const reads = (await store(24, 500_000))(24);
+  const { expect } = await openSocket();
+  const before = await shardCalls();
+  await expect([[["MGET", ...reads.map(([[, key]]) => key)], array(reads.map(([, reply]) => reply))]]);
+  assert.equal((await shardCalls()) - before, 4);
+});
+
 test("small replies may be followed by huge ones, also from writes", async (t) => {
   const { openSocket, store } = await setUp(t);
   const [small, huge] = [await store(50, 10), await store(2, 9_000_000)];

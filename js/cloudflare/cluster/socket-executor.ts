@@ -63,7 +63,8 @@ export class SocketExecutor extends ClusterExecutor {
     const pipeline = new PartialPipeline(commands, this.scatter.plan(commands, binary), (slot) => known.owners[slot]!);
     if (this.#client.isGone()) pipeline.skipReads();
     while (!pipeline.isComplete) {
-      await this.#runRound(pipeline, binary);
+      // Postponing the only command would not make its reply smaller.
+      await this.#runRound(pipeline, binary, commands.length > 1);
       if (this.#client.isGone()) pipeline.skipReads();
       if (pipeline.isComplete) break;
       await this.#sendAnswered(pipeline);
@@ -79,11 +80,11 @@ export class SocketExecutor extends ClusterExecutor {
   }
 
   /** Each call's window has the size of the reply that is expected first, and an equal share of the client's window. */
-  async #runRound(pipeline: PartialPipeline, binary: boolean): Promise<void> {
+  async #runRound(pipeline: PartialPipeline, binary: boolean, hasWindow: boolean): Promise<void> {
     const { backlog, scripts } = this.#client;
     const { parts, expectedBytes, shards, pendingShards } = pipeline.nextRound();
     const maxBytes = scripts.replyBytes + expectedBytes + Math.ceil(backlog.window / pendingShards);
-    this.#window = { maxBytes, marker: this.#marker };
+    this.#window = hasWindow ? { maxBytes, marker: this.#marker } : undefined;
     backlog.reserve(maxBytes * shards);
     try {
       await new Delivery(this.scatter, binary).run(parts, []);
