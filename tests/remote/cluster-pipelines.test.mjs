@@ -222,9 +222,9 @@ test("a pipeline keeps its scripts although the shards lose them between windows
   const shaOf = (source) => createHash("sha1").update(source).digest("hex");
   const count = ["EVALSHA", shaOf(evaluated), 1, "count"];
   const { socket, expect } = await openSocket();
+  await expect([[["SCRIPT", "LOAD", loaded], bulk(shaOf(loaded))]]);
   socket.pause();
   const answered = expect([
-    [["SCRIPT", "LOAD", loaded], bulk(shaOf(loaded))],
     [["EVAL", evaluated, 1, "count"], ":1\r\n"],
     ...reads.map(([[, key], reply]) => [["EVALSHA", shaOf(loaded), 1, key], reply]),
     [["MULTI"], "+OK\r\n"],

@@ -1,4 +1,4 @@
-// Remembers the scripts that a WebSocket's pipeline has loaded. A shard can hibernate between two windows, which clears its
+// Remembers the scripts that a WebSocket's client has loaded. A shard can hibernate between two windows, which clears its
 // script cache, so each call first loads the scripts that it refers to. Retrying on NOSCRIPT would be unsafe, because a
 // script can return that error after it has written.
 import type { Args } from "../../client/core/endpoint.js";
@@ -7,6 +7,9 @@ import { textOf } from "../../client/subscription.js";
 
 /** A connection that is never idle could load scripts without end, so the least recently loaded ones are forgotten. */
 const MAX_BYTES = 1 << 20;
+
+/** An idle connection keeps this much, because its client may wait for SCRIPT LOAD before it sends the pipeline. */
+const MAX_IDLE_BYTES = 64 << 10;
 
 /** The memory of a script besides its source. */
 const SCRIPT_OVERHEAD_BYTES = 256;
@@ -47,7 +50,7 @@ export class PipelineScripts {
       const subcommand = name === "script" ? word(args[1]) : undefined;
       if (name === "eval" || name === "eval_ro") this.#add(args[1]);
       else if (subcommand === "load") this.#add(args[2]);
-      else if (subcommand === "flush") this.#flush();
+      else if (subcommand === "flush") this.#trimTo(0);
       else if (name === "evalsha" || name === "evalsha_ro") {
         if (this.#unhashed.size > 0) await this.#hashAll();
         const script = this.#bySha.get(word(args[1]));
@@ -63,9 +66,9 @@ export class PipelineScripts {
     return Array.from(scripts, ({ source }) => ["SCRIPT", "LOAD", source]);
   }
 
-  /** Forgets everything, because the pipeline has ended. */
-  clear(): void {
-    this.#flush();
+  /** Releases memory, because the pipeline has ended. */
+  shrink(): void {
+    this.#trimTo(MAX_IDLE_BYTES);
     this.#used.clear();
   }
 
@@ -78,22 +81,19 @@ export class PipelineScripts {
       this.#bytes += source.length + SCRIPT_OVERHEAD_BYTES;
       this.#unhashed.add(script);
     }
-    for (const [oldText, old] of this.#scripts) {
-      if (this.#bytes <= MAX_BYTES) break;
-      this.#remove(oldText, old);
-    }
+    // The new script stays, whatever its size.
+    this.#trimTo(MAX_BYTES);
     this.#scripts.set(text, script);
   }
 
-  #remove(text: string, script: Script): void {
-    this.#scripts.delete(text);
-    this.#unhashed.delete(script);
-    if (script.sha) this.#bySha.delete(script.sha);
-    this.#bytes -= script.source.length + SCRIPT_OVERHEAD_BYTES;
-  }
-
-  #flush(): void {
-    for (const [text, script] of this.#scripts) this.#remove(text, script);
+  #trimTo(maxBytes: number): void {
+    for (const [text, script] of this.#scripts) {
+      if (this.#bytes <= maxBytes) return;
+      this.#scripts.delete(text);
+      this.#unhashed.delete(script);
+      if (script.sha) this.#bySha.delete(script.sha);
+      this.#bytes -= script.source.length + SCRIPT_OVERHEAD_BYTES;
+    }
   }
 
   async #hashAll(): Promise<void> {

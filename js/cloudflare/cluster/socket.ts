@@ -147,7 +147,8 @@ export class ClusterSession implements Connection {
         if (error) throw error;
         this.#parsedWeight -= weight;
         this.#parseAhead();
-        if (this.#parsedWeight === 0 && !this.#queue && !this.#requests.hasPartialRequest) this.#client.scripts.clear();
+        if (this.#parsedWeight === 0 && !this.#queue && !this.#requests.hasPartialRequest)
+          this.#client.scripts.shrink();
       });
     }
   }
