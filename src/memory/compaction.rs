@@ -26,7 +26,8 @@ const FLAGS: usize = 7;
 /// # Safety
 /// Each chunk in `extent` must begin with a header word. The word holds the chunk's size, which is a multiple of eight
 /// and leads to the next chunk. Its bit 0 is set if the previous chunk is in use, and its bit 1 if this one is. The
-/// allocated block follows the header. The last chunk must never be allocated.
+/// allocated block follows the header. A free chunk ends with a word that holds its size. The last chunk must never be
+/// allocated.
 pub unsafe trait CompactableHeap {
     /// The range from the first chunk's header to the end of the last chunk. It is empty before the first allocation.
     fn extent(&self) -> Range<usize>;
@@ -96,6 +97,17 @@ pub(super) unsafe fn free_after(block: *const u8) -> usize {
     } else {
         next.range.len()
     }
+}
+
+/// The free chunk before `block`, which is empty if there is none.
+///
+/// # Safety
+/// `block` must be an allocated block of a [`CompactableHeap`].
+unsafe fn hole_before(block: *const u8) -> Range<usize> {
+    let at = block as usize - WORD;
+    // SAFETY: a block follows its chunk's header, and a free chunk before that header ends with its size.
+    let size = unsafe { chunk(at).follows_hole.then(|| chunk(at - WORD).range.len()) };
+    at - size.unwrap_or(0)..at
 }
 
 /// The time to move one block, whatever its size, as the number of bytes that could be copied in that time.
@@ -479,6 +491,16 @@ enum Task<'m> {
 /// The size of a buffer of [`Task::MergeHoles`]. They are small, because all holes are.
 const WAITING_BYTES: usize = 2 << 10;
 
+/// Allocates such buffers until they hold `bytes` together. Returns false if memory runs out first.
+fn add_buffers(buffers: &mut Vec<Vec<u8>>, bytes: usize) -> bool {
+    while buffers.len() * WAITING_BYTES < bytes {
+        if room_for(WAITING_BYTES).and_then(|buffer| push_sparing(buffers, buffer)).is_none() {
+            return false;
+        }
+    }
+    true
+}
+
 /// [`Mover::is_near`] assumes that a block that begins up to this many bytes before the window may overlap it.
 const REACH: usize = 64 << 10;
 
@@ -578,8 +600,13 @@ impl<'m> Mover<'m> {
     /// As for [`Mover::block`].
     unsafe fn reallocate(&mut self, block: &mut NonNull<u8>, layout: Layout) {
         let (Task::MergeHoles(buffers), ..=8) = (&mut self.task, layout.align()) else { return };
-        while buffers.len() * WAITING_BYTES < layout.size() {
-            if room_for(WAITING_BYTES).and_then(|buffer| push_sparing(buffers, buffer)).is_none() {
+        if buffers.len() * WAITING_BYTES < layout.size() {
+            // Buffers that fill the hole before the block would keep it where it is, so they go there last.
+            // SAFETY: guaranteed by the caller.
+            self.ground.fence(unsafe { hole_before(block.as_ptr()) });
+            add_buffers(buffers, layout.size());
+            self.ground.unfence();
+            if !add_buffers(buffers, layout.size()) {
                 return;
             }
         }
