@@ -205,7 +205,7 @@ impl Engine {
         need.spare = Reference::min_memory(total);
         if total > RESERVE && self.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
             self.memory.retry_store();
-            if !self.provide(&need, eviction) {
+            if !self.provide_for_values(&need, eviction) {
                 return Err(Unloadable::no_memory(total));
             }
         }
@@ -239,8 +239,9 @@ impl Engine {
                 loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
                 loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
                 self.memory.partly_loaded = loaded;
-                let has_room = attempts.1 <= MAX_ATTEMPTS
-                    && self.provide(Need::default().piece(needed.saturating_add(attempts.1 * RESERVE / 2)), eviction);
+                let bytes = needed.saturating_add(attempts.1 * RESERVE / 2);
+                let has_room =
+                    attempts.1 <= MAX_ATTEMPTS && self.provide_for_values(Need::default().piece(bytes), eviction);
                 loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
                 self.memory.partly_loaded = 0;
                 if !has_room {

@@ -170,7 +170,9 @@ impl Engine {
         // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(moves)
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
-            || self.move_out_oversized(goal)
+            || self.may_move_out()
+                && self.memory.is_crowded_by_oversized(&mut self.keyspace, goal)
+                && self.move_out_oversized(0)
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
@@ -332,13 +334,11 @@ impl Engine {
         found.is_some_and(|(db, key)| self.move_out(db, &key))
     }
 
-    /// The last resort, after all other data has been unloaded: moves an oversized value out if it would otherwise make
-    /// commands on other keys fail. Returns whether it has, or has restarted the snapshots that were in the way.
-    fn move_out_oversized(&mut self, goal: Goal) -> bool {
-        if !self.may_move_out() || !self.memory.is_crowded_by_oversized(&mut self.keyspace, goal) {
-            return false;
-        }
+    /// The last resort, after all other data has been unloaded: moves out an oversized value of at least `min_bytes`, which
+    /// would make commands on other keys fail. Returns whether it has, or has restarted the snapshots that were in the way.
+    pub(super) fn move_out_oversized(&mut self, min_bytes: usize) -> bool {
         let sizes = self.memory.loadable_oversized();
+        let sizes = min_bytes.max(*sizes.start())..=*sizes.end();
         let accepts = |_, entry: &Entry, _| entry.key().len() <= MAX_KEY && sizes.contains(&entry.value_bytes(64));
         let Some(key) = self.keyspace.cold_resident(usize::MAX, &accepts) else {
             return self.keyspace.is_move_blocked_by_cut() && self.restart_snapshots();

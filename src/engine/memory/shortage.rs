@@ -121,6 +121,17 @@ impl Engine {
         fits
     }
 
+    /// Provides the memory for loading stored values. Growth has left room for them, but the buffers of a checkpoint that
+    /// waits for the store can occupy it. An oversized value then gives way, if that frees enough.
+    pub(in crate::engine) fn provide_for_values(&mut self, need: &Need, eviction: Eviction) -> bool {
+        if self.provide(need, eviction) {
+            return true;
+        }
+        let lacking = self.memory.lacking(&self.keyspace, need, 0);
+        let has_moved = self.may_move_out() && self.move_out_oversized(lacking);
+        has_moved && self.provide(need, eviction)
+    }
+
     /// Frees the room that admission has reserved in the log and in the replication stream.
     pub(in crate::engine) fn release_room_for_effects(&mut self) {
         self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
