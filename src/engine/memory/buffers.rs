@@ -65,9 +65,9 @@ impl Engine {
         }
         if self.memory.usage().is_some_and(|usage| usage.is_close()) {
             let short_parts = self.memory.short_parts;
+            let is_long = short_parts == 0 && [7 * UNIT, 4 * UNIT].into_iter().any(|bytes| self.fits_long_part(bytes));
             let mut provide =
                 |bytes, eviction| can_allocate_block(bytes) || self.provide(Need::default().piece(bytes), eviction);
-            let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::NONE) || provide(4 * UNIT, Eviction::NONE));
             let fits = is_long
                 || provide(5 * UNIT / 2, Eviction::NONE)
                 || provide(SHORTEST_PART, Eviction::NONE)
@@ -80,6 +80,19 @@ impl Engine {
                 !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
             self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
         }
+    }
+
+    /// Tries to make room for a long part. That is only faster than a short one, so no data moves to the store for it: while
+    /// a snapshot holds most keys back, each merge would write a page to free one key.
+    fn fits_long_part(&mut self, bytes: usize) -> bool {
+        if can_allocate_block(bytes) {
+            return true;
+        }
+        if !self.keyspace.stored.is_active() {
+            return self.provide(Need::default().piece(bytes), Eviction::NONE);
+        }
+        self.compact_for(Need::default().piece(bytes));
+        can_allocate_block(bytes)
     }
 
     /// Keeps room for the next writes in the output of each replica, which would otherwise be disconnected by a burst in a
