@@ -162,7 +162,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS CHANGES_FIELDS],
+        marks [KEEPS CHANGES_FIELDS], stores deadlines_need,
         run hexpire,
     }
     /// Sets the time to live (TTL) of hash fields in milliseconds.
@@ -170,7 +170,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS CHANGES_FIELDS],
+        marks [KEEPS CHANGES_FIELDS], stores deadlines_need,
         run hpexpire,
     }
     /// Expires hash fields at a Unix time in seconds.
@@ -178,7 +178,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS CHANGES_FIELDS],
+        marks [KEEPS CHANGES_FIELDS], stores deadlines_need,
         run hexpireat,
     }
     /// Expires hash fields at a Unix time in milliseconds.
@@ -186,7 +186,7 @@ crate::commands! {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
         reply "[int]",
-        marks [KEEPS CHANGES_FIELDS],
+        marks [KEEPS CHANGES_FIELDS], stores deadlines_need,
         run hpexpireat,
     }
     /// Returns the TTL of hash fields in seconds: -1 if there is none, -2 if the field is missing.
@@ -264,6 +264,12 @@ fn limits(ctx: &mut Context) -> Limits {
 fn add_pairs(need: &mut Need, args: Args, first: usize) {
     let pairs = (first + 1..args.len()).step_by(2).map(|at| args.at(at - 1).len() + args.at(at).len() + ELEMENT / 2);
     add_elements(need, &mut pairs.chain([args.at(1).len()]));
+}
+
+/// Each field gets a deadline, and is listed for an effect.
+fn deadlines_need(need: &mut Need, args: Args) {
+    add_elements(need, &mut args.iter_from(1).map(<[u8]>::len));
+    need.piece(LISTED * args.len());
 }
 
 fn hset_need(need: &mut Need, args: Args) {
