@@ -106,7 +106,11 @@ impl Engine {
             index += 1;
             let out = self.sessions.get(id).filter(|session| !session.killed).map(|session| &session.out);
             let growth = out.filter(|out| out.len() > UNCHECKED).map_or(0, |out| buffer_growth(out, UNCHECKED));
-            if growth > 0 && self.provide(Need::default().piece(growth + RESERVE / 2), eviction) {
+            let bytes = growth.saturating_add(RESERVE / 2);
+            // Nothing is moved out for a copy that cannot fit beside the old buffer.
+            let kept = self.memory.startup + out.map_or(0, Vec::capacity);
+            let may_fit = bytes.saturating_add(kept) <= self.memory.allocatable();
+            if growth > 0 && may_fit && self.provide(Need::default().piece(bytes), eviction) {
                 self.sessions.get_mut(id).into_iter().for_each(|session| _ = grow_buffer(&mut session.out, UNCHECKED));
             }
         }
