@@ -106,11 +106,14 @@ impl Engine {
             index += 1;
             let out = self.sessions.get(id).filter(|session| !session.killed).map(|session| &session.out);
             let growth = out.filter(|out| out.len() > UNCHECKED).map_or(0, |out| buffer_growth(out, UNCHECKED));
-            let bytes = growth.saturating_add(RESERVE / 2);
+            if growth == 0 {
+                continue;
+            }
+            let mut need = Need::default();
+            need.piece(growth + RESERVE / 2);
             // Nothing is moved out for a copy that cannot fit beside the old buffer.
-            let kept = self.memory.startup + out.map_or(0, Vec::capacity);
-            let may_fit = bytes.saturating_add(kept) <= self.memory.allocatable();
-            if growth > 0 && may_fit && self.provide(Need::default().piece(bytes), eviction) {
+            let may_fit = !self.memory.exceeds_capacity(need.clone().piece(out.map_or(0, Vec::capacity)));
+            if may_fit && self.provide(&need, eviction) {
                 self.sessions.get_mut(id).into_iter().for_each(|session| _ = grow_buffer(&mut session.out, UNCHECKED));
             }
         }
