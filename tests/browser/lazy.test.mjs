@@ -23,7 +23,7 @@ async function visited(t, engine = "missing") {
   const site = await startSite(t);
   const tab = await site.open(() => start(), "/lazy");
   await tab.evaluate(async () => {
-    await (await sessions.signIn("ada", { data: "ada-token" })).db.set("cart", "ada-cart");
+    await (await sessions.signIn("ada", { data: "ada_token" })).db.set("cart", "ada_cart");
     await db.close();
   });
   await tab.close();
@@ -83,9 +83,9 @@ for (const engine of ["missing", "silent"]) {
   test(`a repeat visit knows its session, and signs out, while the engine is ${engine}`, async (t) => {
     const site = await visited(t, engine);
     const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
-    assert.equal(await tabs[0].evaluate(async () => (await sessions.signIn("ada")).data), "ada-token");
+    assert.equal(await tabs[0].evaluate(async () => (await sessions.signIn("ada")).data), "ada_token");
     await tabs[1].evaluate(() => session.signOut());
-    assert.doesNotMatch(await tabs[1].evaluate(readStored), /ada-/);
+    assert.doesNotMatch(await tabs[1].evaluate(readStored), /ada_/);
     for (const tab of tabs) await becomes(tab, () => [session, sessions.get().endReason], [null, "signed-out"]);
   });
 
@@ -94,7 +94,7 @@ for (const engine of ["missing", "silent"]) {
     const tabs = [await site.open(() => start(), "/lazy"), await site.open(() => start(), "/lazy")];
     await Promise.all(tabs.map((tab) => tab.evaluate(() => (window.clockOffset = 3_600_000))));
     for (const tab of tabs) await becomes(tab, () => [session, sessions.get().endReason], [null, "idle"]);
-    assert.doesNotMatch(await tabs[0].evaluate(readStored), /ada-/);
+    assert.doesNotMatch(await tabs[0].evaluate(readStored), /ada_/);
   });
 
   test(`commands reject while the leader's JavaScript is ${engine}, and work once it is back`, async (t) => {
@@ -103,7 +103,7 @@ for (const engine of ["missing", "silent"]) {
     const tab = await site.open(() => ((window.speed = 20), start()), "/lazy");
     assert.match(await tab.evaluate(() => outcome(session.db.get("cart"))), /leader-code|did not download/);
     await tab.evaluate(() => session.signOut());
-    assert.doesNotMatch(await tab.evaluate(readStored), /ada-/);
+    assert.doesNotMatch(await tab.evaluate(readStored), /ada_/);
     site.recover();
     await becomes(tab, () => outcome(db.get("cart")), null);
   });
@@ -112,7 +112,7 @@ for (const engine of ["missing", "silent"]) {
 test("an expired session is erased without the engine before openSessions() resolves", async (t) => {
   const tab = await (await visited(t)).open(() => ((window.clockOffset = 3_600_000), start()), "/lazy");
   assert.deepEqual(await tab.evaluate(() => [session, sessions.get().endReason]), [null, "idle"]);
-  assert.doesNotMatch(await tab.evaluate(readStored), /ada-/);
+  assert.doesNotMatch(await tab.evaluate(readStored), /ada_/);
 });
 
 test("deleting the store ends a session that has no engine", async (t) => {
@@ -145,7 +145,7 @@ for (const [change, [path, extend]] of Object.entries(EXTENSIONS)) {
     }, "/lazy");
     await until(() => site.unanswered.length > 0);
     site.recover();
-    assert.equal(await tab.evaluate(async () => (await window.opening).get().session?.db.get("cart")), "ada-cart");
+    assert.equal(await tab.evaluate(async () => (await window.opening).get().session?.db.get("cart")), "ada_cart");
   });
 }
 
@@ -168,7 +168,7 @@ test("expiry erases nothing if 0.2.0 has extended the session since the tab read
   });
   assert.equal(await tab.evaluate(() => sessions.get().checking), true);
   site.recover();
-  assert.equal(await tab.evaluate(() => session.db.get("cart")), "ada-cart");
+  assert.equal(await tab.evaluate(() => session.db.get("cart")), "ada_cart");
 });
 
 for (const role of ["leader", "follower"]) {
@@ -183,7 +183,7 @@ for (const role of ["leader", "follower"]) {
     }, "/0.2.0");
     assert.deepEqual(await old.evaluate(() => [db.isLeader, session.user]), [role === "leader", "ada"]);
     await old.evaluate(async () => void (await sessions.signIn("bob", { data: "bob-token" })));
-    assert.doesNotMatch(await old.evaluate(readStored), /ada-/);
+    assert.doesNotMatch(await old.evaluate(readStored), /ada_/);
     await becomes(tab, user, "bob");
     await old.evaluate(() => session.signOut());
     assert.doesNotMatch(await old.evaluate(readStored), /bob-/);
@@ -285,7 +285,7 @@ for (const engine of ["missing", "silent"]) {
         return becomes(tabs[0], () => localStorage.length, 0);
       }
       site.recover();
-      await becomes(tabs[0], () => outcome(session.db.get("cart")), "ada-cart");
+      await becomes(tabs[0], () => outcome(session.db.get("cart")), "ada_cart");
       await becomes(tabs[0], async () => Date.now() - (await db.get("session:active-at")) < 600_000, true);
     });
   }
