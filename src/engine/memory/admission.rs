@@ -277,7 +277,7 @@ impl Engine {
         let mut attempts = 0..3;
         loop {
             if need.is_lasting() {
-                self.restore_reserve(eviction);
+                self.restore_reserve_for(need, eviction);
             }
             if self.memory.usage().is_none_or(|usage| self.reserve(need, usage)) {
                 return Ok(());

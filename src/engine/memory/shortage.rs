@@ -146,6 +146,16 @@ impl Engine {
         !self.memory.is_exhausted()
     }
 
+    /// The same for a need that is refused without the reserve, so a checkpoint gives way as it would to the need itself.
+    pub(super) fn restore_reserve_for(&mut self, need: &Need, eviction: Eviction) {
+        if self.restore_reserve(eviction) {
+            return;
+        }
+        if self.discard_snapshot_for(need) {
+            self.restore_reserve(eviction);
+        }
+    }
+
     /// Restarts the snapshots if their copies, which cannot move, are in the way of a need. Returns whether it did.
     fn restart_snapshots_for(&mut self, need: &Need, eviction: Eviction) -> bool {
         let held = self.keyspace.tracker.held();
