@@ -17,8 +17,8 @@ export default {
     const admin = () => cluster(env.CACHE, { name, shards });
     const objectNames = Array.from({ length: event === "reshard" ? 3 : shards }, (_, shard) => `${name}:${shard}`);
     const objects = controlObjects(env.CACHE, objectNames);
-    // A restart frees the engine's memory.
-    defer(objects.restart);
+    // A restart frees the engine's memory. Objects that are left to become idle would add up on a fast machine.
+    defer(controlObjects(env.CACHE, [...objectNames, `${name}:map`, `${name}:witness`]).restart);
     await admin().dbsize();
     const client = cluster(env.CACHE, { name, shards, ...timeoutsFor(event) });
     defer(() => client.close());
