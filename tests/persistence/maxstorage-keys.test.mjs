@@ -242,6 +242,25 @@ for (const [megabytes, seed] of [
   });
 }
 
+const setTagged = (at) => ["SET", `{tag}${at}`, session(at), "EX", DAY + at];
+const hsetTagged = (at) => ["HSET", `{tag}${at}`, "f", text(at, 800)];
+
+for (const [kind, write, megabytes, seeds] of [
+  ["sessions", setTagged, 4, [4, 8]],
+  ["hashes", hsetTagged, 2, [6, 17, 20]],
+]) {
+  test(`${kind} with one hash tag keep leaving a fragmented heap of ${megabytes} MB`, () => {
+    for (const seed of seeds) {
+      const place = new Place({ memoryLimit: megabytes * MB, seed: [seed, 1] });
+      const db = place.wake();
+      fill(db, 1000);
+      for (const at of range(7000)) db.call(...write(at));
+      assert.equal(db.dbsize(), 8000);
+      place.sleep();
+    }
+  });
+}
+
 test("without maxstorage the keys return to memory if they fit, also across a crash", () => {
   const place = sessions();
   assert.throws(() => place.wake({ config: { maxstorage: 0 } }), /do not fit in memory. Nothing was changed/);

@@ -74,7 +74,9 @@ impl Engine {
                 || provide(4 * UNIT, Eviction::TEMPORARY);
             if !fits {
                 // Without room for any part, the database could be neither saved nor replicated.
-                self.with_owners(|memory, owners| memory.compact_with_reserve(SHORTEST_PART, owners));
+                self.with_owners(|memory, owners| {
+                    memory.compact_with_reserve(Need::default().piece(SHORTEST_PART), owners)
+                });
             }
             let is_slow =
                 !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);

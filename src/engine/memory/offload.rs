@@ -10,7 +10,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::effects::{restore_effect, LOG};
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, Moves, Reference, Words};
-use crate::memory::{can_allocate_block, copy_sparing, push_sparing};
+use crate::memory::{can_allocate_block, copy_sparing, push_sparing, Need};
 use crate::persist::{Note, Persistence};
 use crate::rdb::{store_value, StoredError, UNIT};
 use crate::resp::Args;
@@ -351,7 +351,7 @@ impl Engine {
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
         if !can_allocate_block(2 * UNIT) {
             // Without a buffer for the encoder, full memory could not be freed.
-            self.with_owners(|memory, owners| memory.compact_with_reserve(2 * UNIT, owners));
+            self.with_owners(|memory, owners| memory.compact_with_reserve(Need::default().piece(2 * UNIT), owners));
         }
         let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store_key(db, key, false);
         if is_moved {

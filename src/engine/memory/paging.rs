@@ -6,7 +6,7 @@ use super::Memory;
 use crate::engine::effects::unlogged_page_bytes;
 use crate::engine::Engine;
 use crate::keyspace::{Keyspace, Moves, SEGMENTS};
-use crate::memory::RESERVE;
+use crate::memory::{Need, RESERVE};
 use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
 
@@ -141,7 +141,9 @@ impl Engine {
         let mut result = self.try_merge(position, moves);
         if let Err(StoredError::NoMemory(bytes)) = result {
             // Without buffers for the pages, full memory could not be freed.
-            self.with_owners(|memory, owners| memory.compact_with_reserve(bytes + RESERVE / 2, owners));
+            let mut need = Need::default();
+            need.piece(bytes).piece(RESERVE / 2);
+            self.with_owners(|memory, owners| memory.compact_with_reserve(&need, owners));
             result = self.try_merge(position, moves);
         }
         match &result {
@@ -160,7 +162,8 @@ impl Engine {
         let Engine { keyspace, persist, table, effects, .. } = self;
         let logged = unlogged_page_bytes(keyspace) + MAX_NAME_BYTES + MAX_NAME_BYTES / 8;
         if !persist.is_room_in_log(logged) {
-            return Err(StoredError::NoMemory(logged));
+            // With their notes, the effects take several times their size.
+            return Err(StoredError::NoMemory(persist.log.buffer.as_ref().map_or(logged, |log| log.growth(logged))));
         }
         let names = merge(keyspace, position, moves)?;
         if keyspace.paging.must_log {

@@ -6,7 +6,7 @@
 //! and a walk clears more than was asked for. After a failure, a last-resort attempt is not repeated until more memory
 //! is free.
 
-use super::state::Memory;
+use super::state::{Memory, UrgentAttempt};
 use crate::keyspace::Keyspace;
 use crate::memory::{can_allocate_block, CompactableHeap, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
 use std::ops::Range;
@@ -300,15 +300,17 @@ impl Memory {
         map.has_gaps_for(&mut need.pieces())
     }
 
-    /// Makes a place for an urgent allocation of `bytes` with every effort, including the space of the allocator's
-    /// reserve. After a failure, it does nothing until the free memory has changed.
-    pub(super) fn compact_with_reserve(&mut self, bytes: usize, owners: &mut Owners) {
-        let (free, failed_compaction) = (self.free_bytes(), self.failed_compaction);
-        let has_changed = self.free_at_last_failure.is_none_or(|then| free.abs_diff(then) > RESERVE);
-        let Some(ground) = self.ground.filter(|_| has_changed) else { return };
+    /// Makes places for an urgent need with every effort, including the space of the allocator's reserve. After a failure,
+    /// it does nothing until an attempt has a better chance.
+    pub(super) fn compact_with_reserve(&mut self, need: &Need, owners: &mut Owners) {
+        let has_copies = owners.keyspace.tracker.held() > 0;
+        let attempt = UrgentAttempt { bytes: need.total(), free: self.free_bytes(), has_copies };
+        let is_promising = self.failed_with_reserve.is_none_or(|failed| attempt.may_succeed_after(failed));
+        let Some(ground) = self.ground.filter(|_| is_promising) else { return };
+        let failed_compaction = self.failed_compaction;
         ground.lend_reserve(&mut || {
-            let fits = self.compact_for(Need::default().piece(bytes), owners, Effort::Exhaustive);
-            self.free_at_last_failure = (!fits).then_some(free);
+            let fits = self.compact_for(need, owners, Effort::Exhaustive);
+            self.failed_with_reserve = (!fits).then_some(attempt);
         });
         // Without the reserve, the earlier attempt would still fail.
         self.failed_compaction = failed_compaction;

@@ -266,7 +266,7 @@ impl Engine {
         self.with_owners(|memory, owners| {
             if memory.free_bytes() > RESERVE && !Mover::can_start() {
                 // All holes are tiny. Once the reserve is back, the rest of this piece is a hole to work with.
-                memory.compact_with_reserve(RESERVE + UNCHECKED, owners);
+                memory.compact_with_reserve(Need::default().piece(RESERVE + UNCHECKED), owners);
             }
             let was_exhausted = memory.is_exhausted();
             // Reading the usage refills the allocator's reserve, which can take the place that was just cleared.

@@ -3,7 +3,7 @@
 use super::rule::Levels;
 use super::working_set::WorkingSet;
 use crate::keyspace::{Handle, Keyspace};
-use crate::memory::{CompactableHeap, Usage};
+use crate::memory::{CompactableHeap, Usage, RESERVE};
 use crate::persist::{Persistence, Spill};
 use std::ops::Range;
 
@@ -15,6 +15,22 @@ pub(super) const GARBAGE_BATCH: usize = 64;
 
 /// A bound on the size of a number or an error in a reply.
 pub(super) const SHORT_REPLY: usize = 256;
+
+/// The circumstances of a call of [`Memory::compact_with_reserve`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UrgentAttempt {
+    pub(super) bytes: usize,
+    pub(super) free: usize,
+    /// A snapshot holds copies, which cannot move.
+    pub(super) has_copies: bool,
+}
+
+impl UrgentAttempt {
+    /// Free memory alone cannot decide this, because it stays the same while all writes are refused.
+    pub(super) fn may_succeed_after(self, failed: Self) -> bool {
+        self.bytes < failed.bytes || failed.has_copies && !self.has_copies || self.free.abs_diff(failed.free) > RESERVE
+    }
+}
 
 /// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
 #[derive(Debug, Default)]
@@ -90,8 +106,8 @@ pub struct Memory {
     /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
     /// compaction is slow.
     pub(super) short_parts: u8,
-    /// The free memory when [`Memory::compact_with_reserve`] last failed.
-    pub(super) free_at_last_failure: Option<usize>,
+    /// The last call of [`Memory::compact_with_reserve`], if it has failed.
+    pub(super) failed_with_reserve: Option<UrgentAttempt>,
     /// The sizes at the last shortage of the running write, if the engine may evict for it.
     pub(in crate::engine) measured: Option<Levels>,
     /// The next command lacks memory, and only runs to find out how much.
