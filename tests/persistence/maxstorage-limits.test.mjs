@@ -110,3 +110,44 @@ test("a read does not load every chunk in search of a key to evict", () => {
   assert.equal(place.db.get("session:1"), text(1, 500));
   assert.ok(read.size > 0 && read.size <= 2, [...read].join());
 });
+
+/** Grows a sorted set until it is refused, and returns its size. */
+function growUntilRefused(place, key) {
+  const member = (at) => [at, `player:${at}`.padEnd(40, "p")];
+  let size = 0;
+  for (let step = 1000; step >= 10; place.pass(5)) {
+    try {
+      size += place.db.call("ZADD", key, ...range(step).flatMap((at) => member(size + at)));
+    } catch (error) {
+      assert.match(error.message, /^OOM/);
+      step /= 10;
+    }
+  }
+  return size;
+}
+
+for (const [megabytes, jobs, boards] of [
+  [4, 0, 1],
+  [6, 6000, 2],
+  [8, 3000, 3],
+  [8, 13_000, 2],
+  [16, 16_000, 1],
+]) {
+  test(`${boards} full sorted sets and ${jobs} jobs leave room for new keys and their pages in ${megabytes} MB`, () => {
+    const config = { maxmemory: (megabytes * MB) / 2 };
+    const place = new Place({ memoryLimit: megabytes * MB, seed: [1, 1], config });
+    place.wake();
+    for (const _ of range(jobs / 500)) place.db.rpush("jobs", ...Array(500).fill(text(1, 200)));
+    const sizes = range(boards).map((at) => growUntilRefused(place, `board:${at}`));
+    for (const round of range(2)) {
+      assert.deepEqual([place.db.zscore("board:0", "nobody"), place.db.llen("jobs")], [null, jobs]);
+      for (const at of range(5000)) {
+        place.db.call("SET", `session:${round}:${at}`, text(at, 300), "EX", 3600);
+        if (at % 500 === 0) place.pass(20);
+      }
+      place.wake();
+    }
+    for (const [at, size] of sizes.entries()) assert.equal(place.db.zcard(`board:${at}`), size);
+    for (const at of range(5000)) assert.equal(place.db.get(`session:0:${at}`), text(at, 300));
+  });
+}

@@ -170,9 +170,12 @@ impl Engine {
         // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(moves)
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
-            || self.may_move_out()
-                && self.memory.is_crowded_by_oversized(&mut self.keyspace, goal)
-                && self.move_out_oversized(0)
+            || self.may_move_out() && self.is_crowded_by_oversized(goal) && self.move_out_oversized(0)
+    }
+
+    fn is_crowded_by_oversized(&mut self, goal: Goal) -> bool {
+        let fixed = self.levels(true).fixed;
+        self.memory.is_crowded_by_oversized(&mut self.keyspace, fixed, goal)
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.

@@ -43,10 +43,11 @@ impl Memory {
         self.max_storable().saturating_add(1)..=storage.min(self.hard_limit() - self.room_beside_immovable())
     }
 
-    /// Whether the oversized values alone take more than their growth may, and so are in the way of this goal.
-    pub(super) fn is_crowded_by_oversized(&self, space: &mut Keyspace, goal: Goal) -> bool {
+    /// Whether the oversized values and the `fixed` memory leave too little for small keys to pass through, and so are in the
+    /// way of this goal. Other data that cannot leave memory does not count: it would take their place for good.
+    pub(super) fn is_crowded_by_oversized(&self, space: &mut Keyspace, fixed: usize, goal: Goal) -> bool {
         let mut counted = Vec::new();
-        let mut bytes = self.startup;
+        let mut bytes = fixed + space.page_table_bytes();
         space.visit_residents(&mut |key, entry| {
             if entry.value_bytes(64) > self.max_storable() && !counted.contains(&key) {
                 counted.push(key);

@@ -55,10 +55,15 @@ impl Keyspace {
     /// [`Keyspace::pageable_bytes`], or 0 if the first page tables would take more than that.
     pub fn bytes_worth_paging(&self) -> usize {
         let bytes = self.pageable_bytes();
-        if self.has_pages() || bytes > SEGMENTS * size_of::<PageTable>() {
+        if self.has_pages() || bytes > self.page_table_bytes() {
             return bytes;
         }
         0
+    }
+
+    /// The fixed memory of the page tables, or of the first ones if there are none yet.
+    pub fn page_table_bytes(&self) -> usize {
+        self.databases.iter().filter(|database| database.has_pages()).count().max(1) * SEGMENTS * size_of::<PageTable>()
     }
 
     /// The number of resident keys, including those of unloaded chunks.
