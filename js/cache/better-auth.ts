@@ -3,6 +3,7 @@
 // Every request for data involves one key and no script. It therefore works on clusters and the slim engine, and does not
 // invalidate the rest of an isolate's read cache.
 import { traitsOf } from "../client/backend.js";
+import { requireClient } from "../client/require-client.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { asyncClientOf } from "./below.js";
@@ -88,11 +89,7 @@ export function betterAuthStorage(
   options: BetterAuthStorageOptions = {},
 ): BetterAuthStorage {
   checkOptions("betterAuthStorage", options, { prefix: 1 });
-  if (typeof db?.multi !== "function")
-    throw new TypeError(
-      "betterAuthStorage() expects a Cachelet client, such as the awaited result of open() or connect()",
-    );
-  const client = asyncClientOf(db);
+  const client = asyncClientOf(requireClient("betterAuthStorage", db, "multi"));
   const { prefix = "better-auth:" } = options;
   const remove = async (key: string) => void (await withRetry(() => client.del(prefix + key)));
 

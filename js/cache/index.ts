@@ -1,6 +1,7 @@
 // `cachelet/cache`: caches expensive results, with stampede protection, stale-while-revalidate and tags.
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits } from "../client/core/endpoint.js";
+import { requireClient } from "../client/require-client.js";
 import { hookOf, traced, type TraceHook } from "../client/trace.js";
 import { border } from "../database/requests.js";
 import { checkOptions } from "../errors/options.js";
@@ -72,7 +73,7 @@ export class Cache {
 
   /** Use {@link createCache}. */
   constructor(db: Cachelet | AsyncClient, options: CacheOptions, defaultWaitUntil?: CacheOptions["waitUntil"]) {
-    this.#client = asyncClientOf(db);
+    this.#client = asyncClientOf(requireClient("createCache", db));
     this.#clears = (traitsOf(this.#client) as EndpointTraits).clears;
     this.#scope = scopeOf(this.#client);
     this.#options = options;

@@ -6,6 +6,7 @@
 //   Keys and iterator()    With the namespace, by default       Without the namespace
 //   deleteMany()           One boolean                          One boolean per key
 //   A failed get()         Ignored, unless the store emits it   Emitted by Keyv
+import { requireClient } from "../client/require-client.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import { isBytes } from "../resp/bytes.js";
@@ -64,7 +65,7 @@ export class KeyvStore {
 
   /** Use {@link keyvStore}. */
   constructor(db: Cachelet | AsyncClient, { prefix = "keyv/", useKeyPrefix = true }: KeyvStoreOptions) {
-    this.#db = asyncClientOf(db);
+    this.#db = asyncClientOf(requireClient("keyvStore", db, "unlink"));
     this.#prefix = prefix;
     this.#useKeyPrefix = useKeyPrefix;
   }

@@ -1,6 +1,7 @@
 // `withLock()`: mutual exclusion through a key that holds its owner's random token, and expires unless it is renewed.
 import { backoff } from "../client/core/retry.js";
 import { after, sleep } from "../client/core/watchdog.js";
+import { requireClient } from "../client/require-client.js";
 import { isWorkers } from "../database/requests.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
@@ -231,7 +232,8 @@ export async function withLock<T>(
   work: (signal: AbortSignal) => T | PromiseLike<T>,
   options: LockOptions = {},
 ): Promise<T> {
-  if (typeof db?.pipeline !== "function" || typeof name !== "string" || typeof work !== "function")
+  requireClient("withLock", db);
+  if (typeof name !== "string" || typeof work !== "function")
     throw new TypeError("withLock(db, name, work) requires a database or client, a string and a function");
   checkOptions("withLock", options, { ttl: 1, wait: 1, signal: 1, prefix: 1 });
   const { ttl = "10s", wait = "30s", prefix = "lock:", signal } = options;

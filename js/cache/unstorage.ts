@@ -1,4 +1,5 @@
 // `cachelet/unstorage`: a driver for unstorage, which Nitro and Nuxt use. Each item is one string key.
+import { requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import { distinct, literally, asyncClientOf, remove } from "./below.js";
@@ -44,7 +45,7 @@ function rawValueOf(value: unknown): string | Uint8Array | Promise<Uint8Array> {
  */
 export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOptions = {}) {
   checkOptions("unstorageDriver", options, { base: 1, ttl: 1 });
-  const client = asyncClientOf(db);
+  const client = asyncClientOf(requireClient("unstorageDriver", db, "unlink"));
   const base = withColon(options.base ?? "storage");
   const patternOf = (folder?: string) => `${literally(base + (folder ? withColon(folder) : ""))}*`;
   const { ttl, ...others } = options;

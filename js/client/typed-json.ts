@@ -2,6 +2,7 @@
 import { isBytes } from "../resp/bytes.js";
 import type { Arg } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
+import { requireClient } from "./require-client.js";
 
 /** A JSONPath. It can match any number of values, so results have one element for each match. */
 export type JsonPath = `$${string}`;
@@ -181,6 +182,7 @@ function createView(db: Client, isAsync: boolean): Record<keyof TypedJson, unkno
  */
 export function typedJson<D extends Client>(db: D): D extends { portable: unknown } ? TypedJson : AsyncTypedJson;
 export function typedJson(db: Client): object {
-  if (typeof db?.call !== "function") throw new TypeError("typedJson() needs a client. Did you forget to await it?");
+  // It only sends raw commands, which has always worked with the `call()` of ioredis too.
+  if (typeof db !== "object" || typeof db?.call !== "function") requireClient("typedJson", db);
   return createView(db, !("portable" in db));
 }

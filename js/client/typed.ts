@@ -9,6 +9,7 @@ import { readText } from "../resp/text.js";
 import { decodeValue, encodeValue } from "../serializer/readable.js";
 import type { Cachelet } from "./client.js";
 import type { AsyncClient } from "./portable.js";
+import { requireClient } from "./require-client.js";
 
 export { type AsyncTypedJson, type JsonPath, type JsonType, type TypedJson, typedJson } from "./typed-json.js";
 
@@ -159,7 +160,7 @@ export function typed<D extends Cachelet | AsyncClient>(db: D): D extends { port
 export function typed(db: Cachelet | AsyncClient): object {
   let view = views.get(db);
   if (view) return view;
-  if (typeof db?.getex !== "function") throw new TypeError("typed() needs a client. Did you forget to await it?");
+  requireClient("typed", db, "getex");
   views.set(db, (view = createView(db as unknown as Client, !("portable" in db))));
   return view;
 }

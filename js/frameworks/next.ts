@@ -211,7 +211,7 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
  */
 export function directiveHandler(database: Database, options: NextCacheOptions = {}) {
   checkOptions("directiveHandler", options, NEXT_OPTIONS);
-  const store = new Store(database, options);
+  const store = new Store(database, options, "directiveHandler");
   const entries = new Entries(store, { serialize, deserialize });
   const writes = new Map<string, Promise<void>>();
   /** All requests share this handler, so a key can have several lookups. `time` is on the clock of `Entry.timestamp`. */

@@ -2,6 +2,7 @@
 // `cachelet/react`: hooks for the stores of `cachelet/live`.
 import { useEffect, useMemo, useSyncExternalStore } from "react";
 import type { Cache, Duration } from "../cache/index.js";
+import { requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { type KeyOptions, KeyStore } from "./live/key.js";
@@ -73,7 +74,7 @@ export function useWritableKey<D extends Cachelet | AsyncClient, T = string | nu
 ): [value: Awaited<T> | undefined, setValue: (value: Awaited<T>) => Promise<boolean>] {
   checkOptions("useWritableKey", options, { read: 1, write: 1, initial: 1, onError: 1, deps: 1 });
   const store = useMemo(
-    () => (db ? new WritableStore(db, String(key), options) : undefined),
+    () => (db ? new WritableStore(requireClient("useWritableKey", db), String(key), options) : undefined),
     [db, key, ...(options.deps ?? [])],
   );
   useEffect(() => void (store && Object.assign(store, { reader: options.read, options })));
@@ -118,7 +119,7 @@ function useKeyStore<D extends Cachelet | AsyncClient, T>(
 ): KeyStore<D, T> | undefined {
   checkOptions(caller, options, { read: 1, initial: 1, deps: 1 });
   const store = useMemo(
-    () => (db ? new KeyStore(db, String(key), options) : undefined),
+    () => (db ? new KeyStore(requireClient(caller, db), String(key), options) : undefined),
     [db, key, ...(options.deps ?? [])],
   );
   useEffect(() => void (store && (store.reader = options.read)));

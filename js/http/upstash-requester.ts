@@ -5,6 +5,7 @@ import { CommandTracer } from "../client/command-tracer.js";
 import { isStateful } from "../client/core/traits.js";
 import { word } from "../client/names.js";
 import type { AsyncClient } from "../client/portable.js";
+import { requireClient } from "../client/require-client.js";
 import { hookOf } from "../client/trace.js";
 import { SESSIONS } from "../client/tracking-access.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
@@ -151,12 +152,9 @@ class Requester<B> implements UpstashRequester {
 }
 
 function asyncClientOf<B>(given: Client<B>): AsyncClient<B> {
-  const client = (given as Partial<Cachelet<B>> | undefined)?.asyncClient?.() ?? (given as AsyncClient<B>);
-  if (typeof client?.[SESSIONS] !== "function") {
-    const hint =
-      given instanceof Promise ? ", got a promise. Await it first" : ", such as cacheletClient(env.CACHE, name)";
-    throw new TypeError(`upstashRequester() expects a Cachelet client${hint}`);
-  }
+  requireClient("upstashRequester", given);
+  const client = (given as Partial<Cachelet<B>>).asyncClient?.() ?? (given as AsyncClient<B>);
+  requireClient("upstashRequester", client, SESSIONS);
   const source = client[SESSIONS]()?.source;
   if (source && !source.resp2)
     throw new TypeError(

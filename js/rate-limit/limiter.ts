@@ -1,6 +1,7 @@
 // Makes decisions: from a remembered refusal, by one call to the database, or by the fallback if that call fails.
 import { asyncClientOf } from "../cache/below.js";
 import { checked, type Command, isReadOnly, isUnsupported, Requests } from "../cache/requests.js";
+import { requireClient } from "../client/require-client.js";
 import { SESSIONS } from "../client/tracking-access.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet, Reply } from "../index.js";
@@ -50,8 +51,7 @@ export class RateLimiter {
 
   /** @internal */
   constructor(db: Cachelet | AsyncClient, settings: Settings) {
-    if (typeof db?.pipeline !== "function")
-      throw new TypeError("a rate limiter requires a Cachelet database or client");
+    requireClient("rateLimiter", db);
     this.#requests = new Requests(asyncClientOf(db), settings.timeoutMs);
     this.#settings = settings;
   }

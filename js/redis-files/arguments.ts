@@ -1,5 +1,6 @@
 // Checks the arguments of the public functions, so that a wrong one fails before any data is read.
 import { TRAITS } from "../client/backend.js";
+import { isInProcess, wrongClient } from "../client/require-client.js";
 import { isBytes } from "../resp/bytes.js";
 
 const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
@@ -12,11 +13,11 @@ function typeOf(value: unknown): string {
 }
 
 export function checkDatabase(caller: string, db: unknown, acceptsAsync = true): void {
-  if (isObject(db) && ("instance" in db || (acceptsAsync && TRAITS in db))) return;
-  const accepted = acceptsAsync
-    ? "a database from open(), or an async client such as that of connect(), openShared() or cacheletClient()"
-    : "a database from open() or openSync(). An async client needs importRdb()";
-  throw new TypeError(`${caller}() expects ${accepted}. Got ${typeOf(db)}`);
+  if (isInProcess(db)) return;
+  if (!acceptsAsync)
+    throw wrongClient(caller, "a database from open() or openSync()", db, "An async client needs importRdb()");
+  if (!isObject(db) || !(TRAITS in db))
+    throw wrongClient(caller, "a database from open(), or an async client of Cachelet", db);
 }
 
 export function checkSource(caller: string, source: unknown, acceptsAsync = true): void {

@@ -1,11 +1,13 @@
 // The response cache middleware.
 import type { Context, MiddlewareHandler } from "hono";
 import { timeoutOf } from "../../cache/breaker.js";
+import { WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { Cache } from "../../cache/index.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
 import { copyBody, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
+import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
@@ -84,9 +86,9 @@ class ResponseCache {
         'vary cannot contain "*" because such responses are not cacheable. List request header names instead',
       );
     const timeout = timeoutOf(options.timeout);
+    const clientOf = clientSource("cache", db);
     const onError = (error: unknown, key: string) => this.#report(error, key);
-    this.#storeOf = (c, tags = []) =>
-      new Cache(typeof db === "function" ? db(c) : db, { prefix, timeout, tags, onError });
+    this.#storeOf = (c, tags = []) => new Cache(clientOf(c), { prefix, timeout, tags, onError });
   }
 
   /** Handles a GET or HEAD request. */
@@ -236,6 +238,7 @@ class ResponseCache {
   }
 
   #report(error: unknown, key: string): void {
+    if (error instanceof WrongClientError) throw error;
     if (this.#options.onError) return void this.#options.onError(error, key);
     if (!this.#hasWarned)
       warnOnce(`the response cache failed: ${error}. Pass onError to cache() to see further errors`);

@@ -5,6 +5,7 @@ import { ipKey } from "../../rate-limit/address.js";
 import { RateLimiter, type RateLimitResult } from "../../rate-limit/limiter.js";
 import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-limit/options.js";
 import { type Database, editableHeaders } from "./context.js";
+import { clientSource } from "./database.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */
 export type RateLimitOptions = RateLimiterOptions & {
@@ -52,9 +53,10 @@ function addHeaders(headers: Headers, { allowed, retryAfter, limits }: RateLimit
 export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHandler {
   const { keyGenerator = visitorKey, cost = 1, onRefused = refuse, ...limiterOptions } = { ...options };
   const settings = settingsOf("rateLimit", limiterOptions);
+  const clientOf = clientSource("rateLimit", db);
   if (typeof cost !== "function") checkAmount("cost", cost);
   return async (c, next) => {
-    const limiter = new RateLimiter(typeof db === "function" ? db(c) : db, settings);
+    const limiter = new RateLimiter(clientOf(c), settings);
     const id = await keyGenerator(c);
     const result = await limiter.limit(id, { cost: typeof cost === "function" ? await cost(c) : cost });
     if (result.allowed) await next();

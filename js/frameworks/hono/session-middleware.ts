@@ -6,6 +6,7 @@ import { type Duration, milliseconds } from "../../errors/duration.js";
 import { checkOptions, type OptionNames, warnOnce } from "../../errors/options.js";
 import { beforeBodyEnds, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
+import { clientSource } from "./database.js";
 import { isPublic, makePrivate } from "./http-caching.js";
 import { SessionStore } from "./session-store.js";
 import { Session } from "./session.js";
@@ -101,6 +102,7 @@ function saveLateChanges(c: Context, current: Session, first: Promise<unknown>):
  */
 export function session(db: Database, options: SessionOptions = {}): MiddlewareHandler<SessionEnv> {
   checkOptions("session", options, SESSION_OPTIONS);
+  const clientOf = clientSource("session", db);
   const { cookie = "session", path = "/", domain, sameSite = "Lax", secure = true, prefix = "hono:session:" } = options;
   const ttl = milliseconds(options.ttl ?? "30m", "ttl");
   const timeout = timeoutOf(options.timeout);
@@ -149,7 +151,7 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
       return next();
     }
 
-    const store = new SessionStore(asyncClientOf(typeof db === "function" ? db(c) : db), prefix, ttl, timeout);
+    const store = new SessionStore(asyncClientOf(clientOf(c)), prefix, ttl, timeout);
     const id = sessionIdOf(c, cookie);
     let stored, failure;
     try {

@@ -3,6 +3,7 @@
 //
 // Only a synchronous client has a `portable()` method, so that is how this file recognizes one.
 import { type KeySource, traitsOf } from "../../client/backend.js";
+import { requireClient } from "../../client/require-client.js";
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
 import { withTimeout } from "../../storage/internal/stalls.js";
@@ -125,5 +126,5 @@ export function liveKey<D extends Cachelet | AsyncClient, T = string | null>(
   options: KeyOptions<D, T> = {},
 ): LiveStore<Awaited<T>> {
   checkOptions("liveKey", options, { read: 1, initial: 1 });
-  return new KeyStore(db, key, options);
+  return new KeyStore(requireClient("liveKey", db), key, options);
 }

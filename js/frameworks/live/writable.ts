@@ -1,5 +1,6 @@
 // A live key that can be written. It shows a new value at once, because a text field loses its cursor position if its
 // value arrives a round trip late.
+import { requireClient } from "../../client/require-client.js";
 import { checkOptions } from "../../errors/options.js";
 import type { AsyncClient, Cachelet } from "../../index.js";
 import { type KeyOptions, KeyStore, limited } from "./key.js";
@@ -113,7 +114,7 @@ export function writableKey<D extends Cachelet | AsyncClient, T = string | null>
   options: WritableKeyOptions<D, T> = {},
 ): WritableKey<Awaited<T>> {
   checkOptions("writableKey", options, { read: 1, write: 1, initial: 1, onError: 1 });
-  const store = new WritableStore(db, key, options);
+  const store = new WritableStore(requireClient("writableKey", db), key, options);
   let lastError: unknown;
   return {
     get: () => store.get().data,

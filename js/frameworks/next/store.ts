@@ -1,6 +1,7 @@
 // Database access for the Next.js cache handlers: opening, timeouts, error reporting and batching.
 import { asyncClientOf } from "../../cache/below.js";
 import { Breaker, timeoutOf } from "../../cache/breaker.js";
+import { requireClient, WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { traitsOf } from "../../client/backend.js";
 import { type OptionNames, warnOnce } from "../../errors/options.js";
@@ -69,11 +70,14 @@ export class Store {
   /** Maximum lifetime of an entry, in milliseconds. */
   readonly ttl: number;
   readonly report: Report;
+  readonly #caller: string;
   readonly #database: Database;
   readonly #breaker: Breaker;
   #opened: Promise<AsyncClient> | undefined;
 
-  constructor(database: Database, options: NextCacheOptions) {
+  constructor(database: Database, options: NextCacheOptions, caller = "cacheHandler") {
+    if (typeof database !== "function" && !(database instanceof Promise)) requireClient(caller, database);
+    this.#caller = caller;
     this.prefix = options.prefix ?? "next:";
     this.ttl = milliseconds(options.ttl ?? "30d", "ttl");
     if (this.ttl === Infinity || this.ttl === 0)
@@ -86,8 +90,10 @@ export class Store {
 
   #open(): Promise<AsyncClient> {
     if (this.#opened) return this.#opened;
-    const opening = (async () =>
-      asyncClientOf(await (typeof this.#database === "function" ? this.#database() : this.#database)))();
+    const opening = (async () => {
+      const db = await (typeof this.#database === "function" ? this.#database() : this.#database);
+      return asyncClientOf(requireClient(this.#caller, db));
+    })();
     this.#opened = opening;
     // The next request tries again.
     opening.catch(() => (this.#opened = undefined));
@@ -99,6 +105,7 @@ export class Store {
     try {
       return await this.#breaker.run(() => this.#open().then(request));
     } catch (error) {
+      if (error instanceof WrongClientError) throw error;
       this.report(error);
       return undefined;
     }

@@ -1,6 +1,7 @@
 // Connects and signs out clients with a scoped token.
 import { traitsOf } from "../../client/backend.js";
 import { AsyncClient } from "../../client/portable.js";
+import { requireClient } from "../../client/require-client.js";
 import { isScopedToken } from "../../resp/scoped-protocol.js";
 import type { RemoteOptions } from "../options.js";
 import { ScopedBackend, type ScopedTraits } from "./backend.js";
@@ -37,7 +38,7 @@ export async function connectScoped(url: string, options: RemoteOptions, token?:
  * until the server calls `revokeTokens()`.
  */
 export async function signOut(client: AsyncClient): Promise<void> {
-  const traits: ScopedTraits = traitsOf(client);
+  const traits: ScopedTraits = traitsOf(requireClient("signOut", client));
   if (!traits.signOut) throw new TypeError("signOut() requires a client with a scoped token");
   await traits.signOut();
 }
