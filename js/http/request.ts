@@ -29,6 +29,9 @@ export interface Answer {
   body: string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> | null;
 }
 
+/** For every response but a page. A cache in front of the server would otherwise repeat the reply to a GET with `_token`. */
+export const NO_STORE = { "cache-control": "no-store" };
+
 const NO_BYTES = new Uint8Array();
 
 /** Reads a request's whole body. Throws {@link BadBody} if it is longer than `most` bytes. */

@@ -15,7 +15,8 @@ import type { Access, Backend, BackendRequest, Format, Job, Step } from "./backe
 import { isPreflight, preflight, READABLE } from "./cors.js";
 import { isForeign, isSecret } from "./guard.js";
 import { BodyReader, itemOf } from "./json.js";
-import { type Answer, type Call, queryOf, tokenOf } from "./request.js";
+import { convertLibraryIn } from "./key-locking.js";
+import { type Answer, type Call, NO_STORE, queryOf, tokenOf } from "./request.js";
 import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, TEXT, textOf } from "./rest-protocol.js";
 import { parseRevocation, type Revocation, REVOKE_PATH } from "./scoped/revocation.js";
 import { NO_SYNC_TOKEN, SYNC_HEADER } from "./sync-header.js";
@@ -63,7 +64,8 @@ export class Router {
       answer = failure(error);
     }
     const syncToken = call.sync?.token() ?? NO_SYNC_TOKEN;
-    return { ...answer, headers: { [SYNC_HEADER]: syncToken, ...answer.headers, ...(needsToken ? READABLE : {}) } };
+    const headers = { [SYNC_HEADER]: syncToken, ...answer.headers, ...NO_STORE, ...(needsToken ? READABLE : {}) };
+    return { ...answer, headers };
   }
 
   /** Handles a request from this process, which needs no token. It rejects with the errors that `answer` converts. */
@@ -120,7 +122,7 @@ export class Router {
       if (channels.length === 0) return refusal(400, `ERR wrong number of arguments for '${name}' command`);
       return { status: 200, headers: EVENTS, body: request.subscribe(name, channels) };
     }
-    return run("command", [request.refuse(args) ?? args]);
+    return run("command", [stepOf(request, args)]);
   }
 
   /** The token that grants full access. */
@@ -169,8 +171,10 @@ function formatOf(call: Call): Format {
 function stepsOf(request: BackendRequest, body: Uint8Array, kind: string, emptyError: string): Step[] {
   const commands = new BodyReader(textOf(body), `${kind} request`).commands();
   if (commands.length === 0) throw new ReplyError(`ERR empty ${kind} request`);
-  return commands.map((args) => (args.length === 0 ? new ReplyError(emptyError) : (request.refuse(args) ?? args)));
+  return commands.map((args) => (args.length === 0 ? new ReplyError(emptyError) : stepOf(request, args)));
 }
+
+const stepOf = (request: BackendRequest, args: readonly Arg[]): Step => request.refuse(args) ?? convertLibraryIn(args);
 
 async function runWhole({ request, kind, steps, format }: Job): Promise<Answer> {
   const isBase64 = format === "base64";

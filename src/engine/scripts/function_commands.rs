@@ -3,7 +3,8 @@
 //! Unlike cached scripts, libraries are data, so every change is copied to the keyspace to be saved and replicated.
 
 use super::cache::FLAGS;
-use super::functions::{Function, Functions};
+use super::functions::{Function, Functions, UNKNOWN_FLAG};
+use super::key_locking::without_key_locking;
 use super::Interpreter;
 use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
@@ -141,8 +142,17 @@ impl Engine {
         done
     }
 
-    /// Loads a library from an imported file.
+    /// Loads a library from an imported file, which may come from Upstash.
     pub(in crate::engine) fn load_library(&mut self, code: &[u8], replaces: bool) -> Result<(), Fault> {
+        match self.load_and_record(code, replaces) {
+            Err(fault) if fault.bytes().ends_with(UNKNOWN_FLAG.as_bytes()) => {
+                self.load_and_record(&without_key_locking(code).ok_or(Fault::NO_MEMORY)?, replaces)
+            }
+            result => result,
+        }
+    }
+
+    fn load_and_record(&mut self, code: &[u8], replaces: bool) -> Result<(), Fault> {
         self.with_functions(true, |_, scripts| scripts.load_function(code, replaces).map(Some))?;
         self.keyspace.changes.effect(0, &[b"FUNCTION", b"LOAD", b"REPLACE", code]);
         Ok(())

@@ -27,6 +27,8 @@ const MAX_COPIED_NAME: usize = 256;
 const BAD_NAME: &str =
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 
+pub(super) const UNKNOWN_FLAG: &str = "ERR unknown flag given";
+
 /// A function that a library registered.
 pub(super) struct Function {
     pub script: Script,
@@ -298,7 +300,7 @@ fn read_flags(machine: &Machine, list: Value) -> Result<u8, &'static str> {
             break;
         }
         let is = |(name, _): &&(&str, u8)| machine.bytes(flag).eq_ignore_ascii_case(name.as_bytes());
-        flags |= FLAGS.iter().find(is).ok_or("ERR unknown flag given")?.1;
+        flags |= FLAGS.iter().find(is).ok_or(UNKNOWN_FLAG)?.1;
     }
     Ok(flags)
 }

@@ -9,6 +9,7 @@ mod convert;
 pub(super) mod function_commands;
 mod functions;
 mod headroom;
+mod key_locking;
 mod library;
 mod outcome;
 mod recent;

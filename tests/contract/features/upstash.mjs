@@ -45,6 +45,18 @@ quietScenario("upstash", "@upstash/redis gets RESP2's replies, and leaves the cl
   await eventually("the subscription ends", async () => (await peer("PUBLISH", channel, "late")) === 0);
 });
 
+quietScenario(
+  "upstash",
+  "a function of @upstash/redis may have the flag allow-key-locking",
+  async ({ client, key }) => {
+    const { functions } = new Redis(upstashRequester(client));
+    const code = `#!lua name=locking
+redis.register_function{function_name='locked', callback=function() return 7 end, flags={'allow-key-locking', 'no-writes'}}`;
+    same(await functions.load({ code, replace: true }), "locking", "the library's name");
+    same(await functions.callRo("locked", [key("any")]), 7, "the function's result");
+  },
+);
+
 scenario(
   "upstash",
   "a write of @upstash/redis runs at most once, and later replies keep their shape",

@@ -1,6 +1,7 @@
 // A live database that is only read: a server, a cluster or a REST API, with whatever commands it allows.
 import { ReplyError } from "../../../errors/index.js";
 import { scanKeys, type ScanOptions } from "../../../redis-files/dump.js";
+import { withoutKeyLocking } from "../../../http/key-locking.js";
 import { type Item, type Libraries, TransferError } from "../../../redis-files/items.js";
 import { placeText } from "../../client/wire.js";
 import type { Options } from "../arguments.js";
@@ -144,7 +145,12 @@ export class LiveSource {
   /** One library that Cachelet cannot load would make the whole file unusable. */
   #checkLibraries(scratch: Scratch): void {
     for (const [name, code] of this.libraries) {
-      const reply = scratch.attempt("FUNCTION", "LOAD", code);
+      let reply = scratch.attempt("FUNCTION", "LOAD", code);
+      if (reply instanceof ReplyError) {
+        const converted = withoutKeyLocking(code);
+        this.libraries.set(name, converted);
+        reply = scratch.attempt("FUNCTION", "LOAD", converted);
+      }
       if (!(reply instanceof ReplyError)) continue;
       this.#omissions.add(`function library ${JSON.stringify(name)}`, reply.message);
       this.libraries.delete(name);
