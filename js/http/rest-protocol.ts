@@ -104,7 +104,7 @@ export const ABOUT = `Cachelet, a Redis-compatible database. This endpoint imple
 export const TEXT = { "content-type": "text/plain; charset=utf-8" };
 export const JSON_TYPE = { "content-type": "application/json; charset=utf-8" };
 export const OCTETS = { "content-type": "application/octet-stream" };
-export const EVENTS = { "content-type": "text/event-stream", "cache-control": "no-cache" };
+export const EVENTS = { "content-type": "text/event-stream" };
 
 export function json(status: number, body: string): Answer {
   return { status, headers: JSON_TYPE, body };

@@ -5,6 +5,7 @@ import type { Cachelet } from "../client/client.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
 import { isForeign, isSecret } from "./guard.js";
+import { NO_STORE } from "./request.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
 import { type BufferingSocket, socketSender } from "./socket-sender.js";
 import { offeredProtocols, plainProtocol, type Subprotocol, upgraded } from "./subprotocol.js";
@@ -63,11 +64,11 @@ export function upgradeWebSocket(request: Request, db: Cachelet, options: Upgrad
 /** The same; what closes the socket stands in `open` for as long as it is open. */
 export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeRules, open: Set<() => void>): Response {
   if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
-    return new Response("expected a WebSocket upgrade request", { status: 426, headers: { upgrade: "websocket" } });
+    return new Response("expected a WebSocket upgrade request", { status: 426, headers: { upgrade: "websocket", ...NO_STORE } });
   }
   const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
-  if (status !== 0) return new Response(null, { status });
-  if (isApart(db.instance, options.context)) return new Response(APART, { status: 501 });
+  if (status !== 0) return new Response(null, { status, headers: NO_STORE });
+  if (isApart(db.instance, options.context)) return new Response(APART, { status: 501, headers: NO_STORE });
   const protocol = options.subprotocol?.name ?? plainProtocol(offeredProtocols((name) => request.headers.get(name)));
 
   // Asked now: an upgraded request tells nothing more.

@@ -1,6 +1,6 @@
 // One HTTP port in Deno: the REST protocol, WebSocket upgrades, and the console page.
 import type { Cachelet } from "../client/client.js";
-import { type Answer, bodyOf } from "../http/request.js";
+import { type Answer, bodyOf, NO_STORE } from "../http/request.js";
 import { pageAt } from "./pages.js";
 import type { HttpSite, Listener } from "./site.js";
 import { offeredProtocols } from "../http/subprotocol.js";
@@ -18,7 +18,7 @@ export async function serveHttp(db: Cachelet, site: HttpSite, host: string, port
   const sockets = new Set<() => void>();
   const server = Deno.serve({ hostname: host, port, signal: stop.signal, onListen: () => {} }, async (request) => {
     const url = new URL(request.url);
-    if (!site.isAllowedHost(url.host)) return new Response("Host header not allowed. Connect through localhost or a loopback address\n", { status: 403 });
+    if (!site.isAllowedHost(url.host)) return new Response("Host header not allowed. Connect through localhost or a loopback address\n", { status: 403, headers: NO_STORE });
     if (request.headers.get("upgrade")?.toLowerCase() === "websocket") return upgradeTracked(request, db, site.upgrade(offeredProtocols((name) => request.headers.get(name))), sockets);
     const target = url.pathname + url.search;
     const page = site.pages ? pageAt(site.pages, request.method, target, request.headers.get("accept") ?? "") : undefined;

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream as NodeStream } from "node:stream/web";
 import type { Instance } from "../database/instance.js";
-import { type Answer, tooLong } from "../http/request.js";
+import { type Answer, NO_STORE, tooLong } from "../http/request.js";
 import { pageAt } from "./pages.js";
 import type { HttpSite, Listener } from "./site.js";
 import { bind, Hub } from "./tcp-node.js";
@@ -24,7 +24,7 @@ export async function serveHttp(instance: Instance, site: HttpSite, host: string
   });
   server.on("upgrade", (request, socket, head) => {
     if (site.isAllowedHost(request.headers.host ?? "")) acceptWebSocket(hub, request, socket, head, site);
-    else socket.end("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+    else socket.end("HTTP/1.1 403 Forbidden\r\nCache-Control: no-store\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
   });
   const address = await bind(server, host, port);
   return {
@@ -45,7 +45,7 @@ async function respond(site: HttpSite, request: IncomingMessage, response: Serve
     const value = request.headers[name];
     return value === undefined ? null : Array.isArray(value) ? value.join(", ") : value;
   };
-  if (!site.isAllowedHost(host)) return send(response, { status: 403, headers: {}, body: "Host header not allowed. Connect through localhost or a loopback address\n" });
+  if (!site.isAllowedHost(host)) return send(response, { status: 403, headers: NO_STORE, body: "Host header not allowed. Connect through localhost or a loopback address\n" });
   const page = site.pages ? pageAt(site.pages, request.method ?? "GET", target, header("accept") ?? "") : undefined;
   if (page?.redirect) return send(response, { status: 302, headers: { location: page.redirect }, body: null });
   if (page?.file) {

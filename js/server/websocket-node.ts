@@ -33,7 +33,7 @@ export function acceptWebSocket(hub: Hub, request: IncomingMessage, stream: Dupl
   const key = header("sec-websocket-key") ?? "";
   const refuse = (status: string, extra = "") => {
     socket.on("error", () => {});
-    socket.end(`HTTP/1.1 ${status}\r\n${extra}Connection: close\r\nContent-Length: 0\r\n\r\n`);
+    socket.end(`HTTP/1.1 ${status}\r\n${extra}Cache-Control: no-store\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
   };
   if (request.method !== "GET" || header("upgrade")?.toLowerCase() !== "websocket" || !/^[A-Za-z0-9+/]{22}==$/.test(key)) return refuse("400 Bad Request");
   if (header("sec-websocket-version") !== "13") return refuse("426 Upgrade Required", "Sec-WebSocket-Version: 13\r\n");

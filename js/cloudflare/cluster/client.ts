@@ -2,7 +2,7 @@
 // shard has returned. A command costs one request, and a pipeline one request per shard that it touches.
 import { checkOptions } from "../../errors/options.js";
 import { AsyncClient } from "../../client/portable.js";
-import { bodyOf } from "../../http/request.js";
+import { bodyOf, NO_STORE } from "../../http/request.js";
 import { offeredProtocols } from "../../http/subprotocol.js";
 import { SYNC_HEADER } from "../../http/sync-header.js";
 import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
@@ -131,7 +131,7 @@ export class Cluster extends AsyncClient {
     if (token === undefined || token === "")
       return new Response('{"error":"ERR no token is configured. Pass the token option to cluster()"}', {
         status: 503,
-        headers: { "content-type": "application/json" },
+        headers: { "content-type": "application/json", ...NO_STORE },
       });
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);

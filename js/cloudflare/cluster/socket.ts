@@ -14,6 +14,7 @@ import type { Arg } from "../../engine/types.js";
 import { InterruptedError, ReplyError } from "../../errors/index.js";
 import { encodePush, encodeReply } from "../../resp/encode-reply.js";
 import type { Connection, Transport } from "../../database/connection.js";
+import { NO_STORE } from "../../http/request.js";
 import { type BufferingSocket, socketSender } from "../../http/socket-sender.js";
 import { offeredProtocols, plainProtocol, requireToken, upgraded } from "../../http/subprotocol.js";
 import { refusedUpgrade } from "../../http/websocket.js";
@@ -481,7 +482,7 @@ export function upgrade(
   const offered = offeredProtocols(header);
   const sendsToken = token !== null && offered.includes(TOKEN_PROTOCOL);
   const status = sendsToken ? 0 : refusedUpgrade(header, url, token === null ? {} : { anyOrigin: true, token });
-  if (status !== 0) return new Response(null, { status });
+  if (status !== 0) return new Response(null, { status, headers: NO_STORE });
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept();
   const sender = socketSender(server, () => session.drained());

@@ -13,7 +13,7 @@ import type { Awaitable } from "../../http/backend.js";
 import { isOpen, isSecret } from "../../http/guard.js";
 import { MemoryAccount, shareIsolateMemory } from "../../http/isolate-memory.js";
 import { type Part, ReplyStreams } from "../../http/reply-streams.js";
-import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
+import { bodyOf, NO_STORE, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
 import { streamedAnswer } from "../../http/streamed-answer.js";
@@ -426,7 +426,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     if (token === undefined && isOpen(db) && (isUpgrade || !hasReadOnlyToken())) {
       return new Response(
         '{"error":"ERR no token is configured. Set CACHELET_TOKEN, or the token property of the Durable Object class"}',
-        { status: 503, headers: { "content-type": "application/json" } },
+        { status: 503, headers: { "content-type": "application/json", ...NO_STORE } },
       );
     }
     if (isUpgrade) return this.#upgrade(request, token ?? undefined);
@@ -434,7 +434,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       const check = this.#member?.checkTable();
       if (check) await check;
     } catch (error) {
-      return Response.json({ error: (error as Error).message }, { status: 503 });
+      return Response.json({ error: (error as Error).message }, { status: 503, headers: NO_STORE });
     }
     this.#rest ??= new Rest(
       db,
@@ -467,7 +467,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
     return status === 0
       ? this.#sockets.accept(plainProtocol(offered), { isReadOnly: Boolean(this.readOnlyToken) && !isGuarded })
-      : new Response(null, { status });
+      : new Response(null, { status, headers: NO_STORE });
   }
 
   #ownerOf(socket: unknown): Sockets | ScopedSockets {
