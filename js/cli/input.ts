@@ -20,6 +20,15 @@ export function toUtf8(file: Uint8Array): Uint8Array {
   return encoding === "utf-8" ? file.subarray(mark) : encoder.encode(new TextDecoder(encoding).decode(file));
 }
 
+/** Says why a value cannot be parsed as text, if its encoding is the cause. */
+export function encodingProblem(value: Uint8Array): string | undefined {
+  const [encoding, mark] = encodingOf(value);
+  if (encoding === "utf-8") return mark > 0 ? "starts with a byte order mark" : undefined;
+  // Binary data, such as the payload of RESTORE, can begin like UTF-16.
+  const isText = !/[^\P{Cc}\s]|\ufffd/u.test(new TextDecoder(encoding).decode(value));
+  return isText ? `is ${encoding.toUpperCase()}` : undefined;
+}
+
 /** Like {@link toUtf8}, and also converts CR line endings to LF if the file has no LF. */
 export function textOf(file: Uint8Array): Uint8Array {
   const text = toUtf8(file);

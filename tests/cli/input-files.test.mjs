@@ -170,6 +170,36 @@ describe("a server's files", async () => {
     await client(server.port, ["-x", "set", "source"], source);
     assert.deepEqual(Buffer.from(await link.call("GET", "source")), source);
   });
+
+  test("a command that fails for the encoding of its JSON names the cause", async () => {
+    const json = '{"city":"Zürich"}\r\n';
+    const utf16 = (text) => Buffer.from(text, "utf16le");
+    for (const [input, cause] of [
+      [Buffer.from(`\ufeff${json}`), /last argument starts with a byte order mark/],
+      [utf16(`\ufeff${json}`), /last argument is UTF-16LE/],
+      [utf16(json), /last argument is UTF-16LE/],
+      [utf16(`\ufeff${json}`).swap16(), /last argument is UTF-16BE/],
+      [utf16(json).swap16(), /last argument is UTF-16BE/],
+    ]) {
+      const { status, stdout, stderr } = await client(server.port, ["-e", "-x", "JSON.SET", "doc", "$"], input);
+      assert.match(stderr, cause);
+      assert.deepEqual([status, /line 1 column/.test(stdout)], [1, true]);
+      const piped = await client(server.port, ["--pipe"], encodeCommands([["JSON.SET", "doc", "$", input]]));
+      assert.match(piped.stderr, /byte order mark or is UTF-16/);
+    }
+    const inArgument = await client(server.port, ["JSON.SET", "doc", "$", "\ufeff{}", "NX"], "");
+    assert.match(inArgument.stderr, /argument 3 starts with a byte order mark/);
+    assert.match((await client(server.port, [], "JSON.SET doc $ '\ufeff{}'\n")).stderr, /byte order mark/);
+  });
+
+  test("the encoding is not blamed for other failures, or after success", async () => {
+    for (const [args, input] of [
+      [["JSON.SET", "doc", "$"], "{"],
+      [["RESTORE", "doc", "0"], Buffer.from("0001610c0000000000000000", "hex")],
+      [["SET", "doc"], "\ufeff{}"],
+    ])
+      assert.equal((await client(server.port, ["-x", ...args], input)).stderr, "", args[0]);
+  });
 });
 
 describe("import", () => {

@@ -1,7 +1,7 @@
 // The CLI's connection options, and the functions that connect to a server, run a command and print its reply.
 import { readFileSync } from "node:fs";
 import { ReplyError } from "../../errors/index.js";
-import { textOf } from "../input.js";
+import { encodingProblem, textOf } from "../input.js";
 import { UsageError } from "../options.js";
 import type { Node } from "../../resp/nodes.js";
 import { answersText, print, printRaw } from "../../resp/print.js";
@@ -203,7 +203,21 @@ export async function perform(
   await wire.request([args]);
   // In RESP3, UNSUBSCRIBE is answered only by pushes.
   if (reply) show(out(reply));
+  if (reply?.type === "error") explainEncoding(args);
   return reply?.type !== "error";
+}
+
+export const ENCODING_ADVICE = "Values are sent unchanged, and JSON must be UTF-8 without a byte order mark";
+
+/** A server reports only a syntax error for such a value, at a character that editors do not show. */
+function explainEncoding(args: readonly (string | Uint8Array)[]): void {
+  for (const [at, arg] of args.entries()) {
+    const problem = encodingProblem(typeof arg === "string" ? Buffer.from(arg) : arg);
+    if (!problem) continue;
+    const name = at === args.length - 1 ? "the last argument" : `argument ${at}`;
+    process.stderr.write(`cachelet: ${name} ${problem}. ${ENCODING_ADVICE}\n`);
+    return;
+  }
 }
 
 /** Prints a line to standard output. */

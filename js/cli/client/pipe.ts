@@ -2,7 +2,7 @@
 import { encodeCommand } from "../../resp/codec.js";
 import { printRaw } from "../../resp/print.js";
 import { utf8 } from "../input.js";
-import { type ClientOptions, open, show } from "./connection.js";
+import { type ClientOptions, ENCODING_ADVICE, open, show } from "./connection.js";
 import { RequestSplitter } from "./requests.js";
 
 const decoder = new TextDecoder();
@@ -37,6 +37,8 @@ export async function pipe(options: ClientOptions): Promise<number> {
   if (requests.mayMuteReplies) await wire.sendRaw(encodeCommand(["CLIENT", "REPLY", "ON"]));
   await wire.sendRaw(encodeCommand(["ECHO", mark]));
   await wire.ended;
+  if (errors > 0 && requests.hasMisencodedJson)
+    warn(`an argument starts with a byte order mark or is UTF-16. ${ENCODING_ADVICE}`);
   const isCutOff = !isFinished && replies < requests.count;
   const problems = [
     isCutOff && `the server closed the connection after ${replies} replies to ${requests.count} commands`,

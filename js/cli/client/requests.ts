@@ -9,6 +9,11 @@ const MAX_INLINE_BYTES = 64 << 10;
 
 /** The end of CLIENT REPLY OFF or SKIP, inline or in RESP. */
 const MUTES_REPLIES = /reply["']?\s{1,32}(?:\$\d\r\n)?["']?(?:off|skip)/i;
+
+/** The start of JSON after a byte order mark, or of a RESP argument that is JSON in UTF-16. */
+// oxlint-disable-next-line no-control-regex -- UTF-16 has zero bytes.
+const MISENCODED_JSON = /(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff\0)[[{"]|\r\n\0?[[{"]\0/;
+
 const TAIL_LENGTH = 64;
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -57,7 +62,9 @@ export class RequestSplitter {
   problem: string | undefined;
   /** Whether the input may have turned replies off. A value that only looks like that command counts too. */
   mayMuteReplies = false;
-  /** The end of the previous part, where that command may have begun. */
+  /** Whether a value looks like JSON with a byte order mark, or in UTF-16. */
+  hasMisencodedJson = false;
+  /** The end of the previous part, where either of those may have begun. */
   #tail = "";
   /** What the next line is. `end` is the empty line after an argument. */
   #expected: "request" | "length" | "end" = "request";
@@ -85,7 +92,9 @@ export class RequestSplitter {
 
   #take(bytes: Uint8Array): Uint8Array[] {
     const text = bufferOf(bytes).toString("latin1");
-    this.mayMuteReplies ||= MUTES_REPLIES.test(text) || MUTES_REPLIES.test(this.#tail + text.slice(0, TAIL_LENGTH));
+    const contains = (pattern: RegExp) => pattern.test(text) || pattern.test(this.#tail + text.slice(0, TAIL_LENGTH));
+    this.mayMuteReplies ||= contains(MUTES_REPLIES);
+    this.hasMisencodedJson ||= contains(MISENCODED_JSON);
     this.#tail = (this.#tail + text.slice(-TAIL_LENGTH)).slice(-TAIL_LENGTH);
     let completeEnd = 0;
     for (let at = 0; at < text.length && !this.problem;) {
