@@ -6,7 +6,7 @@ import { transform } from "esbuild";
 import { filesBelow } from "./shell.mjs";
 
 const EXCLUDED =
-  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|lazy-embedded|tabs|workerd)\.|^cache[\\/]workerd\.|^remote[\\/]dial-workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
+  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|fetch-embedded|lazy-embedded|tabs|workerd)\.|^cache[\\/]workerd\.|^remote[\\/]dial-workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
 
 /**
  * Replaces wasm/packed.js. require() implies a file system, and bundlers use the ES modules, so the engine is not

@@ -1,5 +1,6 @@
 // Loads the engine in browsers: from the wasm file, or from a JavaScript module that embeds it if the bundler left the file out.
 import { whenImported } from "../storage/internal/stalls.js";
+import { fetchEmbedded } from "./fetch-embedded.js";
 import { explainPolicy } from "./policy.js";
 
 type Global = { CACHELET_INLINE?: boolean };
@@ -59,6 +60,13 @@ function importUnlessRollup(): ReturnType<Importer> {
     : import("../wasm/packed.js" + "");
 }
 
+/** Replaces the import that a service worker has refused. Vite's builds and webpack drop this code too. */
+function fetchInServiceWorker(importer: Importer): ReturnType<typeof fetchEmbedded> | undefined {
+  return (import.meta as Meta).webpack || (import.meta as Meta).env?.PROD || !("skipWaiting" in globalThis)
+    ? undefined
+    : fetchEmbedded(String(importer), import.meta.url).catch(() => undefined);
+}
+
 /** Shares one load between callers. After a failure, the next call tries again. */
 function once(load: () => Promise<WebAssembly.Module>): Promise<WebAssembly.Module> {
   return (compiling ??= load().then(
@@ -89,7 +97,7 @@ async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
   const tryImport = () => {
     const importing = importer()?.then(
       (module): typeof module | null => module ?? null,
-      () => undefined,
+      () => fetchInServiceWorker(importer),
     );
     return importing && whenImported("the embedded engine", importing);
   };

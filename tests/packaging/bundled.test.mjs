@@ -39,14 +39,16 @@ async function bundle(contents, options) {
   return Object.fromEntries(outputFiles.map(({ path, contents }) => [`/${basename(path)}`, Buffer.from(contents)]));
 }
 
+const PAGE = '<script type="module" src="/stdin.js"></script>';
+
 /** Runs a bundle in a page. Like a dev server, the server answers a request for a missing file with the page. */
-async function inPage(files, policy) {
+async function inPage(files, policy, html = PAGE) {
   const downloaded = [];
   const server = createServer(({ url }, response) => {
     if (policy) response.setHeader("content-security-policy", policy);
     const type = !files[url] ? "text/html" : url.endsWith(".js") ? "text/javascript" : "application/wasm";
     if (files[url]) downloaded.push(files[url]);
-    response.setHeader("content-type", type).end(files[url] ?? '<script type="module" src="/stdin.js"></script>');
+    response.setHeader("content-type", type).end(files[url] ?? html);
   });
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
   const page = await browser.newPage();
@@ -61,6 +63,16 @@ async function inPage(files, policy) {
     server.close();
     server.closeAllConnections();
   }
+}
+
+/** Runs a bundle in a service worker, whose page repeats what it logs. */
+function inServiceWorker(files) {
+  const log = 'const channel = new BroadcastChannel("log"); console.log = (text) => channel.postMessage(text);';
+  const page = `<script>
+    new BroadcastChannel("log").onmessage = ({ data }) => console.log(data);
+    navigator.serviceWorker.register("/worker.js", { type: "module" }).catch((error) => console.log("result: " + error));
+  </script>`;
+  return inPage({ ...files, "/worker.js": Buffer.from(`import "/stdin.js"; ${log}`) }, undefined, page);
 }
 
 /** Runs a bundle in Node, and returns its output. */
@@ -91,6 +103,30 @@ test("a split bundle downloads the file only if the embedded engine is missing",
   assert.deepEqual(await inPage({ ...files, ...WASM }), pong("embedded full"));
   assert.deepEqual(await inPage({ ...withoutEngine(files), ...WASM }), pong("file full"));
   assert.match((await inPage(withoutEngine(files))).result, /cannot load the WebAssembly file/);
+});
+
+test("a service worker, which has no import(), loads the embedded engine of a split bundle", async () => {
+  const sync = program("loadEngine, openSync", "cachelet/slim", "loadEngine().then(() => openSync())");
+  for (const [source, options, engine] of [
+    [opened(), {}, "embedded full"],
+    [shared("cachelet/tabs"), { minify: true }, "embedded full"],
+    [opened("cachelet/slim"), { minify: true }, "embedded slim"],
+    [sync, {}, "embedded slim"],
+  ])
+    assert.deepEqual(await inServiceWorker(await bundle(source, { ...SPLIT, ...options })), pong(engine));
+});
+
+test("a service worker finds an engine whose lines are wrapped, or whose chunk is shared with cachelet/inline", async () => {
+  const withInline = `${opened()}\nglobalThis.later = () => import("cachelet/inline");`;
+  for (const files of [await bundle(opened(), { ...SPLIT, lineLimit: 80 }), await bundle(withInline, SPLIT)])
+    assert.equal((await inServiceWorker(files)).result, "PONG");
+});
+
+test("a service worker downloads the file only if the embedded engine is missing", async () => {
+  const files = await bundle(opened(), SPLIT);
+  assert.deepEqual(await inServiceWorker({ ...files, ...WASM }), pong("embedded full"));
+  assert.deepEqual(await inServiceWorker({ ...withoutEngine(files), ...WASM }), pong("file full"));
+  assert.match((await inServiceWorker(withoutEngine(files))).result, /cannot load the WebAssembly file/);
 });
 
 test("cachelet/slim/tabs contains only the slim engine", async () => {
