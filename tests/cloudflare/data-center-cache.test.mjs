@@ -181,11 +181,11 @@ test("concurrent readers of a key share one lookup and one call", async (t) => {
   assert.deepEqual([caches.operations, calls.length], [["match", "put", "match"], 1]);
 });
 
-test("200 concurrent misses take one call and 32 operations of the Cache API", async (t) => {
-  const { calls, caches, settled, isolate } = await setUp(t);
+test("200 concurrent misses take one call", async (t) => {
+  const { calls, settled, isolate } = await setUp(t);
   const client = isolate().client();
   await settled(Promise.all(Array.from({ length: 200 }, (_, at) => client.get(`key:${at}`))));
-  assert.deepEqual([calls.length, caches.operations.length], [1, 32]);
+  assert.equal(calls.length, 1);
 });
 
 test("one isolate refreshes a hot entry in the background, and the others take it over", async (t) => {

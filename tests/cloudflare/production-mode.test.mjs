@@ -78,6 +78,15 @@ test("every kind of subrequest counts once per invocation, even if the Worker ca
   assert.equal(await run("subrequestsOfObject", 1), null);
 });
 
+test("the Cache API and fetch() share 50 calls on the free plan", async (t) => {
+  const run = start(t, { plan: "free" });
+  const fifty = [...Array(49).fill("cache"), "fetch"];
+  assert.equal(await run("subrequests", 0, [...fifty, "kv", "rpc", "service"]), 53);
+  await assert.rejects(run("subrequests", 0, [...fifty, "fetch"]), /fetch\(\) is call 51 .* the limit is 50/);
+  await assert.rejects(run("subrequests", 0, [...fifty, "cache"]), /match\(\) is call 51/);
+  assert.equal(await start(t)("subrequests", 0, [...fifty, "fetch"]), 51);
+});
+
 test("invocations nest at most 16 deep", async (t) => {
   const run = start(t);
   for (const kind of ["rpc", "object", "service"]) {

@@ -1,7 +1,10 @@
-// Stores entries in the Cache API. No method rejects: a failure gives a warning, and counts as a miss.
+// Stores entries in the Cache API. No method rejects: a failure gives a warning, and counts as a miss. So does
+// a call beyond the request's quota, without the warning.
 import { Breaker } from "../../cache/breaker.js";
+import type { RequestContext } from "../../database/requests.js";
 import { warnOnce } from "../../errors/options.js";
 import { encode } from "../../resp/text.js";
+import { admitCall } from "./quota.js";
 import { decodeEntry, encodeEntry, FORMAT_VERSION, type SharedEntry } from "./shared-format.js";
 
 /** A named cache is separate from the one that serves visitors and `fetch()`. */
@@ -36,32 +39,38 @@ async function withCache<T>(name: string, work: (cache: Cache, url: string) => P
 
 export class CacheApi {
   readonly #breaker: Breaker;
+  readonly #context: RequestContext;
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, context: RequestContext) {
     this.#breaker = new Breaker(CacheApi, timeoutMs);
+    this.#context = context;
   }
 
-  get(name: string): Promise<SharedEntry | undefined> {
+  async get(name: string): Promise<SharedEntry | undefined> {
+    if (!admitCall(this.#context, "lookup")) return undefined;
     return this.#withTimeout(name, async (cache, url) => {
       const response = await cache.match(url);
       return response && decodeEntry(new Uint8Array(await response.arrayBuffer()));
     });
   }
 
-  put(name: string, entry: SharedEntry, lifetimeMs: number): Promise<unknown> {
-    return withCache(name, (cache, url) => cache.put(url, responseOf(encodeEntry(entry), lifetimeMs))).catch(warn);
+  async put(name: string, entry: SharedEntry, lifetimeMs: number): Promise<void> {
+    if (!admitCall(this.#context, "update")) return;
+    await withCache(name, (cache, url) => cache.put(url, responseOf(encodeEntry(entry), lifetimeMs))).catch(warn);
   }
 
-  delete(name: string): Promise<unknown> {
-    return withCache(name, (cache, url) => cache.delete(url)).catch(warn);
+  async delete(name: string): Promise<void> {
+    if (!admitCall(this.#context, "update")) return;
+    await withCache(name, (cache, url) => cache.delete(url)).catch(warn);
   }
 
   /** Returns false if another isolate has just claimed the name. It is not atomic, so several claims can succeed. */
   async claim(name: string): Promise<boolean> {
+    if (!admitCall(this.#context, "lookup")) return true;
     const isTaken = await this.#withTimeout(name, async (cache, url) => {
       const response = await cache.match(url);
       if ((await response?.text()) === CLAIM_BODY) return true;
-      await cache.put(url, responseOf(CLAIM_BODY, CLAIM_MS));
+      if (admitCall(this.#context, "update")) await cache.put(url, responseOf(CLAIM_BODY, CLAIM_MS));
       return false;
     });
     return !isTaken;

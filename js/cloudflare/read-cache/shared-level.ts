@@ -1,7 +1,7 @@
 // The second level of the read cache, which the isolates of a data center share, and the refresh of hot entries.
 //
 // An entry keeps the time at which its call was sent, wherever it is copied. That time alone decides whether it may be
-// served, so lost, late and reordered operations of the Cache API can only cause misses.
+// served, so skipped, lost, late and reordered operations of the Cache API can only cause misses.
 import { timeoutOf } from "../../cache/breaker.js";
 import { sizeOf } from "../../client/core/cacheable.js";
 import { sleep } from "../../client/core/watchdog.js";
@@ -30,7 +30,7 @@ export interface DataCenterCacheOptions {
  */
 export function dataCenterCache(ctx?: RequestContext, options: DataCenterCacheOptions = {}): DataCenterCache {
   checkOptions("dataCenterCache", options, { timeout: 1 });
-  const api = new CacheApi(timeoutOf(options.timeout ?? "200ms"));
+  const timeoutMs = timeoutOf(options.timeout ?? "200ms");
   return {
     kind: "data-center",
     open(limits, defaultContext) {
@@ -39,23 +39,20 @@ export function dataCenterCache(ctx?: RequestContext, options: DataCenterCacheOp
         throw new TypeError(
           'dataCenterCache() requires the request\'s ctx, or { waitUntil } from "cloudflare:workers"',
         );
-      return new DataCenterLevel(api, limits, context);
+      return new DataCenterLevel(new CacheApi(timeoutMs, context), limits, context);
     },
   };
 }
-
-/** Each operation of the Cache API is a subrequest, whereas one call to the object can carry any number of reads. */
-const MAX_GROUP_SIZE = 16;
 
 /** Makes concurrent tasks finish in the same tick, so that the calls that follow them are still pipelined. */
 class TaskGroup {
   #tasks: Promise<unknown>[] = [];
   #finished: Promise<unknown> | undefined;
 
-  /** Skips the task if the group is full. Tasks must not reject. */
-  async run<T>(task: () => Promise<T>): Promise<T | undefined> {
-    const result = this.#tasks.length < MAX_GROUP_SIZE ? task() : undefined;
-    if (result) this.#tasks.push(result);
+  /** Tasks must not reject. */
+  async run<T>(task: () => Promise<T>): Promise<T> {
+    const result = task();
+    this.#tasks.push(result);
     await (this.#finished ??= this.#finish());
     return await result;
   }
@@ -87,7 +84,6 @@ class DataCenterLevel implements SharedLevel {
   readonly #limits: ReadCacheLimits;
   readonly #context: RequestContext;
   readonly #lookups = new TaskGroup();
-  readonly #updates = new TaskGroup();
   readonly #refreshes = new TaskGroup();
 
   constructor(api: CacheApi, limits: ReadCacheLimits, context: RequestContext) {
@@ -183,6 +179,6 @@ class DataCenterLevel implements SharedLevel {
    * once. If that were shared, each new isolate would call the object although the value has long been stored.
    */
   #afterUse(update: () => Promise<unknown>): void {
-    this.#context.waitUntil(this.#updates.run(() => sleep(0).then(update)));
+    this.#context.waitUntil(sleep(0).then(update));
   }
 }

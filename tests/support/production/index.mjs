@@ -11,7 +11,7 @@ import { exposeMemoryStatistics } from "./v8-flags.mjs";
 
 /**
  * @typedef {object} ProductionOptions
- * @property {"free" | "paid"} [plan] Selects the subrequest limit. Default: paid.
+ * @property {"free" | "paid"} [plan] Selects the subrequest limits. Default: paid.
  * @property {number | Record<string, number>} [regionLatencyMs] The round-trip time between two regions, or one for
  *   each calling region. Default: 0.
  * @property {{ memory?: string, subrequests?: string, depth?: string, clock?: string, all?: string }} [except]
@@ -23,6 +23,8 @@ const VIOLATION_PREFIX = "Production limit exceeded: ";
 /** workerd prints this at each start, because its code cache was built without our V8 flags. */
 const CODE_CACHE_WARNING = "bootstrap compile cache failed its compatibility check";
 const SUBREQUEST_LIMITS = { free: 1000, paid: 10_000 };
+/** Calls to the Cache API and fetch() together. */
+const EXTERNAL_LIMITS = { free: 50, paid: 10_000 };
 const PARTS = ["memory", "subrequests", "depth", "clock", "all"];
 
 exposeMemoryStatistics(RUNTIME_MODULE);
@@ -93,8 +95,8 @@ export function startInProduction(options, { plan = "paid", regionLatencyMs = 0,
   }
   if (except.all) return new Miniflare(options);
 
-  const maxSubrequests = SUBREQUEST_LIMITS[plan];
-  const runtime = bundleRuntime({ maxSubrequests, regionLatencyMs, except, violationPrefix: VIOLATION_PREFIX });
+  const limits = { maxSubrequests: SUBREQUEST_LIMITS[plan], maxExternal: EXTERNAL_LIMITS[plan] };
+  const runtime = bundleRuntime({ ...limits, regionLatencyMs, except, violationPrefix: VIOLATION_PREFIX });
   /** @type {Record<string, any>[]} */
   const originals = options.workers ?? [options];
   const workers = originals.map((worker) => instrument(worker, classesOf(worker, originals), runtime));

@@ -1,5 +1,5 @@
 // Intercepts the runtime's APIs that make subrequests. It changes their prototypes, so bindings keep their identity.
-import { addRoute, admitSubrequest, currentInvocation, invocations, runEvent } from "./invocation.mjs";
+import { addRoute, admitExternal, admitSubrequest, currentInvocation, invocations, runEvent } from "./invocation.mjs";
 import { wrapStub } from "./stubs.mjs";
 
 const interceptors = new WeakSet();
@@ -28,6 +28,11 @@ async function counted(original, args, method) {
   return original(...args);
 }
 
+async function countedAsExternal(original, args, method) {
+  admitExternal(method);
+  return original(...args);
+}
+
 async function fetchService(original, args, method, receiver) {
   // Stubs may inherit this method, and have been counted.
   if (receiver.constructor.name !== "Fetcher") return original(...args);
@@ -50,8 +55,8 @@ export function interceptBindings(bindings = {}) {
 }
 
 export function interceptGlobals() {
-  intercept(globalThis, ["fetch"], counted);
-  intercept(Cache.prototype, ["match", "put", "delete"], counted);
+  intercept(globalThis, ["fetch"], countedAsExternal);
+  intercept(Cache.prototype, ["match", "put", "delete"], countedAsExternal);
 
   // The messages of a WebSocket belong to the invocation that listens to it, which AsyncLocalStorage does not track.
   const { addEventListener, removeEventListener } = WebSocket.prototype;

@@ -64,7 +64,9 @@ const objectInvocations = new WeakMap();
 function runObjectEvent(object, route, handle) {
   const invocation = objectInvocations.get(object);
   const isOwnCall = !invocation || invocations.getStore() === invocation;
-  return isOwnCall ? handle() : runEvent(Object.assign(invocation, { depth: 1, subrequests: 0 }, route), handle);
+  return isOwnCall
+    ? handle()
+    : runEvent(Object.assign(invocation, { depth: 1, subrequests: 0, external: 0 }, route), handle);
 }
 
 function deliver(route, method, ...args) {

@@ -6,7 +6,7 @@ import { reportViolation, settings } from "./settings.mjs";
 
 /**
  * @typedef {{ depth: number, region: string }} Route The place of a call's receiver. The first Worker has depth 1.
- * @typedef {Route & { subrequests: number, objectId?: string }} Invocation
+ * @typedef {Route & { subrequests: number, external: number, objectId?: string }} Invocation
  *   An object has only one, which each incoming event resets.
  */
 
@@ -18,10 +18,10 @@ const DEFAULT_REGION = "enam";
 export const invocations = new AsyncLocalStorage();
 
 /** The highest values in this isolate. A test may reset them. */
-export const peaks = { depth: 0, subrequests: 0 };
+export const peaks = { depth: 0, subrequests: 0, external: 0 };
 
 /** @type {(route?: Partial<Route>) => Invocation} */
-export const newInvocation = (route) => ({ depth: 1, region: DEFAULT_REGION, subrequests: 0, ...route });
+export const newInvocation = (route) => ({ depth: 1, region: DEFAULT_REGION, subrequests: 0, external: 0, ...route });
 
 export const currentInvocation = () => invocations.getStore() ?? newInvocation();
 
@@ -56,6 +56,22 @@ export function admitSubrequest(method, depth = 0) {
     reportViolation(`${method}() nests ${depth} deep, and the limit is ${MAX_DEPTH}`);
     throw new Error("Subrequest depth limit exceeded. This request recursed through Workers too many times.");
   }
+}
+
+/**
+ * Counts a call to the Cache API or fetch(). They are subrequests, and also share a quota of their own.
+ * @param {string} method
+ */
+export function admitExternal(method) {
+  admitSubrequest(method);
+  const count = ++currentInvocation().external;
+  peaks.external = Math.max(peaks.external, count);
+  if (count <= settings.maxExternal || settings.except.subrequests) return;
+  if (count === settings.maxExternal + 1)
+    reportViolation(
+      `${method}() is call ${count} to the Cache API or fetch(), and the limit is ${settings.maxExternal}`,
+    );
+  throw new Error("Too many subrequests.");
 }
 
 /** @type {(route: Route, ...args: Parameters<typeof fetch>) => Request} */

@@ -1,6 +1,6 @@
 // The link between an isolate and the test process: settings come in with the bundle, and violations go out on stderr.
 
-/** @type {{ maxSubrequests: number, regionLatencyMs: number | Record<string, number>, except: Record<string, string>, violationPrefix: string }} */
+/** @type {{ maxSubrequests: number, maxExternal: number, regionLatencyMs: number | Record<string, number>, except: Record<string, string>, violationPrefix: string }} */
 export const settings = globalThis.PRODUCTION_SETTINGS;
 
 // Tests replace the console's methods.
