@@ -6,9 +6,11 @@ import { isWorkers } from "../database/requests.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
+import type { Reply } from "../resp/codec.js";
 import { asyncClientOf } from "./below.js";
 import { MAX_DELAY_MS } from "./breaker.js";
-import { checked, type Command, isErrorReply, Requests } from "./requests.js";
+import { FIRST_RETRY_MS, MAX_RETRY_MS, textOf, Turn } from "./lock-turn.js";
+import { checked, type Command, isErrorReply, Requests, type Step } from "./requests.js";
 
 /** Options of {@link withLock}. */
 export interface LockOptions {
@@ -28,9 +30,6 @@ const RENEW_AT = 1 / 3;
 /** The share of the TTL after which the lock counts as lost. The rest allows for late timers and clock drift. */
 const LOST_AT = 0.9;
 
-const FIRST_RETRY_MS = 10;
-const MAX_RETRY_MS = 125;
-
 const retryDelay = (failures: number): number => backoff(failures + 1, FIRST_RETRY_MS, MAX_RETRY_MS);
 
 const lockError = (name: "LockTimeoutError" | "LockLostError", message: string, cause?: unknown): Error =>
@@ -42,7 +41,11 @@ class Lock {
   readonly #ttl: number;
   readonly #onLost: (error: Error) => void;
   readonly #token = crypto.randomUUID();
+  readonly #turn: Turn;
+  /** The request that gives up the place in line after the lock was acquired. */
+  #leaving: Promise<void> | undefined;
   #isHeld = false;
+  #heldSince = 0;
   #validUntil = 0;
   /** When the next renewal is due, or Infinity while one is outstanding. */
   #renewAt = Infinity;
@@ -53,6 +56,7 @@ class Lock {
   constructor(client: AsyncClient, key: string, ttlMs: number, onLost: (error: Error) => void) {
     this.#requests = new Requests(client, ttlMs);
     this.#key = key;
+    this.#turn = new Turn(this.#requests, key, this.#token);
     this.#ttl = ttlMs;
     this.#onLost = onLost;
   }
@@ -78,6 +82,7 @@ class Lock {
         reject(signal!.reason);
         // A Worker's request may end before the reply arrives, so a deletion follows the attempt at once.
         this.#delete().catch(() => {});
+        void this.#turn.leave();
       };
       signal?.addEventListener("abort", abandon);
       this.#wait(waitMs, signal)
@@ -93,36 +98,58 @@ class Lock {
   }
 
   async #wait(waitMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const deadline = Date.now() + waitMs;
+    const startedAt = Date.now();
+    const take: Command = ["SET", this.#key, this.#token, "NX", "PX", this.#ttl];
+    const claim: Step = { key: this.#key, expected: this.#turn.reservation, value: this.#token, px: this.#ttl };
+    let pollAt = startedAt;
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted();
-      if (await this.#tryAcquire()) return;
-      const left = deadline - Date.now();
-      if (left <= 0) throw lockError("LockTimeoutError", `could not acquire "${this.#key}" within ${waitMs} ms`);
-      await sleep(Math.min(retryDelay(attempt), left));
+      // Most locks are free, so the first attempt does not ask who is waiting.
+      const [holder, ...line] = await this.#tryAcquire(take, attempt > 1 ? this.#turn.reads : []);
+      if (holder === this.#turn.reservation && !signal?.aborted) await this.#tryAcquire(claim);
+      if (this.#isHeld) {
+        this.#leaving = this.#turn.leave(true);
+        return;
+      }
+      signal?.throwIfAborted();
+      if (Date.now() >= startedAt + waitMs) {
+        await this.#turn.leave();
+        throw lockError("LockTimeoutError", `could not acquire "${this.#key}" within ${waitMs} ms`);
+      }
+      await this.#turn.request(line, pollAt - startedAt, Date.now() - pollAt);
+      const left = Math.max(startedAt + waitMs - Date.now(), 0);
+      const pause = Math.min(retryDelay(attempt), this.#turn.maxPauseMs, left);
+      pollAt = Date.now() + pause;
+      await sleep(pause);
     }
   }
 
-  async #tryAcquire(): Promise<boolean> {
+  /** Holds the lock if `take` succeeds. Returns the value of its key, followed by the replies to `reads`. */
+  async #tryAcquire(take: Step, reads: readonly Command[] = []): Promise<Reply[]> {
     const sentAt = Date.now();
-    const take: Command = ["SET", this.#key, this.#token, "NX", "PX", this.#ttl];
+    let replies: Reply[];
     try {
       // The request is repeated if its reply is lost. GET then shows whether the first attempt took the lock.
-      const [reply, holder] = checked(await this.#requests.send([take, ["GET", this.#key]], { isRequired: true }));
-      if (reply === null && holder !== this.#token) return false;
+      replies = await this.#requests.send([take, ["GET", this.#key], ...reads], { isRequired: true });
+      checked(replies.slice(0, 2));
     } catch (error) {
       // SET may still run. If this fails too, the lock expires.
       this.#delete().catch(() => {});
+      void this.#turn.leave();
       throw error;
     }
-    this.#isHeld = Date.now() < sentAt + LOST_AT * this.#ttl;
-    if (this.#isHeld) this.#hold(sentAt);
-    else await this.#delete();
-    return this.#isHeld;
+    const holder = textOf(replies[1]);
+    if (replies[0] === "OK" || holder === this.#token) {
+      this.#isHeld = Date.now() < sentAt + LOST_AT * this.#ttl;
+      if (this.#isHeld) this.#hold(sentAt);
+      else await this.#delete();
+    }
+    return [holder, ...replies.slice(2)];
   }
 
   #hold(sentAt: number): void {
     const { traits } = this.#requests;
+    this.#heldSince = Date.now();
     traits.requireFreshReads?.();
     // In Workers, the clock stands still while the thread is busy, and another request must not take over the timers.
     if (!isWorkers) traits.pollers?.add(this.#pollSoon);
@@ -174,10 +201,11 @@ class Lock {
   /** Never rejects, because the work is done and the lock expires by itself. */
   async release(): Promise<void> {
     const isOverdue = Date.now() >= this.#validUntil;
+    const heldMs = Date.now() - this.#heldSince;
     this.#stop();
     try {
-      // Only a first attempt proves a loss. A repetition may find the key deleted by that attempt.
-      if (!(await this.#delete(true))) this.#lose();
+      if (!(await this.#turn.release(heldMs))) this.#lose();
+      await this.#leaving;
     } catch (error) {
       if (isOverdue) this.#lose("it was not renewed in time");
       const warn = () => warnOnce("withLock() could not release a lock, which will expire after its ttl");
@@ -186,11 +214,8 @@ class Lock {
     }
   }
 
-  /** Returns whether the key held this lock's token. */
-  async #delete(isOnce = false): Promise<boolean> {
-    const swap = { key: this.#key, expected: this.#token };
-    const [reply] = checked(await this.#requests.send([swap], { isRequired: true, isOnce }));
-    return Boolean(reply);
+  async #delete(): Promise<void> {
+    checked(await this.#requests.send([{ key: this.#key, expected: this.#token }], { isRequired: true }));
   }
 
   #lose(reason = "its key expired or was deleted"): void {

@@ -18,7 +18,7 @@ export type Command = readonly [name: string, ...args: Arg[]];
 
 /** Sets a key, or deletes it if there is no `value`, provided that it holds `expected`. */
 export interface Swap {
-  readonly key: string;
+  readonly key: string | Uint8Array;
   readonly expected: string;
   readonly value?: string | undefined;
   readonly px?: number | undefined;
@@ -43,6 +43,10 @@ export const isReadOnly = (reply: Reply): boolean => isErrorReply(reply) && repl
 
 export const isUnsupported = (reply: Reply): boolean =>
   isErrorReply(reply) && /^(?:NOPERM|ERR (?:syntax error|unknown command|.*scripting))/.test(reply.message);
+
+/** WATCH would not help a user who may not access the key. */
+const refusesScripts = (reply: Reply): boolean =>
+  isUnsupported(reply) && !/^NOPERM .* to access /.test((reply as ReplyError).message);
 
 /** Returns the replies, or throws the first error among them. */
 export function checked(replies: Reply[]): Reply[] {
@@ -99,6 +103,12 @@ export class Requests {
     return isRequired ? this.#breaker.force(request) : this.#breaker.run(request);
   }
 
+  /** Like `send()`, but adds reads of other keys, which cost no round trip even if the steps need WATCH. */
+  async sendWithReads(steps: readonly Step[], reads: readonly Command[], options: SendOptions): Promise<Reply[]> {
+    if (!needsWatch.has(this.client)) return this.send([...steps, ...reads], options);
+    return (await Promise.all([this.send(steps, options), this.send(reads, options)])).flat();
+  }
+
   /** Sends reads through the client's read cache. A hit is served even while the circuit is open. */
   async readCached(commands: readonly Command[]): Promise<Reply[]> {
     const cache = this.traits.readCache!();
@@ -117,7 +127,7 @@ export class Requests {
     const replies = await (isCacheable && this.traits.isCached
       ? Promise.all(commands.map((command) => this.#call(command)))
       : this.#pipeline(commands));
-    if (!steps.some((step, at) => isSwap(step) && isUnsupported(replies[at]!))) return replies;
+    if (!steps.some((step, at) => isSwap(step) && refusesScripts(replies[at]!))) return replies;
     needsWatch.add(client);
     return this.unguarded(steps);
   }

@@ -19,6 +19,23 @@ export { Metered };
 /** Both moves involve the third shard, so each has its own alarm. The alarm that would resume a crashed round follows. */
 const RESHARD_ROUNDS = 2;
 
+/** Waits for a lock that is never released. Besides the polls, one request takes a place in line, and one cleans up. */
+async function giveUpAfter(db, polls) {
+  await db.set("lock:job", "holder");
+  const controller = new AbortController();
+  const requests = [];
+  db.trace((_, run) => {
+    const request = run();
+    if (requests.push(request) === polls + 1) void request.then(() => controller.abort());
+    return request;
+  });
+  const expectAbort = (error) => error.name === "AbortError" || Promise.reject(error);
+  await withLock(db, "job", () => {}, { signal: controller.signal }).catch(expectAbort);
+  await Promise.all(requests);
+  // The timeouts of these requests are cancelled a few microtasks later.
+  await scheduler.wait(1);
+}
+
 export class Lru extends Metered {
   config = { "maxmemory-policy": "allkeys-lru" };
 
@@ -111,11 +128,14 @@ const scenarios = {
   "Sliding window": ({ db }) => slidingWindow(db)("ada"),
   "Token bucket": ({ db }) => tokenBucket(db, { perSecond: 0.1 })("ada"),
   "Lock: acquire and release": async ({ db }) => (await locks(db)("job")).release(),
-  async "A write that takes a lock, and eight polls by a waiting `withLock()`"({ db }) {
+  async "A write that takes a lock, and eight tries of `withLock()` with `wait: 0`"({ db }) {
     await db.set("lock:job", "holder");
     const expectTimeout = (error) => error.name === "LockTimeoutError" || Promise.reject(error);
     for (let poll = 0; poll < 8; poll++) await withLock(db, "job", () => {}, { wait: 0 }).catch(expectTimeout);
   },
+  "`withLock()` on a free lock": ({ db }) => withLock(db, "job", () => {}),
+  "A write that takes a lock, and a `withLock()` that gives up after 2 polls": ({ db }) => giveUpAfter(db, 2),
+  "The same with 10 polls": ({ db }) => giveUpAfter(db, 10),
   async "Redlock on three objects: acquire and release"({ env, name }) {
     const databases = range(3).map((at) => cacheletClient(env.Metered, `${name} ${at}`));
     await (await redlock(databases, { timeout: 10_000 })("job")).release();

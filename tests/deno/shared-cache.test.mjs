@@ -32,6 +32,22 @@ for (const shards of [1, 4]) {
     assert.deepEqual(await b.mget(tags), ["4", "4", "4", "4"]);
   });
 
+  test(`a waiter for a lock commits its place in line, but no poll, with ${shards} shards`, async (t) => {
+    const fleet = new Fleet(t, { shards });
+    const [a, b] = [await fleet.open(), await fleet.open()];
+    let requests = 0;
+    let waiter;
+    b.trace((_, run) => (requests++, run()));
+    const work = async () => {
+      waiter = withLock(b, "job", () => "ran");
+      await until(() => requests >= 3);
+      const { commits } = await fleet.count(() => until(() => requests >= 8));
+      assert.deepEqual([commits, await a.dbsize()], [0, 2]);
+    };
+    await withLock(a, "job", work, { ttl: "1h" });
+    assert.equal(await waiter, "ran");
+  });
+
   test(`an entry is not loaded again because its tags are newer than memory, with ${shards} shards`, async (t) => {
     const [a, b] = await pair(t);
     await createCache(a).wrap("key", () => "value", { tags });

@@ -1,6 +1,6 @@
 // @ts-check
-// Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote`, `cachelet/session`
-// and engine, because compiling an old engine takes minutes.
+// Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote`, `cachelet/session`,
+// `withLock()` and engine, because compiling an old engine takes minutes.
 //
 //   CACHELET_RELEASE_BUILD=<built checkout> node tests/released/builds/make.mjs <commit>
 import assert from "node:assert/strict";
@@ -38,6 +38,9 @@ const files = {
   ...(!["05911d7", "371eb1d"].includes(commit) && {
     "session.js": bundle('export * from "cachelet/session";', "browser"),
     "remote.js": bundle('export * from "cachelet/remote"; export * from "cachelet/live";', "browser"),
+  }),
+  ...(!["05911d7", "371eb1d", "d66b8d7"].includes(commit) && {
+    "lock.js": bundle('export { withLock } from "cachelet/cache";', "node"),
   }),
   wasm: readFileSync(join(checkout, "dist/wasm/cachelet.wasm")),
 };
