@@ -41,6 +41,11 @@ export interface ShardOptions extends SynchronizerOptions {
   readonly commandTimeout: number;
 }
 
+interface Batch {
+  readonly tasks: Task[];
+  size: number;
+}
+
 export class Shard implements Endpoint, Dispatcher {
   readonly name: string;
   readonly commandTimeout: number;
@@ -206,19 +211,22 @@ export class Shard implements Endpoint, Dispatcher {
     for (const { session } of this.#closed.splice(0)) if (session !== undefined) this.#sync.replica?.door.end(session);
   }
 
-  #takeBatch(): Task[] {
-    let [count, size] = [0, 0];
-    for (const { exchange } of this.#queue) {
-      for (const args of exchange.commands) size += sizeOf(args);
-      if (size > MAX_BATCH_SIZE && count > 0) break;
+  /** Moves tasks from the front of the queue to `batch`, until it is full or `accepts` rejects one. */
+  #fill(batch: Batch, accepts: (task: Task) => boolean = () => true): void {
+    let count = 0;
+    for (const task of this.#queue) {
+      const size = task.exchange.commands.reduce((total, args) => total + sizeOf(args), batch.size);
+      if ((size > MAX_BATCH_SIZE && batch.size > 0) || !accepts(task)) break;
+      batch.size = size;
       count++;
     }
-    return this.#queue.splice(0, count).filter(({ connection }) => !connection.isClosed);
+    for (const task of this.#queue.splice(0, count)) if (!task.connection.isClosed) batch.tasks.push(task);
   }
 
   /** Never rejects. */
   async #round(): Promise<void> {
-    const batch = this.#takeBatch();
+    const batch: Batch = { tasks: [], size: 0 };
+    this.#fill(batch);
     const observers = this.#observers.splice(0);
     this.#needsRefresh = false;
     try {
@@ -231,14 +239,15 @@ export class Shard implements Endpoint, Dispatcher {
       [this.#lastRoundFailed, this.#hasRemovalsLeft] = [true, false];
       // Anything but a failure of KV may have left the engine in the middle of a draft.
       if (!(error instanceof StorageError)) this.#sync.discard(error);
-      this.#fail(batch, error, false);
+      this.#fail(batch.tasks, error, false);
       for (const { reject } of observers) reject(error);
     }
   }
 
-  async #commit(batch: readonly Task[]): Promise<void> {
+  async #commit(batch: Batch): Promise<void> {
     const sync = this.#sync;
-    const has = (test: (args: Args) => boolean) => batch.some(({ exchange }) => exchange.commands.some(test));
+    const { tasks } = batch;
+    const has = (test: (args: Args) => boolean) => tasks.some(({ exchange }) => exchange.commands.some(test));
     const mayWrite = has((args) => !isRepeatable(args));
     const sweeps = mayWrite && has(isSweeping);
     const avoidsRollback = mayWrite && this.#writesWithTicket > 0;
@@ -248,11 +257,15 @@ export class Shard implements Endpoint, Dispatcher {
     const { isQueued } = sync.turns;
     let isCurrent = !isQueued && (!mayWrite || startsWithTurn || !sync.isProbablyCurrent);
     if (isCurrent) await sync.catchUp();
+    // Commands that arrive during the wait for a turn join the batch, or they might have to wait for the next turn too.
+    const addArrivals = () => {
+      if (mayWrite && !this.#isClosed) this.#fill(batch, ({ exchange }) => !exchange.commands.some(isSweeping));
+    };
     for (let conflicts = 0, needsTurn = startsWithTurn || isQueued || (mayWrite && !sync.turns.mayWrite); ;) {
-      if (needsTurn) await sync.acquireTurn(conflicts, avoidsRollback);
-      sync.turns.countRound(batch.length);
+      if (needsTurn) await sync.acquireTurn(conflicts, avoidsRollback, addArrivals);
+      sync.turns.countRound(tasks.length);
       const replica = sync.replica!;
-      const draft = this.#draft(replica, batch, mayWrite);
+      const draft = this.#draft(replica, tasks, mayWrite);
       const { offset } = sync.log;
       const effects = replica.uncommitted;
       let outcome: Outcome;
@@ -261,7 +274,7 @@ export class Shard implements Endpoint, Dispatcher {
         else outcome = isCurrent || needsTurn || !draft.hasResults ? { isAccepted: true } : await sync.validate();
       } catch (error) {
         const isUndecided = error instanceof UndecidedCommit;
-        if (isUndecided) this.#fail([...batch, ...draft.served], error.cause, true);
+        if (isUndecided) this.#fail([...tasks, ...draft.served], error.cause, true);
         sync.rollBack();
         throw isUndecided ? error.cause : error;
       }

@@ -178,9 +178,13 @@ export class Synchronizer {
     return this.replica;
   }
 
-  /** Waits until no other instance has an older ticket. The replica is current afterwards. */
-  acquireTurn(conflicts: number, avoidsRollback: boolean): Promise<void> {
+  /**
+   * Waits until no other instance has an older ticket. Afterwards, the replica has every entry that was committed before
+   * the last call of `beforeRead`.
+   */
+  acquireTurn(conflicts: number, avoidsRollback: boolean, beforeRead: () => void): Promise<void> {
     return this.turns.acquire(conflicts, avoidsRollback, async () => {
+      beforeRead();
       const { sequence } = this.log;
       await this.catchUp();
       if (this.log.sequence > sequence) this.#events.progressed();
@@ -200,7 +204,7 @@ export class Synchronizer {
     const { turns, log } = this;
     if (!turns.mayWrite) return { isAccepted: false };
     const startedAt = this.#options.clock.elapsed();
-    const end = turns.hasTicket && (!expectsMore || turns.isOver) ? turns.end(expectsMore) : undefined;
+    const end = turns.hasTicket && (!expectsMore || turns.isLastCommit) ? turns.end(expectsMore) : undefined;
     const amend: Amend = (commit, isLast) => (isLast ? end?.amend(commit) : turns.renew(commit));
     const { isCommitted, page } = await log.append(effects, amend);
     if (avoidsRollback && !isCommitted && page?.entries.length === 0) {

@@ -59,9 +59,18 @@ export class Turns {
   }
 
   get isOver(): boolean {
+    return this.#isOverAt(performance.now());
+  }
+
+  /** Whether the turn will be over when a commit that starts now returns. Ending it afterwards would take another. */
+  get isLastCommit(): boolean {
+    return this.#isOverAt(performance.now() + this.#roundTrip);
+  }
+
+  #isOverAt(time: number): boolean {
     if (!this.#turn) return false;
     const { startedAt, rounds, requests } = this.#turn;
-    return (rounds >= TURN_ROUNDS || requests >= TURN_REQUESTS) && performance.now() - startedAt >= TURN_MS;
+    return (rounds >= TURN_ROUNDS || requests >= TURN_REQUESTS) && time - startedAt >= TURN_MS;
   }
 
   /** Whether the first ticket is new here, but was stored after another. Tickets of the same sequence sort by writer. */

@@ -152,8 +152,55 @@ async function units() {
   return rows;
 }
 
-/** Each group returns a table. All but `units` run once per store. */
-const groups = { alone, contended, open, units };
+/** Rate limit decisions with a distant KV. The delay is added to a file, and leaves the processes mostly idle. */
+async function limiter() {
+  const roundTripMs = 100;
+  const durationMs = 20_000;
+  const cases = [
+    { processes: 1 },
+    { processes: 3 },
+    { processes: 6 },
+    { processes: 9 },
+    { processes: 6, perSecond: 100 },
+    { processes: 6, perSecond: 100, timeout: "5s" },
+    { processes: 6, identifiers: 1 },
+    { processes: 6, identifiers: 1, timeout: "5s" },
+  ];
+  const header = ["per second each", "identifiers", "timeout", "median, ms", "longest, ms", "failed, %", "allowed"];
+  const rows = [[`Processes, KV ${roundTripMs} ms away`, ...header]];
+  for (const { processes, perSecond = 10, identifiers = 1_000, timeout = "2s" } of cases) {
+    const decisions = await withStore("file", async (start) => {
+      const started = [];
+      while (started.length < processes) {
+        started.push(await start());
+        await started.at(-1).call("openDistant", { roundTripMs });
+      }
+      const load = { options: { limit: 25, window: "1h", timeout }, identifiers, perSecond, durationMs };
+      const startAt = (at) => Date.now() + 200 + (1000 * at) / perSecond / processes;
+      return (
+        await Promise.all(started.map(({ call }, at) => call("decide", { ...load, startAt: startAt(at) })))
+      ).flat();
+    });
+    const times = decisions.map(({ ms }) => ms);
+    const failed = ((100 * decisions.filter(({ failure }) => failure).length) / decisions.length).toFixed(1);
+    const allowed = `${sum(decisions, "allowed")} of ${decisions.length}`;
+    rows.push([
+      processes,
+      perSecond,
+      identifiers,
+      timeout,
+      count(median(times)),
+      count(Math.max(...times)),
+      failed,
+      allowed,
+    ]);
+  }
+  return rows;
+}
+
+/** Each group returns a table, and runs once per store unless it has a store of its own. */
+const groups = { alone, contended, open, units, limiter };
+const OWN_STORES = { units: ["memory"], limiter: ["file"] };
 
 export async function run({ words = [] } = {}) {
   const known = [...Object.keys(groups), ...STORES];
@@ -164,7 +211,7 @@ export async function run({ words = [] } = {}) {
   if (STORES.length === 1) console.log("Set CACHELET_DENOKV to the path of a denokv binary to measure a server too.");
   const results = {};
   for (const name of chosen(Object.keys(groups))) {
-    for (const store of name === "units" ? ["memory"] : chosen(STORES)) {
+    for (const store of OWN_STORES[name] ?? chosen(STORES)) {
       const rows = await groups[name](store);
       results[`${name}, ${store}`] = rows;
       console.log();

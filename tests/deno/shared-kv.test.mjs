@@ -192,6 +192,46 @@ describe("contention", () => {
     await loop;
   });
 
+  test("commands that arrive during the wait for a turn share its commit", async (t) => {
+    const [a, b] = await pair(t);
+    await b.set("k", 0);
+    const isTicket = (op) => op.kind === "commit" && !isAppend(op);
+    let resume;
+    await new Promise((hasTurn) => {
+      once(b, "before", () => (hasTurn(), new Promise((resolve) => (resume = resolve))));
+      b.flushall();
+    });
+    const replies = [a.incr("n")];
+    await new Promise((isQueued) => once(a, "before", () => (isQueued(), new Promise(setImmediate)), isTicket));
+    replies.push(a.get("n"), a.incr("n"));
+    let appends = 0;
+    a.hooks.before = (op) => void (appends += isAppend(op));
+    resume();
+    assert.deepEqual([await Promise.all(replies), appends], [[1, "1", 2], 1]);
+  });
+
+  test("with a distant KV, a full batch ends its turn without a further commit", async (t) => {
+    const [a, , fleet] = await pair(t);
+    const ticketChanges = [];
+    a.hooks.after = (op) => {
+      fleet.now += 100;
+      for (const { key, type } of op.mutations ?? [])
+        if (key.at(-4) === "log" && key.at(-3) === 2) ticketChanges.push([type, isAppend(op)]);
+    };
+    for (const _ of range(3)) await a.get("k");
+    // FLUSHALL takes a ticket, and an instance that has just committed expects further commands.
+    const clients = range(20).map(() => a.client());
+    let batch;
+    once(a, "before", () => void (batch = Promise.all([a.flushall(), ...clients.map((db) => db.incr("n"))])));
+    await a.set("k", 1);
+    await batch;
+    await a.durable();
+    assert.deepEqual(ticketChanges, [
+      ["set", false],
+      ["delete", true],
+    ]);
+  });
+
   test("the ticket of an instance that has died is removed", async (t) => {
     const [a, b, fleet] = await pair(t, { commandTimeout: 0 });
     await b.set("k", 0);

@@ -3,9 +3,11 @@ import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { createInterface } from "node:readline";
 import { openShared } from "cachelet/deno";
+import { rateLimiter } from "cachelet/rate-limit";
 import { sleep } from "../../support/wait.mjs";
 import { wasmBytesOf } from "../cloudflare/meter.mjs";
 import { median } from "../measure.mjs";
+import { delayed } from "./delay.mjs";
 import { meter } from "./meter.mjs";
 
 /** 200 characters that snapshots cannot compress, and that are the same in every process. */
@@ -150,6 +152,9 @@ async function repeat(operation, end) {
 /** The workload that `join` has prepared, and its meter. */
 let joined;
 
+/** The database that `openDistant` has opened. */
+let distant;
+
 const tasks = {
   ready: () => kv.get(["ready"]),
 
@@ -205,6 +210,23 @@ const tasks = {
       elapsedMs: Date.now() - startAt,
       ...joined.metered.take(),
     };
+  },
+
+  async openDistant({ roundTripMs }) {
+    distant = await openShared("limits", { kv: delayed(kv, roundTripMs) });
+    await distant.dbsize();
+  },
+
+  /** Starts decisions at a fixed rate from the Unix time `startAt`, without waiting for earlier ones. */
+  decide({ options, identifiers, perSecond, startAt, durationMs }) {
+    const limiter = rateLimiter(distant, { ...options, onError() {} });
+    const decisions = range((perSecond * durationMs) / 1000).map(async (index) => {
+      await sleep(startAt + (1000 * index) / perSecond - Date.now());
+      const start = performance.now();
+      const { allowed, failure } = await limiter.limit(scatter(index, identifiers));
+      return { allowed, failure, ms: performance.now() - start };
+    });
+    return Promise.all(decisions);
   },
 
   totals: () => joined.operations.totals(),
