@@ -15,6 +15,8 @@ interface Refusal extends StoredEntry {
   readonly decision: Decision;
   readonly receivedAt: number;
   readonly expiresAt: number;
+  /** The latest reading of the clock while it applied. */
+  seenAt: number;
 }
 
 const refusals = /* @__PURE__ */ new ReplyStore<Refusal>();
@@ -24,6 +26,12 @@ let resets = 0;
 
 const serials = new WeakMap<object, number>();
 let lastSerial = 0;
+
+/**
+ * Between tests, `reset()` of `cloudflare:test` deletes the objects' storage but keeps the isolate, which only a call
+ * could notice. A remembered refusal would then fail the next test, and saving calls is worth nothing there.
+ */
+const isVitest = (): boolean => "__vitest_worker__" in globalThis;
 
 /** Names a key among all databases of the isolate, without keeping their clients alive. */
 export function refusalId(identity: string | object, database: number, key: string): string {
@@ -37,9 +45,10 @@ export function findRefusal(id: string, cost: number): { decision: Decision; age
   const refusal = refusals.get(id);
   if (!refusal || cost < refusal.cost) return undefined;
   const now = Date.now();
-  const ageMs = now - refusal.receivedAt;
-  // The age is negative if the clock was set back.
-  return ageMs >= 0 && now < refusal.expiresAt ? { decision: refusal.decision, ageMs } : undefined;
+  // A clock that was set back would prolong the refusal.
+  if (now < refusal.seenAt || now >= refusal.expiresAt) return void refusals.delete(refusal);
+  refusal.seenAt = now;
+  return { decision: refusal.decision, ageMs: now - refusal.receivedAt };
 }
 
 /** Call this before asking the database, and pass its decision to the returned function. */
@@ -50,10 +59,11 @@ export function expectDecision(id: string, cost: number): (decision: Decision) =
     const [waitMs] = decision;
     // After a lower cost was allowed, a refusal would overstate the remaining quota.
     if (waitMs === 0) return forget(id);
-    if (resets !== resetsBefore) return;
+    const receivedAt = Date.now();
+    if (resets !== resetsBefore || receivedAt < sentAt || isVitest()) return;
     // Counting from the request means that a slow reply cannot prolong the refusal.
     const expiresAt = sentAt + Math.min(waitMs, MAX_AGE_MS);
-    refusals.add({ id, keys: [], size: 0, cost, decision, receivedAt: Date.now(), expiresAt }, LIMITS);
+    refusals.add({ id, keys: [], size: 0, cost, decision, receivedAt, expiresAt, seenAt: receivedAt }, LIMITS);
   };
 }
 

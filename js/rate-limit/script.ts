@@ -14,13 +14,21 @@
 //   token bucket     time, used tokens, credit         Each millisecond earns `limit` credits, and a token costs
 //                                                      `window` of them, so no fractions are lost to rounding
 //
+// The time of the last write follows the lists. Release 0.3.0 neither adds nor updates it, so the lists' own times count
+// too. If the clock is behind that time, it was set back, and the time that has really passed is unknown:
+//
+//   by less than a rule's window   The list moves back with the clock, as if no time had passed, so no quota is gained
+//   by a window or more            The list is dropped, as it is when the clock jumps forward that far
+//
+// The result is stored even by a refusal or a check. Otherwise, no time would pass until the clock had caught up.
+//
 // A full database refuses SET, unless the script has already written. PEXPIRE is such a write, so existing counters
 // keep counting, while new ones fail. The `allow-oom` flag would let new ones grow the database without bound.
 //
 // The source is sent with every call. EVALSHA would take a second call whenever a Durable Object has hibernated.
 import { WRITES_DECLARED_KEYS } from "../client/core/declared-keys.js";
 
-/** The algorithms' names in the script and in keys. A change of the stored lists needs new ones. */
+/** The algorithms' names in the script and in keys. A change that earlier releases would misread needs new ones. */
 export const ALGORITHM_CODES = { "sliding-window": "s", "fixed-window": "f", "token-bucket": "b" } as const;
 
 /** Bounds the size of a sliding window. Quota returns late by at most one slice. */
@@ -33,12 +41,22 @@ local cost = tonumber(ARGV[1])
 local stored = redis.call('GET', KEYS[1])
 local states = stored and cmsgpack.unpack(stored) or {}
 
+local function lastWrite(rule, state)
+  if #state == 0 then return 0 end
+  return rule.kind == 'b' and state[1] or state[#state - 1] - rule.window
+end
+
+local function moveBack(rule, state, step)
+  if step >= rule.window or #state == 0 then return {} end
+  for at = 1, rule.kind == 'b' and 1 or #state, 2 do state[at] = state[at] - step end
+  return state
+end
+
 local function advance(rule, state)
   if rule.kind == 'b' then
-    local since = state[1] or now
-    local credit = (state[3] or 0) + max(now - since, 0) * rule.limit
+    local credit = (state[3] or 0) + (now - (state[1] or now)) * rule.limit
     rule.used = max((state[2] or 0) - floor(credit / rule.window), 0)
-    return { max(now, since), rule.used, rule.used > 0 and credit % rule.window or 0 }
+    return { now, rule.used, rule.used > 0 and credit % rule.window or 0 }
   end
   local first = 1
   for at = 1, #state, 2 do
@@ -49,7 +67,7 @@ end
 
 local function timeToFree(rule, state, amount)
   if amount > rule.used then return rule.window end
-  if rule.kind == 'b' then return state[1] - now + math.ceil((amount * rule.window - state[3]) / rule.limit) end
+  if rule.kind == 'b' then return math.ceil((amount * rule.window - state[3]) / rule.limit) end
   for at = 1, #state, 2 do
     amount = amount - state[at + 1]
     if amount <= 0 then return state[at] - now end
@@ -69,23 +87,31 @@ local function count(rule, state)
   end
 end
 
-local rules, wait = {}, 0
+local rules, writtenAt = {}, 0
 for i = 1, (#ARGV - 2) / 3 do
-  local rule = { kind = ARGV[3 * i], limit = tonumber(ARGV[3 * i + 1]), window = tonumber(ARGV[3 * i + 2]), used = 0 }
-  rules[i], states[i] = rule, advance(rule, states[i] or {})
+  rules[i] = { kind = ARGV[3 * i], limit = tonumber(ARGV[3 * i + 1]), window = tonumber(ARGV[3 * i + 2]), used = 0 }
+  states[i] = states[i] or {}
+  writtenAt = max(writtenAt, lastWrite(rules[i], states[i]))
+end
+local step = max(writtenAt, states[#rules + 1] or 0) - now
+states[#rules + 1] = now
+
+local wait = 0
+for i, rule in ipairs(rules) do
+  if step > 0 then states[i] = moveBack(rule, states[i], step) end
+  states[i] = advance(rule, states[i])
   local excess = cost - (rule.limit - rule.used)
   if excess > 0 then wait = max(wait, 1, timeToFree(rule, states[i], excess)) end
 end
-local reply, ttl = { wait }, 0
+local counts = wait == 0 and cost > 0 and ARGV[2] == '1'
+local reply, ttl = { wait }, 1
 for i, rule in ipairs(rules) do
-  if wait == 0 and cost > 0 and ARGV[2] == '1' then
-    count(rule, states[i])
-    ttl = max(ttl, 1, timeToFree(rule, states[i], rule.used))
-  end
+  if counts then count(rule, states[i]) end
+  if rule.used > 0 then ttl = max(ttl, timeToFree(rule, states[i], rule.used)) end
   reply[2 * i] = rule.limit - rule.used
   reply[2 * i + 1] = rule.used > 0 and timeToFree(rule, states[i], 1) or 0
 end
-if ttl > 0 and redis.pcall('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl).err then
+if (counts or step > 0) and redis.pcall('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl).err then
   if stored then redis.call('PEXPIRE', KEYS[1], ttl) end
   redis.call('SET', KEYS[1], cmsgpack.pack(states), 'PX', ttl)
 end

@@ -102,8 +102,26 @@ test("a game on several Durable Objects keeps running during resharding", () =>
     }),
   ));
 
-const ALL_PASSED = /Tests\s+6 passed \(6\)/;
-const vitest = async (folder) => stripVTControlCharacters(await shell(folder, "npm test"));
+const ALL_PASSED = /Tests\s+10 passed \(10\)/;
+
+/** Each test ends with refusals, which the isolate must not repeat in the next. */
+const RATE_LIMIT_TESTS = `import { env } from "cloudflare:workers";
+import { cacheletClient, cluster } from "cachelet/durable-object";
+import { rateLimiter } from "cachelet/rate-limit";
+import { expect, test } from "vitest";
+
+const clients = { object: () => cacheletClient(env.CACHE, "limits"), cluster: () => cluster(env.CACHE, { shards: 2 }) };
+
+test.for(["object", "object", "cluster", "cluster"])("reset() restores a rate limit: %s", async (kind) => {
+  const limiter = rateLimiter(clients[kind](), { limit: 1, window: "1h", timeout: 0 });
+  for (const allowed of [true, false, false]) expect((await limiter.limit("ada")).allowed).toBe(allowed);
+});
+`;
+
+async function vitest(folder) {
+  writeFileSync(join(folder, "test/rate-limit.test.js"), RATE_LIMIT_TESTS);
+  return stripVTControlCharacters(await shell(folder, "npm test"));
+}
 
 test("a Worker's tests pass in Cloudflare's Vitest plugin, with reset() between them", () =>
   example("cloudflare-vite", async (folder) => assert.match(await vitest(folder), ALL_PASSED)));

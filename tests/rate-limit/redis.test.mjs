@@ -85,6 +85,44 @@ test("a refusal is forgotten after its wait, when the clock is set back, and aft
   assert.deepEqual([await calls(0), await calls("ada")], [0, 1]);
 });
 
+test("a clock that is set back during a call or a refusal does not prolong the refusal", async (t) => {
+  const { client, clock, limiter, decide } = await start(t);
+  await decide(5);
+  const pending = limiter().limit("ada");
+  clock.now -= 11_000;
+  assert.equal((await pending).allowed, false);
+  assert.deepEqual(await decide(1), [false, 1]);
+  clock.now += 9_000;
+  assert.deepEqual(await decide(1), [false, 0]);
+  await client.flushall();
+  clock.now -= 8_000;
+  assert.deepEqual(await decide(1), [true, 1]);
+});
+
+test("counters that are ahead of the server's clock move back with it", async (t) => {
+  const { client, limiter } = await start(t);
+  const limits = ["sliding-window", "fixed-window", "token-bucket"].map((algorithm) => ({
+    algorithm,
+    limit: 5,
+    window: "1h",
+  }));
+  const several = limiter({ limit: undefined, window: undefined, limits });
+  const postpone = `local states = cmsgpack.unpack(redis.call('GET', KEYS[1]))
+    for i = 1, 3 do states[i][1] = states[i][1] + ARGV[1] end
+    states[4] = states[4] + ARGV[1]
+    redis.call('SET', KEYS[1], cmsgpack.pack(states))`;
+  await several.limit("ada", { cost: 4 });
+  const [key] = await client.keys("*");
+  for (const [stepMs, remaining] of [
+    [1_800_000, 1],
+    [7_200_000, 5],
+  ]) {
+    await client.call("EVAL", postpone, 1, key, stepMs);
+    for (const status of (await several.check("ada")).limits)
+      assert.deepEqual([status.remaining, status.refillAfter <= 3_600], [remaining, true]);
+  }
+});
+
 test("after a timeout, the fallback decides and is not remembered", async (t) => {
   const { proxy, limiter } = await start(t);
   const errors = [];

@@ -1,6 +1,6 @@
 // @ts-check
 // Stores a release's `cachelet/durable-object`, `cachelet/tabs`, `cachelet/deno`, `cachelet/remote`, `cachelet/session`,
-// `withLock()` and engine, because compiling an old engine takes minutes.
+// `withLock()`, `cachelet/rate-limit` and engine, because compiling an old engine takes minutes.
 //
 //   CACHELET_RELEASE_BUILD=<built checkout> node tests/released/builds/make.mjs <commit>
 import assert from "node:assert/strict";
@@ -41,6 +41,7 @@ const files = {
   }),
   ...(!["05911d7", "371eb1d", "d66b8d7"].includes(commit) && {
     "lock.js": bundle('export { withLock } from "cachelet/cache";', "node"),
+    "rate-limit.js": bundle('export * from "cachelet/rate-limit";', "browser"),
   }),
   wasm: readFileSync(join(checkout, "dist/wasm/cachelet.wasm")),
 };
