@@ -1,4 +1,4 @@
-// Turns IP addresses into identifiers.
+// Finds a visitor's IP address on Cloudflare, and turns addresses into identifiers.
 import { warnOnce } from "../errors/options.js";
 
 /** Some proxies append the port, which differs for each connection. */
@@ -23,6 +23,23 @@ function parseIpv6(address: string): number[] | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** 240.0.0.0/4, which no visitor has. */
+const PSEUDO_IPV4 = /^2(?:4\d|5[0-5])\./;
+
+/**
+ * Returns the visitor's address from Cloudflare's headers, also if Pseudo IPv4 overwrites them. Use it only for
+ * requests that came through Cloudflare, because any other visitor can choose these headers.
+ *
+ * @example
+ * await limiter.limit(ipKey(connectingIp(request)));
+ */
+export function connectingIp({ headers }: { headers: { get(name: string): string | null } }): string | null {
+  const address = headers.get("CF-Connecting-IP");
+  // Beside a real address, CF-Connecting-IPv6 may come from the visitor.
+  if (address === null || !PSEUDO_IPV4.test(address)) return address;
+  return headers.get("CF-Connecting-IPv6") || address;
 }
 
 /**

@@ -4,7 +4,7 @@ import { RateLimiter } from "./limiter.js";
 import { type RateLimiterOptions, settingsOf } from "./options.js";
 
 export type { Duration } from "../errors/duration.js";
-export { ipKey } from "./address.js";
+export { connectingIp, ipKey } from "./address.js";
 export type { CostOptions, LimitStatus, RateLimiter, RateLimitResult } from "./limiter.js";
 export type { Limit, RateLimiterOptions } from "./options.js";
 

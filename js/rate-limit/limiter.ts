@@ -96,6 +96,13 @@ export class RateLimiter {
     }
   }
 
+  /** @internal Limiters share their counters if all of these values are identical. */
+  get scope(): readonly unknown[] {
+    const { client, traits } = this.#requests;
+    const { prefix, rules } = this.#settings;
+    return [traits.identity ?? client, client[SESSIONS]()?.source.database, prefix, rules.join()];
+  }
+
   async #decide(method: "limit" | "check", id: string | number, options: CostOptions = {}): Promise<RateLimitResult> {
     if (typeof options !== "object") throw new TypeError(`${method}() takes the cost as an option: { cost }`);
     checkOptions(method, options, { cost: 1 });

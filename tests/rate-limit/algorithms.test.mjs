@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "cachelet";
-import { ipKey, rateLimiter } from "cachelet/rate-limit";
+import { connectingIp, ipKey, rateLimiter } from "cachelet/rate-limit";
 import { open as openSlim } from "cachelet/slim";
+import { LIMIT, MODELS, WINDOW } from "./models.mjs";
 
 async function start(t, options) {
   const clock = { now: 1_800_000_000_000 };
@@ -11,23 +12,6 @@ async function start(t, options) {
   t.after(() => db.close());
   return { db, clock, limiter: rateLimiter(db, { onError: assert.ifError, ...options }) };
 }
-
-const LIMIT = 70;
-const WINDOW = 6_000;
-const usedSince = (history, time) => history.reduce((sum, { at, cost }) => sum + (at > time ? cost : 0), 0);
-
-/** Each model returns the lowest and the highest quota that may be in use, given the allowed requests. */
-const MODELS = {
-  "sliding-window": (history, now) => [WINDOW, WINDOW + WINDOW / 60].map((age) => usedSince(history, now - age)),
-  "fixed-window"(history, now) {
-    const began = history.reduce((time, { at }) => (at >= time + WINDOW ? at : time), 0);
-    return Array(2).fill(now < began + WINDOW ? usedSince(history, began - 1) : 0);
-  },
-  "token-bucket"(history, now) {
-    const fullAt = history.reduce((time, { at, cost }) => Math.max(time, at * LIMIT) + cost * WINDOW, 0);
-    return Array(2).fill(Math.max(Math.ceil((fullAt - now * LIMIT) / WINDOW), 0));
-  },
-};
 
 for (const [algorithm, model] of Object.entries(MODELS)) {
   test(`${algorithm}: decisions match a model, retryAfter is exact, and refusals write nothing`, async (t) => {
@@ -162,4 +146,15 @@ test("ipKey() gives every spelling of an address or IPv6 network one identifier"
   assert.equal(warn.mock.callCount(), 1);
   assert.equal(ipKey("2001:db8:0:1ff::1", 64), "2001:db8:0:1ff::/64");
   assert.throws(() => ipKey("::1", 129), RangeError);
+});
+
+test("connectingIp() reads CF-Connecting-IPv6 only in place of a Pseudo IPv4 address", () => {
+  const read = (address, ipv6) => {
+    const headers = Object.entries({ "CF-Connecting-IP": address, "CF-Connecting-IPv6": ipv6 });
+    return connectingIp(new Request("http://localhost/", { headers: headers.filter(([, value]) => value) }));
+  };
+  for (const pseudo of ["240.0.0.0", "249.1.2.3", "250.1.2.3", "255.255.255.255"])
+    assert.deepEqual([read(pseudo, "2001:db8::1"), read(pseudo)], ["2001:db8::1", pseudo]);
+  for (const real of ["239.255.255.255", "24.0.0.1", "25.0.0.1", "192.0.2.240", "2400:cb00::1", "240::1", null])
+    assert.equal(read(real, "2001:db8::1"), real);
 });

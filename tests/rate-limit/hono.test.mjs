@@ -30,9 +30,9 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
   test(`${version}: responses have current headers, also from the cache, and a refusal has status 429`, async (t) => {
     const { db, app } = await start(t, (db) => [rateLimit(() => db, { ...LIMIT, keyGenerator }), cache(db)]);
     for (const expected of [
-      [200, "run 1", '"2-in-60s";r=1;t=60', undefined],
-      [200, "run 1", '"2-in-60s";r=0;t=60', undefined],
-      [429, "Too many requests\n", '"2-in-60s";r=0;t=60', "60"],
+      [200, "run 1", '"2-in-60s";r=1;t=60;a=1;w=60', undefined],
+      [200, "run 1", '"2-in-60s";r=0;t=60;a=0;w=60', undefined],
+      [429, "Too many requests\n", '"2-in-60s";r=0;t=60;a=0;w=60', "60"],
     ]) {
       const { status, text, headers } = await send(app, "/");
       assert.deepEqual([status, text, headers.ratelimit, headers["retry-after"]], expected);
@@ -74,7 +74,79 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
     ]);
     const { status, text, headers } = await send(app, "/");
     assert.deepEqual([status, text, headers["retry-after"]], [429, '{"remaining":2}', undefined]);
-    assert.equal(headers.ratelimit, '"2-in-60s";r=2;t=0, "9-in-0.5s";r=8;t=1');
+    assert.equal(headers.ratelimit, '"2-in-60s";r=2;t=0;a=2;w=0, "9-in-0.5s";r=8;t=1;a=8;w=1');
+  });
+
+  test(`${version}: a request counts once, however many of the middleware's paths it matches`, async (t) => {
+    const options = { limit: 10, window: "1m", keyGenerator };
+    const mounts = {
+      "two paths": (app, limit) => app.use("/api", limit).use("/api/*", limit),
+      "a sub-application": (app, limit) => app.use(limit).route("/api", new Hono().use(limit)),
+      "equal options": (app, limit, db) =>
+        app.use(
+          limit,
+          rateLimit(() => db.asyncClient(), options),
+        ),
+      "a new client and cost each time"(app, _, db) {
+        const cost = (c) => c.req.routeIndex + 1;
+        const limit = rateLimit(() => db.asyncClient().client(), { ...options, cost });
+        app.use(limit, limit);
+      },
+    };
+    for (const [name, mount] of Object.entries(mounts)) {
+      const { db } = await start(t, () => []);
+      const app = new Hono();
+      mount(app, rateLimit(db, options), db);
+      app.get("/api", (c) => c.text("ok"));
+      for (let left = 9; left >= 0; left--) {
+        const { status, headers } = await send(app, "/api");
+        assert.deepEqual([status, headers.ratelimit], [200, `"10-in-60s";r=${left};t=60;a=${left};w=60`], name);
+      }
+      assert.equal((await send(app, "/api")).status, 429, name);
+    }
+  });
+
+  test(`${version}: other counters and costs still count, and each policy has its own name`, async (t) => {
+    const other = await open();
+    t.after(() => other.close());
+    const options = { limit: 10, window: "1m", keyGenerator };
+    const { app } = await start(t, (db) => {
+      const byRoute = rateLimit(db, { ...options, keyGenerator: (c) => c.req.routeIndex });
+      const changes = [{}, { cost: 2 }, { prefix: "other:" }, { algorithm: "fixed-window" }, { limit: 5 }];
+      const changed = changes.map((change) => rateLimit(db, { ...options, ...change }));
+      return [...changed, rateLimit(other, options), byRoute, byRoute];
+    });
+    const { headers } = await send(app, "/");
+    const items = [...headers.ratelimit.matchAll(/"(.+?)";r=(\d+)/g)].map(([, name, left]) => `${name} ${left}`);
+    assert.deepEqual(items, [
+      "10-in-60s 9",
+      "10-in-60s-2 9",
+      "10-in-60s-3 9",
+      "5-in-60s 4",
+      "10-in-60s-4 9",
+      "10-in-60s-5 9",
+      "10-in-60s-6 7",
+      "10-in-60s-7 9",
+    ]);
+    assert.deepEqual(headers["ratelimit-policy"].match(/".+?"/g), headers.ratelimit.match(/".+?"/g));
+  });
+
+  test(`${version}: one middleware's fallback decides once, and not for another middleware`, async (t) => {
+    const onError = t.mock.fn();
+    const { db, app } = await start(t, (db) => {
+      const options = { ...LIMIT, keyGenerator, onError };
+      const lenient = rateLimit(db, options);
+      return [lenient, lenient, rateLimit(db, { ...options, fallback: "refuse" })];
+    });
+    db.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+    assert.deepEqual([(await send(app, "/")).status, onError.mock.callCount()], [503, 2]);
+  });
+
+  test(`${version}: the headers' integers have at most the 15 digits of a structured field`, async (t) => {
+    const { app } = await start(t, (db) => [rateLimit(db, { ...LIMIT, limit: Number.MAX_SAFE_INTEGER, keyGenerator })]);
+    const { headers } = await send(app, "/");
+    assert.match(headers.ratelimit, /";r=9{15};t=60;a=9{15};w=60$/);
+    assert.match(headers["ratelimit-policy"], /";q=9{15};w=60$/);
   });
 
   test(`${version}: if the database fails, the handler runs or the status is 503`, async (t) => {

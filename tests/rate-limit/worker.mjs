@@ -71,7 +71,12 @@ const recording = {
 };
 
 app.get("/objects", (c) => c.json([...objects]));
-app.use(rateLimit((c) => regionalClient(recording, "limits", c.req.raw), OPTIONS));
+// Both middleware create clients of the same object, so a request counts once.
+for (const path of ["*", "/"])
+  app.use(
+    path,
+    rateLimit((c) => regionalClient(recording, "limits", c.req.raw), OPTIONS),
+  );
 app.get("/", (c) => c.text("ok"));
 app.get("/socket", () => {
   const [webSocket, server] = Object.values(new WebSocketPair());

@@ -9,8 +9,9 @@ after(() => worker.dispose());
 
 const json = async (path) => (await worker.dispatchFetch(`http://localhost${path}`)).json();
 
-async function visit(address, cf = { continent: "EU", longitude: "2" }) {
-  const response = await worker.dispatchFetch("http://localhost/", { cf, headers: { "CF-Connecting-IP": address } });
+async function visit(address, cf = { continent: "EU", longitude: "2" }, others = {}) {
+  const headers = { "CF-Connecting-IP": address, ...others };
+  const response = await worker.dispatchFetch("http://localhost/", { cf, headers });
   await response.text();
   return response.status;
 }
@@ -35,6 +36,15 @@ test("concurrent visitors are limited by network, in an object of their region",
   assert.equal(await visit("192.0.2.1"), 200);
   for (const continent of ["OC", "AN"]) assert.equal(await visit("2001:db8::1", { continent }), 200);
   assert.deepEqual(await json("/objects"), ["limits:weur weur", "limits:oc oc", "limits:unknown undefined"]);
+});
+
+test("CF-Connecting-IPv6 identifies a visitor with a Pseudo IPv4 address, and no other", async () => {
+  const statuses = { pseudo: [], real: [] };
+  for (const host of [1, 2, 3]) {
+    statuses.pseudo.push(await visit(`240.0.0.${host}`, undefined, { "CF-Connecting-IPv6": `2001:db8:1:${host}::1` }));
+    statuses.real.push(await visit("192.0.2.2", undefined, { "CF-Connecting-IPv6": `2001:db8:2${host}::1` }));
+  }
+  assert.deepEqual(statuses, { pseudo: [200, 200, 429], real: [200, 200, 429] });
 });
 
 test("a WebSocket upgrade passes through the middleware", async () => {

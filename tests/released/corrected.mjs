@@ -13,6 +13,12 @@ const corrected = [
     line: /^types\.ts\(\d+,8\): error TS2344: Type '"functionDump"' does not satisfy the constraint 'never'\.$/,
     why: "functionDump() decoded its binary reply as text, which could not be restored. It returns bytes, as dump() does.",
   })),
+  {
+    where: "ac7ca0e9: libraries and frameworks",
+    // The two results must be equal apart from the added parameters.
+    line: /^(?:allowed|refused|another key): (.*;r=1;t=60);a=1;w=60(.*), where the release had \1\2$/,
+    why: "The RateLimit header lacked the parameter `a`, which the IETF's draft 12 requires. `r` and `t` are unchanged.",
+  },
 ];
 
 /** The corrections of `where` that no line shows, so that the release's behavior has come back. */

@@ -1,4 +1,5 @@
 import { cacheletClient, CacheletObject, stripPrefix } from "cachelet/durable-object";
+import { connectingIp, ipKey } from "cachelet/rate-limit";
 
 interface Env {
   CACHE: DurableObjectNamespace<Cache>;
@@ -26,7 +27,7 @@ export default {
     if (pathname.length > MAX_PATH_LENGTH) return new Response("The path is too long.\n", { status: 414 });
 
     const db = cacheletClient(env.CACHE, "site");
-    const visitor = request.headers.get("cf-connecting-ip") ?? "unknown";
+    const visitor = ipKey(connectingIp(request));
     const minute = `limit:${visitor}:${Math.floor(Date.now() / 60_000)}`;
     // exec() returns null only if a watched key has changed.
     const [count] = (await db.multi().incr(minute).expire(minute, 60).exec())!;

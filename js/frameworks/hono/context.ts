@@ -7,7 +7,17 @@ import type { Session } from "./session.js";
 /** A database, or a function that returns it for a request: `(c) => cacheletClient(c.env.CACHE, "app")`. */
 export type Database = Cachelet | AsyncClient | ((c: Context) => Cachelet | AsyncClient);
 
+/** A decision of `rateLimit()` that let the request pass. */
+export interface Admission {
+  readonly middleware: object;
+  readonly id: string;
+  /** The limiter's scope and the cost, or undefined if the fallback decided. */
+  readonly charge: readonly unknown[] | undefined;
+}
+
 export interface RequestState {
+  /** The decisions of all `rateLimit()` middleware so far. */
+  admissions?: Admission[];
   /** The sessions of all middleware so far. `c.var.session` is only the last of them. */
   readonly sessions: { session: Session; db: Database; settings: string }[];
   /** The number of `cache()` middleware that are waiting for the response. */

@@ -1,10 +1,10 @@
 // The rate limit middleware.
 import type { Context, MiddlewareHandler } from "hono";
 import { isWorkers } from "../../database/requests.js";
-import { ipKey } from "../../rate-limit/address.js";
+import { connectingIp, ipKey } from "../../rate-limit/address.js";
 import { RateLimiter, type RateLimitResult } from "../../rate-limit/limiter.js";
 import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-limit/options.js";
-import { type Database, editableHeaders } from "./context.js";
+import { type Database, editableHeaders, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */
@@ -24,8 +24,8 @@ interface ServerBindings {
 }
 
 function visitorKey(c: Context): string {
-  // Cloudflare sets this header. On any other platform, the visitor could choose it.
-  if (isWorkers) return ipKey(c.req.header("CF-Connecting-IP"));
+  // Cloudflare sets these headers. On any other platform, the visitor could choose them.
+  if (isWorkers) return ipKey(connectingIp(c.req.raw));
   const { incoming, remoteAddr } = (c.env ?? {}) as ServerBindings;
   return ipKey(incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
 }
@@ -33,19 +33,35 @@ function visitorKey(c: Context): string {
 const refuse = (c: Context, { failure }: RateLimitResult): Response =>
   c.text(failure ? "Service unavailable\n" : "Too many requests\n");
 
-/** The RateLimit fields are lists, so several middleware can each append their limits. */
+/** The largest integer of a structured field (RFC 9651). A parser rejects the whole header if it has a larger one. */
+const MAX_FIELD_INTEGER = 999_999_999_999_999;
+
+/** Returns a quoted name that no policy in the headers has yet, as the IETF's draft 12 requires. */
+function policyName(headers: Headers, base: string): string {
+  const policies = headers.get("RateLimit-Policy") ?? "";
+  let name = `"${base}"`;
+  for (let number = 2; policies.includes(name); number++) name = `"${base}-${number}"`;
+  return name;
+}
+
+/**
+ * The RateLimit fields are lists, so several middleware can each append their limits. The IETF's draft 12 renamed `r`
+ * and `t` to `a` and `w`. Clients ignore unknown parameters, so both pairs are sent.
+ */
 function addHeaders(headers: Headers, { allowed, retryAfter, limits }: RateLimitResult): void {
   for (const { limit, window, remaining, refillAfter } of limits) {
-    const name = `"${limit}-in-${window}s"`;
-    headers.append("RateLimit-Policy", `${name};q=${limit};w=${Math.ceil(window)}`);
-    headers.append("RateLimit", `${name};r=${remaining};t=${Math.ceil(refillAfter)}`);
+    const name = policyName(headers, `${limit}-in-${window}s`);
+    const available = Math.min(remaining, MAX_FIELD_INTEGER);
+    const seconds = Math.ceil(refillAfter);
+    headers.append("RateLimit-Policy", `${name};q=${Math.min(limit, MAX_FIELD_INTEGER)};w=${Math.ceil(window)}`);
+    headers.append("RateLimit", `${name};r=${available};t=${seconds};a=${available};w=${seconds}`);
   }
   if (!allowed && retryAfter < Infinity) headers.set("Retry-After", String(Math.ceil(retryAfter)));
 }
 
 /**
  * Limits requests, by default per IP address. A refused request gets status 429 and `Retry-After`, and responses get the
- * `RateLimit` and `RateLimit-Policy` headers.
+ * `RateLimit` and `RateLimit-Policy` headers. A request counts once, even if it matches several of the middleware's paths.
  *
  * @example
  * app.use("/api/*", rateLimit(db, { limit: 100, window: "1m" }));
@@ -55,12 +71,23 @@ export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHa
   const settings = settingsOf("rateLimit", limiterOptions);
   const clientOf = clientSource("rateLimit", db);
   if (typeof cost !== "function") checkAmount("cost", cost);
-  return async (c, next) => {
+  return async function middleware(c, next) {
     const limiter = new RateLimiter(clientOf(c), settings);
     const id = await keyGenerator(c);
-    const result = await limiter.limit(id, { cost: typeof cost === "function" ? await cost(c) : cost });
-    if (result.allowed) await next();
-    else {
+    const admissions = (stateOf(c).admissions ??= []);
+    const earlier = admissions.filter((admission) => admission.id === String(id));
+    if (earlier.some((admission) => admission.middleware === middleware)) return next();
+
+    const amount = typeof cost === "function" ? await cost(c) : cost;
+    // Another call of rateLimit() with the same options uses the same counter.
+    const charge = [...limiter.scope, amount];
+    if (earlier.some((admission) => admission.charge?.every((value, at) => value === charge[at]))) return next();
+
+    const result = await limiter.limit(id, { cost: amount });
+    if (result.allowed) {
+      admissions.push({ middleware, id: String(id), charge: result.failure ? undefined : charge });
+      await next();
+    } else {
       c.status(result.failure ? 503 : 429);
       c.res = await onRefused(c, result);
     }
