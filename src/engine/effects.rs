@@ -9,7 +9,7 @@
 
 mod pages;
 
-pub(super) use pages::{restore_effect, unlogged_page_bytes, PAGE_TABLES};
+pub(super) use pages::{note_logged_reference, restore_effect, unlogged_page_bytes, PAGE_TABLES};
 
 use super::replication::Replication;
 use super::Engine;

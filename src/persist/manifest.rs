@@ -13,6 +13,9 @@ use std::rc::Rc;
 /// A manifest that names more parts of a patch object is invalid.
 const MAX_PATCH_PARTS: u64 = 99_999;
 
+/// The first byte of [`Manifest::largest_stored`], which no state of the eviction policy has.
+const LARGEST_STORED: u8 = 0xFF;
+
 /// A range of keyspace segments that is stored as one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Chunk {
@@ -106,6 +109,10 @@ pub(super) struct Manifest {
     /// starts with two zero bytes. Releases without it take it for a position, so another always follows, if only an empty one.
     #[serde(skip)]
     pub policy: Vec<u8>,
+    /// The memory for reading the largest stored value, whose key may stay in an unloaded chunk. It is stored like a state of
+    /// the policy, ahead of that and with a version that releases without it ignore.
+    #[serde(skip)]
+    pub largest_stored: u32,
     /// The totals of the stored values, if the snapshot may refer to any.
     #[serde(skip)]
     pub ledger: Option<Ledger>,
@@ -192,6 +199,11 @@ impl Manifest {
                 reserve_urgently(&mut out, texts.fold(policy_bytes, |sum, length| sum + length + size_of::<u64>()))
                     .then_some(())?;
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
+                if crate::keyspace::STORES_VALUES && self.largest_stored > 0 {
+                    let [a, b, c, d] = self.largest_stored.to_le_bytes();
+                    frame::put_bytes(&mut out, &[0, 0, LARGEST_STORED, a, b, c, d]);
+                    frame::put_bytes(&mut out, b"\0");
+                }
                 if !self.policy.is_empty() {
                     frame::put_bytes(&mut out, &[b"\0\0", &self.policy[..]].concat());
                     frame::put_bytes(&mut out, b"\0");
@@ -247,17 +259,21 @@ impl Manifest {
             }
         }
         let (mut libraries, mut position, mut policy) = (Vec::new(), None, Vec::new());
+        let mut largest_stored = 0;
         while !body.is_empty() {
             let text: &[u8] = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             match text.strip_prefix(b"\0") {
                 Some([]) => {}
+                Some(&[0, LARGEST_STORED, a, b, c, d]) => largest_stored = u32::from_le_bytes([a, b, c, d]),
                 Some([0, state @ ..]) => policy = state.to_vec(),
                 Some(place) => position = Some(place.to_vec()),
                 None => libraries.push(text.into()),
             }
         }
         match root {
-            Some(Root::Whole(manifest)) => Ok(Found::Manifest(Manifest { libraries, position, policy, ..manifest })),
+            Some(Root::Whole(manifest)) => {
+                Ok(Found::Manifest(Manifest { libraries, position, policy, largest_stored, ..manifest }))
+            }
             Some(Root::Elsewhere { snapshot, parts }) => Ok(Found::Parts(Self::part_names(snapshot, parts))),
             None => Err(FrameError::Corrupt),
         }

@@ -24,7 +24,7 @@
 //! ```text
 //! frame:    length u32 LE | CRC64 of the payload, u64 LE | payload
 //! payload:  kind u8 | format version u8 | body, in postcard unless noted
-//!   M  manifest | memory in use | summary of each chunk | patch sizes | function library, ... | 0 and the replication position
+//!   M  manifest | memory in use | summary of each chunk | patch sizes | function library, ... | hints | 0 and the replication position
 //!   S  database, segment, continues | key, expiry, access | type u8 and value as in RDB | key, ...
 //!   L  epoch, number of the first effect, KiB of memory in use | time since the last unit | argc, database, words | ... | 0 | ...
 //!   P  time | argc, database, words | 0 | ...
@@ -52,6 +52,9 @@
 //!
 //! Format 8 is written once `maxstorage` has moved keys into pages (see `keyspace::pages`). Its M frames have the encoded page
 //! tables after the `Ledger`, and its L frames have changes to them as the effect PAGETABLES.
+//!
+//! The hints of an M frame are the size of the largest stored value and the state of the eviction policy. A release that does
+//! not know a hint skips it, and loses no data.
 //!
 //! Snapshots are incremental: the next manifest refers again to each chunk whose segments have not changed. A log frame
 //! carries the number of its first effect, so recovery detects a gap, and applies a frame once even if it was written

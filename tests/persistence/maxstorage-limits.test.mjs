@@ -151,3 +151,65 @@ for (const [megabytes, jobs, boards] of [
     for (const at of range(5000)) assert.equal(place.db.get(`session:0:${at}`), text(at, 300));
   });
 }
+
+const IMMOVABLE_KEYS = {
+  "keys with one hash tag": (db, at) => db.set(`{tag}${at}`, text(at, 300)),
+  "hashes with field TTLs": (db, at) => db.call("HSETEX", `hash:${at}`, "EX", 9999, "FIELDS", 1, "f", text(at, 12_000)),
+};
+
+/** Writes keys until one is refused, and returns their number. */
+function fillUntilRefused(place, write) {
+  for (let count = 0; ; count++) {
+    try {
+      write(place.db, count);
+    } catch (error) {
+      assert.match(error.message, /^OOM/);
+      return count;
+    }
+    if (count % 500 === 0) place.pass(20);
+  }
+}
+
+for (const [megabytes, kind] of [
+  [4, "keys with one hash tag"],
+  [4, "hashes with field TTLs"],
+  [16, "hashes with field TTLs"],
+]) {
+  test(`${kind} leave room to load a full sorted set that has moved out of ${megabytes} MB`, () => {
+    const config = { maxmemory: (megabytes * MB) / 2 };
+    const place = new Place({ memoryLimit: megabytes * MB, seed: [1, 1], config });
+    place.wake();
+    const size = growUntilRefused(place, "board");
+    for (const at of range(4000)) {
+      place.db.call("SET", `session:${at}`, text(at, 300), "EX", 3600);
+      if (at % 500 === 0) place.pass(20);
+    }
+    place.wake();
+    fillUntilRefused(place, IMMOVABLE_KEYS[kind]);
+    assert.ok(place.info("stored_values_bytes") > 0, "the set has moved out");
+    assert.equal(place.db.zrange("board", 0, 0).length, 1);
+    assert.equal(place.wake().zcard("board"), size);
+  });
+}
+
+for (const [where, putAway] of Object.entries({
+  "in the log": () => {},
+  "in a snapshot": (db) => db.call("SAVE"),
+  "due to move into a page": (db) => db.call("DEBUG", "UNLOAD-KEYS"),
+})) {
+  test(`after a wake-up, writes leave room for a stored value whose key is ${where}, until it is deleted`, () => {
+    const place = new Place({ seed: [1, 1] });
+    place.wake();
+    for (const at of range(4000)) place.db.set(`session:${at}`, text(at, 300));
+    place.db.call("SAVE");
+    place.db.set("report", text(1, MB));
+    putAway(place.db);
+    place.wake();
+    const write = (db, at) => db.call("HSETEX", `{a}${at}`, "EX", 9999, "FIELDS", 1, "f", text(at, 12_000));
+    const count = fillUntilRefused(place, write);
+    assert.ok(place.db.get("report") === text(1, MB));
+    place.db.del("report");
+    place.wake();
+    assert.ok(fillUntilRefused(place, (db, at) => write(db, count + at)) > 100);
+  });
+}

@@ -5,9 +5,11 @@
 
 use super::EffectStream;
 use crate::engine::Table;
-use crate::keyspace::{Entry, Keyspace, Words};
+use crate::keyspace::{Entry, Keyspace, Words, REFERENCE_BYTES, STORES_VALUES};
 use crate::persist::Persistence;
 use crate::rdb::pages::restore_payload;
+use crate::rdb::restore_reference;
+use crate::resp::Args;
 
 /// The name of the effect whose argument is encoded page tables.
 pub(in crate::engine) const PAGE_TABLES: &[u8] = b"PAGETABLES";
@@ -24,6 +26,13 @@ pub(in crate::engine) fn restore_effect(space: &Keyspace, entry: &Entry) -> [Box
     let payload = restore_payload(entry);
     [b"RESTORE", entry.key(), expire_at.as_bytes(), &payload, b"REPLACE", b"ABSTTL", option, number.as_bytes()]
         .map(Box::from)
+}
+
+/// Makes writes leave room for the value that such an effect refers to, although its chunk stays unloaded.
+pub(in crate::engine) fn note_logged_reference(args: Args) {
+    if STORES_VALUES && args.get(0) == Some(b"RESTORE") {
+        _ = args.get(3).and_then(|payload| restore_reference(payload.get(..=REFERENCE_BYTES)?));
+    }
 }
 
 /// About the size of the effects that wait for [`EffectStream::log_pages`].

@@ -11,6 +11,7 @@
 use crate::commands::omitted_family;
 use crate::commands::spec::marks;
 use crate::engine::call::OnWait;
+use crate::engine::effects::note_logged_reference;
 use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::table::Run;
@@ -190,6 +191,7 @@ impl Engine {
     /// filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
         self.persist.count_filed_effect(args.size(), time);
+        note_logged_reference(args);
         if self.memory.would_near_limit(&self.persist, args) {
             _ = self.load_all();
         }

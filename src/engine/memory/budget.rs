@@ -109,20 +109,22 @@ impl Memory {
     /// The memory that writes leave free, so that every stored value can still be loaded.
     pub(super) fn room_for_values(&self) -> usize {
         let largest = if STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
+        // An oversized value that fills `maxmemory` moves out for small keys. They still need the other half of memory.
+        let max = self.max_stored().max(self.limit.min(self.capacity() / 2));
         // Their sizes are rounded up by as much as an eighth.
-        largest.min(self.max_stored().saturating_add(self.max_stored() / 8))
+        largest.min(max.saturating_add(max / 8))
     }
 
     /// Lowers [`Memory::room_for_values`] if the largest value is gone, has shrunk or can no longer be stored. Returns
-    /// whether it did. All keys are visited only if the one that was found last time no longer needs the room.
+    /// whether it did. That takes all chunks to be loaded. Keys are visited only if the one that was found last time no longer needs the room.
     pub(super) fn shrink_room_for_values(&mut self, space: &Keyspace) -> bool {
         let room = self.room_for_values();
         let min_bytes = self.usage().map_or(0, |usage| room.saturating_sub(usage.limit / TOLERATED_SHARE));
         let needs_room = |key| space.entry_of(key, |entry| self.room_for_value(key, entry) >= min_bytes).is_some();
-        if min_bytes == 0 || self.largest_value.is_some_and(needs_room) {
+        // Pages need no visit, because a merge leaves the key of its segment's largest value behind.
+        if min_bytes == 0 || self.unloaded > 0 || self.largest_value.is_some_and(needs_room) {
             return false;
         }
-        // The references in an unloaded chunk raise the bound when that is loaded.
         let mut largest = 0;
         for db in 0..space.databases() {
             for entry in space.database(db).iter().filter(|entry| entry.is_storable()) {

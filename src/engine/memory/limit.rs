@@ -22,7 +22,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
-use crate::memory::{Usage, UNCHECKED};
+use crate::memory::{largest_stored, Usage, UNCHECKED};
 use crate::resp::{Args, Fault};
 
 /// Usage may exceed `maxmemory` by a sixteenth, which keeps the latency of small commands low.
@@ -69,10 +69,11 @@ impl Memory {
         }
     }
 
-    /// Whether a small request could exhaust the heap.
+    /// Whether a small request could exhaust the heap, or take the room for loading a stored value.
     #[inline(always)]
     fn may_run_out(&self, usage: Usage) -> bool {
-        usage.exhausted || usage.is_close() || self.has_long_forms && usage.is_tight()
+        let nears_room_for_values = STORES_VALUES && usage.ungrown() - usage.ungrown() / 4 < largest_stored();
+        usage.exhausted || usage.is_close() || nears_room_for_values || self.has_long_forms && usage.is_tight()
     }
 
     /// The current and the total time over the limit, in milliseconds.

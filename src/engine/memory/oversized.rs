@@ -158,10 +158,7 @@ impl Engine {
                 loaded = bytes.max(loaded);
             }
         });
-        // Writes to other keys must also leave room for the largest stored value, which this one may have been.
-        self.memory.shrink_room_for_values(&self.keyspace);
-        let for_other_keys = self.memory.room_for_values() + self.memory.min_working_space() / parts;
-        self.keep_free(incoming, (min_free + loaded).max(for_other_keys)).map_err(refusal)
+        self.keep_free(incoming, min_free + loaded, self.memory.min_working_space() / parts).map_err(refusal)
     }
 
     /// Refuses the growth of a value that can move out, if oversized ones leave too little memory to load it again. Every write
@@ -193,19 +190,30 @@ impl Engine {
         if !keyspace.has_common_tag(db, key) {
             return Ok(());
         }
-        let has_room = self.keep_free(self.memory.room_for_keys(), self.memory.room_beside_immovable());
+        let memory = &self.memory;
+        let has_room =
+            self.keep_free(memory.room_for_keys(), memory.room_beside_immovable(), memory.min_working_space());
         // A `Fault::Text` would be retried.
         has_room.map_err(|_| Fault::made(TAG_FULL))
     }
 
-    /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Data that cannot
-    /// leave memory may grow only if that succeeds. The error is the name of the limit.
-    fn keep_free(&mut self, incoming: usize, min_free: usize) -> Result<(), &'static str> {
+    /// Unloads data until `incoming` bytes fit below `maxmemory`, and `min_free` bytes below `memoryLimit`. Writes to other keys
+    /// must also find their `working` space beside the room for the largest stored value. Data that cannot leave memory may
+    /// grow only if that succeeds. The error is the name of the limit.
+    fn keep_free(&mut self, incoming: usize, min_free: usize, working: usize) -> Result<(), &'static str> {
         if self.release_for(incoming, Some(Search::All)) > 0 {
             return Err("maxmemory");
         }
-        let is_full = |engine: &Engine| engine.memory.free_bytes() + engine.uncounted_bytes() < min_free;
-        while is_full(self) && (self.keyspace.free_some(MAX_BULK) || self.shed(Goal::LessData, Search::All)) {}
-        (!is_full(self)).then_some(()).ok_or("memoryLimit")
+        while self.memory.free_bytes() + self.uncounted_bytes() < min_free.max(self.memory.room_for_values() + working)
+        {
+            // The largest stored value may have been the one that now grows.
+            let has_released = self.memory.shrink_room_for_values(&self.keyspace)
+                || self.keyspace.free_some(MAX_BULK)
+                || self.shed(Goal::LessData, Search::All);
+            if !has_released {
+                return Err("memoryLimit");
+            }
+        }
+        Ok(())
     }
 }

@@ -7,8 +7,8 @@ use super::{order_of, PageTable, ORDER_END};
 use crate::bytes::crc16::hash_tag;
 use crate::bytes::hash_bytes;
 use crate::keyspace::database::Place;
-use crate::keyspace::{position_of, Entry, Handle, Keyspace, MIN_STORED, SEGMENTS};
-use crate::memory::room_for;
+use crate::keyspace::{position_of, Entry, Handle, Keyspace, Reference, MIN_STORED, SEGMENTS};
+use crate::memory::{room_for, RESERVE};
 use crate::structures::order::sort_by_key;
 
 /// The most keys of one merge, or of one step of a walk.
@@ -161,6 +161,14 @@ impl Keyspace {
     /// Walks pause only at multiples of this order, so that a cursor of SCAN can hold their position.
     pub const ORDER_STEP: u64 = 64;
 
+    /// The key of a segment's largest stored value, unless the allocator's reserve suffices to read that. It stays resident,
+    /// so that the room for loading values can be measured without reading pages.
+    fn largest_reference(&self, db: usize, segment: usize) -> Option<&Entry> {
+        let bytes = |entry: &&Entry| entry.reference().map_or(0, Reference::memory_to_read);
+        let residents = self.databases[db].segment(segment).filter(|entry| !entry.is_copy());
+        residents.max_by_key(bytes).filter(|entry| bytes(entry) > RESERVE)
+    }
+
     /// The keys for a merge, in order.
     pub fn keys_to_merge(&self, position: usize, moves: Moves) -> Result<Batch<'_>, usize> {
         // The store's snapshot arrives soon. Until then, only the few new keys could move, at the cost of a page for each.
@@ -171,7 +179,11 @@ impl Keyspace {
         let db = position / SEGMENTS;
         let segment = position % SEGMENTS;
         let database = &self.databases[db];
+        let largest = self.largest_reference(db, segment);
         let can_move = |entry: &Entry| {
+            if largest.is_some_and(|largest| std::ptr::eq(largest, entry)) {
+                return false;
+            }
             let key = Handle { db, place: Place { segment, hash: hash_bytes(self.seed, entry.key()) } };
             if !entry.is_pageable() || self.is_key_in_use(key, entry) || database.local_expiry.contains(entry.key()) {
                 return false;

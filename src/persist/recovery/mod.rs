@@ -23,7 +23,7 @@ use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
 use crate::keyspace::{Keyspace, Ledger, SEGMENTS};
-use crate::memory::{CompactableHeap, Usage, SMALL_INSTANCE};
+use crate::memory::{note_stored, CompactableHeap, Usage, SMALL_INSTANCE};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
 use evict::Evictor;
@@ -491,6 +491,7 @@ impl Recovery {
             return Err(too_few_databases(target));
         }
         take_ledger(manifest.ledger, MANIFEST, target)?;
+        note_stored(manifest.largest_stored as usize);
         if manifest.has_pages() {
             self.take_page_tables(manifest.page_tables.as_deref(), target)?;
         }

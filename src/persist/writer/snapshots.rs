@@ -9,6 +9,7 @@ use super::queue::Step;
 use super::snapshotter::{Phase, Running, LARGE_SLICE};
 use super::{Dormancy, Persistence, Reason, RETRY_MS};
 use crate::keyspace::{Cut, Keyspace};
+use crate::memory::largest_stored;
 use crate::persist::manifest::Manifest;
 use crate::persist::on_demand::Patches;
 use crate::persist::snapshot::{Layout, Plan};
@@ -122,6 +123,7 @@ impl Persistence {
             libraries: space.libraries.clone(),
             position: self.position.take().filter(|_| !log),
             policy: space.policy_state(),
+            largest_stored: space.stored.ledger().map_or(0, |_| u32::try_from(largest_stored()).unwrap_or(u32::MAX)),
             ledger: space.stored.ledger(),
             page_tables: space.encode_page_tables(),
             ..Manifest::default()
