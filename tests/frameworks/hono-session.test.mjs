@@ -34,8 +34,10 @@ const CLIENTS = {
   Redis: remote,
 };
 
+const deadCookie = () => `session=${crypto.randomUUID()}`;
 const keyOf = (cookie) => `hono:session:${cookie.split("=")[1]}`;
 const signIn = (s) => (s.regenerate(), s.set("user", "ada"));
+const signInAfresh = (s) => (s.destroy(), s.set("user", "ada"));
 const signOut = (s) => s.destroy();
 const rotate = (s) => (s.get("user"), s.regenerate());
 
@@ -149,6 +151,44 @@ for (const [name, client] of Object.entries(CLIENTS)) {
     assert.deepEqual(await site.values((await site.run(cookie, buy)).cookie), { cart: ["tea"] });
   });
 
+  test(`${name}: a sign-in with destroy() outlasts writes with the old cookie, which gets no access`, async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const buy = (s) => s.set("cart", ["tea"]);
+    for (const old of [(await site.run(undefined, buy)).cookie, deadCookie()]) {
+      const finishEarly = await site.hold(old, buy);
+      const { cookie } = await site.run(old, signInAfresh);
+      const size = await client.dbsize();
+      assert.deepEqual([(await finishEarly()).cookie, (await site.run(old, buy)).cookie], [undefined, undefined]);
+      assert.equal(await client.dbsize(), size);
+      // If the new cookie was lost, the visitor can later start as a guest.
+      await client.expire(`${keyOf(old)}:replaced`, 45);
+      assert.deepEqual(await site.values((await site.run(old, buy)).cookie), { cart: ["tea"] });
+      await site.run(old, signOut);
+      assert.deepEqual([await site.values(cookie), await site.values(old)], [{ user: "ada" }, {}]);
+    }
+  });
+
+  test(`${name}: a dead cookie hides no live one, and two live ones mean a guest`, async () => {
+    const [first, second, dead] = [await site.signIn(), await site.signIn(), deadCookie()];
+    for (const cookies of [`${dead}; ${first}`, `${first}; ${dead}`, `${first}; session=; ${first}`])
+      assert.deepEqual(await site.values(cookies), { user: "ada" });
+    assert.deepEqual(await site.values(`${first}; ${second}`), {});
+    for (const action of [signIn, signInAfresh, signOut, (s) => s.set("theme", "dark")]) {
+      const cookies = [await site.signIn(), dead, await site.signIn()];
+      await site.run(cookies.join("; "), action);
+      assert.deepEqual(await Promise.all(cookies.map(site.values)), [{}, {}, {}]);
+    }
+  });
+
+  test(`${name}: a sign-out ends a session among any number of cookies`, async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const cookie = await site.signIn();
+    const cookies = [...Array.from({ length: 100 }, deadCookie), cookie].join("; ");
+    assert.deepEqual(await site.values(cookies), {});
+    await site.run(cookies, signOut);
+    assert.deepEqual(await site.values(cookie), {});
+  });
+
   test(`${name}: a sign-in that reads nothing from an ended session starts a new one`, async () => {
     const { cookie } = await site.run(undefined, (s) => s.set("cart", ["tea"]));
     const finish = await site.hold(cookie, signIn);
@@ -191,6 +231,35 @@ test("destroy() followed by set() cannot carry data out of a session that anothe
   const finish = await site.hold(cookie, restart);
   await site.run(cookie, signOut);
   assert.equal((await finish()).cookie, "session=");
+});
+
+test("the commands of a request do not grow with its number of cookies", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const commandsFor = async (count, action) => {
+    db.call("CONFIG", "RESETSTAT");
+    await site.run(Array.from({ length: count }, deadCookie).join("; "), action);
+    return /total_commands_processed:(\d+)/.exec(db.call("INFO", "stats"))[1];
+  };
+  for (const action of [() => {}, signIn, signInAfresh, signOut, (s) => s.set("theme", "dark")])
+    assert.equal(await commandsFor(300, action), await commandsFor(9, action));
+});
+
+test("a slow request cannot replace a sign-in that is more than ten seconds old", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const old = deadCookie();
+  const finish = await site.hold(old, (s) => s.set("theme", "dark"));
+  await site.run(old, signInAfresh);
+  t.mock.timers.setTime(Date.now() + 25_000);
+  assert.equal((await finish()).cookie, undefined);
+});
+
+test("a full database can delete the last value of a session", async (t) => {
+  const cookie = await site.signIn();
+  db.call("CONFIG", "SET", "maxmemory", "1");
+  t.after(() => db.call("CONFIG", "SET", "maxmemory", "0"));
+  assert.equal((await site.run(cookie, (s) => s.delete("user"))).status, 200);
+  assert.deepEqual(await site.values(cookie), {});
 });
 
 test("late changes that need a cookie are discarded with a warning", async (t) => {

@@ -3,11 +3,12 @@ import type { Context, MiddlewareHandler } from "hono";
 import { asyncClientOf } from "../../cache/below.js";
 import { timeoutOf } from "../../cache/breaker.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
-import { checkOptions, type OptionNames, warnOnce } from "../../errors/options.js";
+import { checkOptions, type OptionNames } from "../../errors/options.js";
 import { beforeBodyEnds, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { isPublic, makePrivate } from "./http-caching.js";
+import { lookUp, sessionIdsIn } from "./session-lookup.js";
 import { SessionStore } from "./session-store.js";
 import { Session } from "./session.js";
 
@@ -52,14 +53,6 @@ const RENEW_AFTER = 0.1;
 
 /** Headers that describe a handler's response, and would be wrong on the error response that replaces it. */
 const RESPONSE_HEADERS = /^content-(?!security)|(?:cache|surrogate)-control$|^(?:etag|expires|last-modified|location)$/;
-
-/** Returns the first value of the cookie that has the form of a session ID. */
-function sessionIdOf(c: Context, cookie: string): string | undefined {
-  return (c.req.header("Cookie") ?? "")
-    .split(";")
-    .map((pair) => pair.trim().split("="))
-    .find(([name, value]) => name === cookie && /^[\da-f-]{36}$/.test(value ?? ""))?.[1];
-}
 
 /** Drops the handler's response. Hono copies the remaining headers, such as those for CORS, to the error response. */
 function discardResponse(c: Context): void {
@@ -152,19 +145,12 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     }
 
     const store = new SessionStore(asyncClientOf(clientOf(c)), prefix, ttl, timeout);
-    const id = sessionIdOf(c, cookie);
-    let stored, failure;
-    try {
-      stored = id ? await store.load(id) : undefined;
-    } catch (error) {
-      failure = { error };
-      warnOnce(`a session could not be loaded because of ${(error as Error).name}. Requests that use it fail`);
-    }
-    const current = new Session(store, { id, fields: stored?.fields, isJustMoved: stored?.isJustMoved, failure });
+    const lookup = await lookUp(store, sessionIdsIn(c.req.header("Cookie") ?? "", cookie));
+    const current = new Session(store, lookup);
     sessions.push({ session: current, db, settings });
     c.set("session", current);
     await next();
     // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.
-    if (c.finalized) await finish(c, current, stored?.fields !== undefined && stored.ttl < ttl * (1 - RENEW_AFTER));
+    if (c.finalized) await finish(c, current, (lookup.session?.ttl ?? ttl) < ttl * (1 - RENEW_AFTER));
   };
 }

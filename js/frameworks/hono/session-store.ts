@@ -1,9 +1,14 @@
-// Stores sessions. Each is a hash with a TTL, whose fields hold JSON. Every request to the database involves one key and
+// Stores sessions. Each is a hash with a TTL, whose fields hold JSON. Every transaction involves one key and
 // needs neither WATCH nor, except on Redis 6, Lua. So it works on clusters and the slim engine, and opens no connection.
 //
 // Fields whose names start with a NUL character are bookkeeping:
 //   \0moved      The session has a new ID. This hash remains briefly, but cannot be loaded.
 //   \0link:ID    The previous or next ID of the session. A sign-out follows these, so it wins a race with a regeneration.
+//   \0changed    A regeneration from this ID also changed values, as a sign-in does.
+//   \0emptied    Keeps the hash once its last value has been deleted, so that concurrent requests find the session.
+//
+// A sign-in that starts a new session leaves the key `ID:replaced` for each previous ID. That key does not name the new
+// session. It is separate, because to a regeneration any hash under the old ID means that the session has not ended.
 import { Breaker, timeoutError } from "../../cache/breaker.js";
 import { traitsOf } from "../../client/backend.js";
 import type { AsyncClient } from "../../index.js";
@@ -20,6 +25,15 @@ type Command = [name: string, ...args: string[]];
 export const RESERVED = "\0";
 const MOVED = `${RESERVED}moved`;
 const LINK = `${RESERVED}link:`;
+const CHANGED = `${RESERVED}changed`;
+const EMPTIED = `${RESERVED}emptied`;
+const REPLACED = ":replaced";
+
+/** A write that changes nothing, and so only keeps a read from replicas and caches. */
+const NO_CHANGE: Changes = new Map([[RESERVED, undefined]]);
+
+/** The most IDs of one request that are looked up. A browser has one for each domain and path that the cookie has had. */
+export const MAX_IDS = 8;
 
 /** How long a request that began with the previous ID can still regenerate or destroy the session. */
 const MOVED_TTL_MS = 60_000;
@@ -33,6 +47,9 @@ interface Loaded {
   ttl: number;
   isJustMoved: boolean;
 }
+
+/** The result of a regeneration. Once it is overtaken by a sign-in or a sign-out, that may still delete the new ID. */
+type Move = "moved" | "ended" | "overtaken";
 
 /** Replaces the transaction on Redis 6, which lacks `PEXPIRE … NX`. */
 const IF_EXISTS = `local previous = redis.call('HGETALL', KEYS[1])
@@ -50,6 +67,8 @@ const isLive = (hash: Hash): boolean => exists(hash) && !(MOVED in hash);
 
 /** The message of an error and of its cause. An aborted transaction has the reason in its cause. */
 const reasonOf = (error: unknown): string => `${(error as Error).message} ${(error as Error).cause}`;
+
+const isOutOfMemory = (error: unknown): boolean => /\bOOM\b/.test(reasonOf(error));
 
 export function changesBetween(before: Fields, after: Fields): Changes {
   const names = [...new Set([...before.keys(), ...after.keys()])];
@@ -100,30 +119,85 @@ export class SessionStore {
     });
   }
 
+  /** Records that the browser is about to get another cookie in place of these IDs. */
+  async markReplaced(ids: readonly string[]): Promise<void> {
+    const mark = (key: string) => this.#client.multi().hset(key, MOVED, "1").pexpire(key, MOVED_TTL_MS).exec();
+    await Promise.all(this.#replacedKeys(ids).map((key) => this.#guard("save", "force", () => mark(key))));
+  }
+
+  /** Whether a request that began `elapsedMs` ago with these IDs may have left the browser before it got another cookie. */
+  async isReplaced(ids: readonly string[], elapsedMs: number): Promise<boolean> {
+    // The write changes nothing, but keeps the pipeline from replicas and caches.
+    const read = (key: string) => this.#client.pipeline().pttl(key).hdel(key, RESERVED).exec();
+    const replies = await Promise.all(
+      this.#replacedKeys(ids).map((key) => this.#guard("save", "force", () => read(key))),
+    );
+    return replies.some(([ttl]) => ttl > 0 && MOVED_TTL_MS - ttl < IN_FLIGHT_MS + elapsedMs);
+  }
+
+  /** Undoes {@link markReplaced}. */
+  unmarkReplaced(ids: readonly string[]): Promise<void> {
+    return this.#delete(this.#replacedKeys(ids));
+  }
+
+  #replacedKeys(ids: readonly string[]): string[] {
+    return ids.slice(0, MAX_IDS).map((id) => this.#prefix + id + REPLACED);
+  }
+
   /** Changes a session and optionally renews its TTL. Returns false if the session has ended or has a new ID. */
-  async update(id: string, changes: Changes, renew: boolean): Promise<boolean> {
-    return isLive(await this.#change(id, changes, renew ? this.#ttl : undefined));
+  async update(id: string, before: Fields, after: Fields, renew: boolean): Promise<boolean> {
+    const changes = changesBetween(before, after);
+    const ttl = renew ? this.#ttl : undefined;
+    if (before.size > 0 && after.size === 0) {
+      try {
+        return isLive(await this.#change(id, new Map([...changes, [EMPTIED, "1"]]), ttl));
+      } catch (error) {
+        // A full database must still delete values.
+        if (!isOutOfMemory(error)) throw error;
+      }
+    }
+    return isLive(await this.#change(id, changes, ttl));
   }
 
   /**
    * Gives a session a new ID and the values `after`. Values that this request neither assigned nor changed in place
-   * keep the changes of concurrent requests. Returns false if the session has ended.
+   * keep the changes of concurrent requests.
    */
-  async move(from: string, to: string, before: Fields, after: Fields, assigned: ReadonlySet<string>): Promise<boolean> {
+  async move(from: string, to: string, before: Fields, after: Fields, assigned: ReadonlySet<string>): Promise<Move> {
     // The new hash comes first, so that a failure loses nothing and a sign-out that follows the link finds it.
     await this.create(to, new Map([...after, [LINK + from, "1"]]));
+    const hasChanges = assigned.size > 0 || changesBetween(before, after).size > 0;
     const tombstone = new Map([...changesBetween(before, new Map()), [MOVED, "1"], [LINK + to, "1"]]);
+    if (hasChanges) tombstone.set(CHANGED, "1");
     const previous = await this.#change(from, tombstone, Math.min(MOVED_TTL_MS, this.#ttl));
-    if (!exists(previous)) {
-      await this.#guard("save", "force", () => this.#client.del(this.#prefix + to));
-      return false;
-    }
+    let latest = previous;
     // After a concurrent regeneration both IDs are valid, because the browser may keep either cookie.
-    if (MOVED in previous) return true;
-    const concurrent = [...changesBetween(before, valuesIn(previous))];
+    const concurrent = isLive(previous) ? [...changesBetween(before, valuesIn(previous))] : [];
     const missed = concurrent.filter(([name]) => !assigned.has(name) && before.get(name) === after.get(name));
-    if (missed.length > 0) await this.#change(to, new Map(missed));
-    return true;
+    if (missed.length > 0) {
+      await this.#change(to, new Map(missed));
+      latest = await this.#change(from, NO_CHANGE);
+    }
+    // A cookie for the unchanged values would replace the one from the sign-in.
+    const isOvertaken = CHANGED in latest && !hasChanges;
+    if (exists(latest) && !isOvertaken) return "moved";
+    await this.discard([to]);
+    return exists(previous) ? "overtaken" : "ended";
+  }
+
+  /** Records a sign-in with an ID that has moved, so that a concurrent {@link move} yields to it. */
+  async markChanged(id: string): Promise<void> {
+    await this.#change(id, new Map([[CHANGED, "1"]]));
+  }
+
+  /** Deletes sessions in one command, without following their links. */
+  discard(ids: readonly string[]): Promise<void> {
+    return this.#delete(ids.map((id) => this.#prefix + id));
+  }
+
+  /** Deletes sessions. Beyond {@link MAX_IDS}, their linked IDs are not looked up. */
+  async destroyAll(ids: readonly string[]): Promise<void> {
+    await Promise.all([...ids.slice(0, MAX_IDS).map((id) => this.destroy(id)), this.discard(ids.slice(MAX_IDS))]);
   }
 
   /** Deletes a session under all its linked IDs. Returns false if it had already ended. */
@@ -138,11 +212,15 @@ export class SessionStore {
     return existed;
   }
 
+  async #delete(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0) await this.#guard("destroy", "force", () => this.#client.del([...keys]));
+  }
+
   /** Deletes a hash and returns its contents. */
   #take(key: string): Promise<Hash> {
     return this.#atomically(key, [["DEL", key]]).catch((error: unknown) => {
       // A full database refuses transactions. It also refuses regenerations, so there is no race to guard against.
-      if (!/\bOOM\b/.test(reasonOf(error))) throw error;
+      if (!isOutOfMemory(error)) throw error;
       return this.#pipelined(key, [["DEL", key]]);
     });
   }

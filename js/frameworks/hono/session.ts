@@ -1,17 +1,7 @@
 // One request's view of a session, and the writes that follow from its changes.
 import { warnOnce } from "../../errors/options.js";
+import type { Lookup } from "./session-lookup.js";
 import { changesBetween, type Fields, RESERVED, type SessionStore } from "./session-store.js";
-
-/** The result of looking up the request's cookie. */
-interface Lookup {
-  /** The ID in the cookie, whether or not it has a session. */
-  id?: string | undefined;
-  fields?: Fields | undefined;
-  /** The session has just been given a new ID, whose cookie is on its way to the browser. */
-  isJustMoved?: boolean | undefined;
-  /** Set if the database failed, so it is unknown whether the visitor has a session. */
-  failure?: { error: unknown } | undefined;
-}
 
 const NONE: Fields = new Map();
 
@@ -39,19 +29,18 @@ export class Session {
 
   /** @internal */
   constructor(store: SessionStore, lookup: Lookup) {
-    const { id, fields } = lookup;
     this.#store = store;
     this.#lookup = lookup;
     // An ID without a session is never adopted, because an attacker may have chosen it.
-    this.#saved = id && fields ? { id, fields } : undefined;
+    this.#saved = lookup.session;
     this.#id = this.#saved?.id;
-    this.#values = new Map([...(fields ?? NONE)].map(([name, json]) => [name, JSON.parse(json)]));
+    this.#values = new Map([...(this.#saved?.fields ?? NONE)].map(([name, json]) => [name, JSON.parse(json)]));
   }
 
   /** The session ID. Keep it secret: anyone who knows it can act as the visitor. */
   get id(): string {
     this.#use();
-    this.#hasRead ||= this.#id !== undefined && this.#id === this.#lookup.id;
+    this.#hasRead ||= this.#id !== undefined && this.#id === this.#lookup.session?.id;
     return (this.#id ??= crypto.randomUUID());
   }
 
@@ -112,36 +101,53 @@ export class Session {
     }
     const saved = this.#saved;
     if (saved && saved.id === this.#id) return this.#update(saved, fields, renew);
-    if (this.#lookup.isJustMoved && !this.#isRegenerated) {
+    const { ids, ambiguous = [], justMoved = [] } = this.#lookup;
+    if (justMoved.length > 0 && !this.#isRegenerated) {
       // The cookie of a new session would replace the one from the sign-in.
       if (fields.size > 0) warnEnded();
       return undefined;
     }
 
-    const id = fields.size > 0 && canSetCookie ? (this.#id ??= crypto.randomUUID()) : undefined;
+    // A session that was empty before moves like any other, because ending it would undo a concurrent sign-in.
+    const isKept = fields.size > 0 || (saved?.fields.size === 0 && !this.#mustDestroy);
+    const id = isKept && canSetCookie ? (this.#id ??= crypto.randomUUID()) : undefined;
     if (fields.size > 0 && !canSetCookie)
       warnOnce(
         "changes to a session were discarded because they need a new cookie, and the response headers were already sent. Create or regenerate the session before returning the response",
       );
-    if (this.#mustDestroy || (saved && fields.size === 0)) return this.#replace(id, fields);
+    if (this.#mustDestroy || (saved && !isKept)) return this.#replace(id, fields);
     if (!id) return undefined;
-    if (!saved) return this.#create(id, fields);
+    if (!saved && !this.#isRegenerated) return this.#createForGuest(id, fields);
+    if (!saved) {
+      await this.#store.destroyAll(ambiguous);
+      // Overlapping writes already leave the cookie of a session that has just moved, but regenerations do not.
+      await Promise.all(justMoved.map((moved) => this.#store.markChanged(moved)));
+      return this.#signIn(
+        id,
+        fields,
+        ids.filter((other) => !justMoved.includes(other)),
+      );
+    }
 
+    // An overlapping request may have found another of these IDs live too, and so counts as a guest's.
+    await this.#store.markReplaced(ids.filter((other) => other !== saved.id));
     const assigned = new Map([...fields].filter(([name]) => this.#assigned.has(name)));
-    if (await this.#store.move(saved.id, id, saved.fields, fields, this.#assigned)) {
+    const result = await this.#store.move(saved.id, id, saved.fields, fields, this.#assigned);
+    if (result === "moved") {
       this.#saved = { id, fields };
       return id;
     }
     this.#saved = undefined;
     for (const name of fields.keys()) if (!this.#assigned.has(name)) this.#values.delete(name);
-    return this.#createAfterEnd(id, assigned);
+    if (result === "ended") return this.#createAfterEnd(id, assigned);
+    return assigned.size > 0 ? this.#dropValues() : undefined;
   }
 
   async #update(saved: { id: string; fields: Fields }, fields: Fields, renew: boolean): Promise<string | undefined> {
     const { id } = saved;
     const changes = changesBetween(saved.fields, fields);
     if (changes.size === 0 && !renew) return undefined;
-    const isLive = await this.#store.update(id, changes, renew).catch((error: unknown) => {
+    const isLive = await this.#store.update(id, saved.fields, fields, renew).catch((error: unknown) => {
       if (changes.size > 0) throw error;
       warnOnce(`a session could not be renewed because of ${(error as Error).name}. The next request tries again`);
       return false;
@@ -153,22 +159,56 @@ export class Session {
 
   /** Destroys the session, and starts another if `id` is given. */
   async #replace(id: string | undefined, fields: Fields): Promise<string | undefined> {
-    // The cookie's ID counts even if it did not load, because a concurrent request may just have regenerated it.
-    const oldId = this.#saved?.id ?? this.#lookup.id;
+    const own = this.#saved?.id;
+    // The cookies' IDs count even if they did not load, because a concurrent request may just have regenerated them.
+    const others = this.#lookup.ids.filter((other) => other !== own);
+    let existed: boolean;
     this.#mustDestroy = false;
-    if (!oldId) return id && this.#create(id, fields);
-    const existed = await this.#store.destroy(oldId).catch((error: unknown) => {
+    try {
+      existed = own !== undefined && (await this.#store.destroy(own));
+      // A cookie with another domain outlasts the sign-out, and must not keep the guest from starting a session.
+      await Promise.all([this.#store.destroyAll(others), id ?? this.#store.unmarkReplaced(others)]);
+    } catch (error) {
       this.#mustDestroy = true;
       throw error;
-    });
+    }
     this.#saved = undefined;
-    return (id && (await (existed ? this.#create(id, fields) : this.#createAfterEnd(id, fields)))) ?? "";
+    if (!id) return own || others.length > 0 ? "" : undefined;
+    const cookie = await (existed ? this.#signIn(id, fields) : this.#createAfterEnd(id, fields));
+    // If a concurrent sign-in has ended the session, as when a form is submitted twice, its cookie must stay.
+    return cookie ?? ((await this.#isReplaced()) ? undefined : "");
   }
 
-  async #create(id: string, fields: Fields): Promise<string> {
-    await this.#store.create(id, fields);
+  /** Starts a session whose cookie takes precedence over those of overlapping requests with the `replaced` IDs. */
+  async #signIn(id: string, fields: Fields, replaced = this.#lookup.ids): Promise<string> {
+    await Promise.all([this.#store.markReplaced(replaced), this.#store.create(id, fields)]);
     this.#saved = { id, fields };
     return id;
+  }
+
+  /** Starts a session, unless its cookie would replace the one from an overlapping sign-in. */
+  async #createForGuest(id: string, fields: Fields): Promise<string | undefined> {
+    // Beside other live sessions, the new one would not count either.
+    await this.#store.discard(this.#lookup.ambiguous ?? []);
+    await this.#store.create(id, fields);
+    // The check comes last, so that a sign-in which it misses also responds later.
+    if (await this.#isReplaced()) {
+      await this.#store.discard([id]);
+      return this.#dropValues();
+    }
+    this.#saved = { id, fields };
+    return id;
+  }
+
+  #isReplaced(): Promise<boolean> {
+    const { ids, startedAt } = this.#lookup;
+    return this.#store.isReplaced(ids, Math.max(Date.now() - startedAt, 0));
+  }
+
+  #dropValues(): undefined {
+    warnEnded();
+    this.#values.clear();
+    return undefined;
   }
 
   /**
@@ -177,9 +217,6 @@ export class Session {
    */
   async #createAfterEnd(id: string, fields: Fields): Promise<string | undefined> {
     if (fields.size === 0) return undefined;
-    if (!this.#hasRead) return this.#create(id, fields);
-    warnEnded();
-    this.#values.clear();
-    return undefined;
+    return this.#hasRead ? this.#dropValues() : this.#signIn(id, fields);
   }
 }

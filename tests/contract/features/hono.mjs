@@ -107,4 +107,10 @@ scenario("hono-session", "acknowledged changes last, and a sign-out wins over a 
     return regenerate(late);
   });
   for (const each of [second, third, fourth]) same(await userOf(each), undefined, "the user after the sign-out");
+
+  const guest = await visit(undefined, (current) => (current.set("seen", 1), current.id));
+  const signedIn = await visit(guest, (current) => (current.destroy(), current.set("user", "bob"), current.id));
+  const late = await visit(guest, (current) => (current.set("user", "eve"), current.id));
+  const both = `${guest}; session=${signedIn}`;
+  same([await userOf(late), await userOf(both)], [undefined, "bob"], "the users of a late request and of two cookies");
 });
