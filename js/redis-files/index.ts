@@ -97,6 +97,8 @@ export class Import {
   /** The session that has the database to itself. */
   #session: number;
   readonly #isFresh: boolean;
+  /** Whether keys and function libraries of the same name are overwritten. */
+  readonly #replaces: boolean;
   /** What the file is, once that is known. */
   #stage: "unknown" | "rdb" | "log" = "unknown";
   #head: Uint8Array = EMPTY;
@@ -125,6 +127,7 @@ export class Import {
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
     instance.door.rarely((engine) => engine.load_all());
     this.#isFresh = keys === 0;
+    this.#replaces = replace;
     this.#evictions = countEvictions(instance.door);
     this.#session = instance.door.open(true);
     this.#restoreLibraries = saveLibraries((args) => this.call(args));
@@ -179,7 +182,7 @@ export class Import {
 
   /** Begins the file, or its next part. */
   begin(): void {
-    this.#step(this.#isFresh ? FILE_BEGIN : FILE_REPLACE, undefined, this.#session);
+    this.#step(this.#replaces ? FILE_REPLACE : FILE_BEGIN, undefined, this.#session);
     if (this.report.skipped) this.#step(FILE_SKIP);
     this.#stage = "unknown";
     this.#head = EMPTY;

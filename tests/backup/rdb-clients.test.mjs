@@ -142,6 +142,15 @@ test("a failed in-process import restores the function libraries, and reports th
   assert.deepEqual([error.imported.keys, db.dbsize(), libraryNames(db)], [200, 201, ["old"]]);
 });
 
+test("replace overwrites a function library in a database without keys", async (t) => {
+  const db = await closing(t, open());
+  db.call("FUNCTION", "LOAD", library("old"));
+  const file = fileOf((source) => source.call("FUNCTION", "LOAD", library("old", 2)));
+  await assert.rejects(importRdb(db, file), /already exists/);
+  await importRdb(db, file, { replace: true });
+  assert.equal(db.call("FCALL", "old", 0), 2);
+});
+
 test("a full target stops the import, and one that evicts fails it", async (t) => {
   const db = await closing(t, open({ config: { maxmemory: "4mb" } }));
   const full = await failureOf(importRdb(db.portable(), many));
