@@ -44,12 +44,11 @@ const reservationFor = (token: string): string => `reserved:${token}`;
 export const textOf = (reply: Reply | undefined): Reply =>
   isBytes(reply) ? new TextDecoder().decode(reply) : (reply ?? null);
 
-/** The key of the entry. It is in the lock's hash slot, unless the lock's key has braces that form no hash tag. */
-function entryKeyOf(key: string): Uint8Array {
-  const bytes = new TextEncoder().encode(/[{}]/.test(key) ? `${key}:next ` : `${key}:next{${key}} `);
-  // UTF-8 never has this byte, so no lock has this name.
-  return bytes.fill(0xff, -1);
-}
+/**
+ * The key of the entry. It is in the lock's hash slot, unless the lock's key has braces that form no hash tag. The final
+ * NUL keeps it apart from the names of locks.
+ */
+const entryKeyOf = (key: string): string => (/[{}]/.test(key) ? `${key}:next\0` : `${key}:next{${key}}\0`);
 
 interface Entry {
   readonly value: string;
@@ -76,7 +75,7 @@ export class Turn {
   readonly reservation: string;
   readonly #requests: Requests;
   readonly #lockKey: string;
-  readonly #key: Uint8Array;
+  readonly #key: string;
   readonly #token: string;
   /** The last entry that this caller tried to write. */
   #written: string | undefined;

@@ -18,7 +18,7 @@ export type Command = readonly [name: string, ...args: Arg[]];
 
 /** Sets a key, or deletes it if there is no `value`, provided that it holds `expected`. */
 export interface Swap {
-  readonly key: string | Uint8Array;
+  readonly key: string;
   readonly expected: string;
   readonly value?: string | undefined;
   readonly px?: number | undefined;
