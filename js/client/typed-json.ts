@@ -182,7 +182,7 @@ function createView(db: Client, isAsync: boolean): Record<keyof TypedJson, unkno
  */
 export function typedJson<D extends Client>(db: D): D extends { portable: unknown } ? TypedJson : AsyncTypedJson;
 export function typedJson(db: Client): object {
-  // It only sends raw commands, which has always worked with the `call()` of ioredis too.
-  if (typeof db !== "object" || typeof db?.call !== "function") requireClient("typedJson", db);
+  // Every function has a `call()` too.
+  requireClient("typedJson", db, typeof db === "function" ? "pipeline" : "call");
   return createView(db, !("portable" in db));
 }

@@ -12,7 +12,6 @@ import { Redis as IoredisDriver } from "cachelet/ioredis";
 import { keyvStore } from "cachelet/keyv";
 import { cacheHandler, directiveHandler } from "cachelet/next";
 import { createClient as createDriver } from "cachelet/node-redis";
-import { typedJson } from "cachelet/typed";
 import { Hono } from "hono";
 import { Cluster, Redis as Ioredis } from "ioredis";
 import { createElement } from "react";
@@ -72,7 +71,6 @@ const OTHER_FIXES = {
 };
 
 const ACCEPTED = {
-  typedJson: ["ioredis", "ioredis' Cluster", "cachelet/ioredis"],
   cacheHandler: ["promise"],
   directiveHandler: ["promise"],
   useKey: ["undefined", "null"],
@@ -160,10 +158,4 @@ test("other copies of the package and wrappers of a client are accepted", async 
     assert.equal(await keyvStore(each).set("c", "stored"), true);
   }
   assert.equal(await directiveHandler(Promise.resolve(db), { onError: assert.fail }).get("a"), undefined);
-});
-
-test("typedJson() works with ioredis, as in earlier releases", async () => {
-  const json = typedJson(driver);
-  await json.set("user", "$", { visits: 1 });
-  assert.deepEqual(await json.numincrby("user", "$.visits", 1), [2]);
 });
