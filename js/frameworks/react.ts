@@ -5,11 +5,11 @@ import type { Cache, Duration } from "../cache/index.js";
 import { requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
-import { type KeyOptions, KeyStore } from "./live/key.js";
-import type { LiveState } from "./live/store.js";
-import { type WrapOptions, wrapOptionsOf, WrapStore } from "./live/wrap.js";
-import { report, type WritableKeyOptions, WritableStore } from "./live/writable.js";
-import type { Sessions, SessionState } from "./session/types.js";
+import { type KeyOptions, KeyStore } from "../live/key.js";
+import type { LiveState } from "../live/store.js";
+import { type WrapOptions, wrapOptionsOf, WrapStore } from "../live/wrap.js";
+import { report, type WritableKeyOptions, WritableStore } from "../live/writable.js";
+import type { Sessions, SessionState } from "../session/types.js";
 
 export type { KeyOptions, WrapOptions };
 

@@ -19,6 +19,8 @@ const LAYERS = [
   "index.ts",
   "cache",
   "rate-limit",
+  "live",
+  "session",
   "frameworks",
   "remote",
   "platform",

@@ -15,7 +15,7 @@ const map = {
     "cachelet/cache": "/node_modules/cachelet/dist/cache/index.js",
     "cachelet/cluster": "/node_modules/cachelet/dist/threads/browser.js",
     "cachelet/http": "/node_modules/cachelet/dist/http/rest.js",
-    "cachelet/live": "/node_modules/cachelet/dist/frameworks/live.js",
+    "cachelet/live": "/node_modules/cachelet/dist/live/index.js",
     "cachelet/rdb": "/node_modules/cachelet/dist/rdb.js",
     "cachelet/typed": "/node_modules/cachelet/dist/client/typed.js",
   },

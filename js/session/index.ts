@@ -1,22 +1,15 @@
 // `cachelet/session`: one user's session in a database that browser tabs share.
 import { createCache } from "../cache/index.js";
 import type { AsyncClient } from "../index.js";
-import { SessionManager } from "./session/manager.js";
-import { checkSessionsOptions } from "./session/options.js";
-import { clearsOf } from "./session/scope.js";
-import { tabId } from "./session/tab.js";
-import type { Sessions, SessionsOptions } from "./session/types.js";
+import { SessionManager } from "./manager.js";
+import { checkSessionsOptions } from "./options.js";
+import { clearsOf } from "./scope.js";
+import { tabId } from "./tab.js";
+import type { Sessions, SessionsOptions } from "./types.js";
 
 export * from "../client/errors.js";
 export type { Duration } from "../errors/duration.js";
-export type {
-  Session,
-  Sessions,
-  SessionsOptions,
-  SessionState,
-  SessionWarning,
-  SignInOptions,
-} from "./session/types.js";
+export type { Session, Sessions, SessionsOptions, SessionState, SessionWarning, SignInOptions } from "./types.js";
 
 type SharedClient = AsyncClient & { wipe(): Promise<void> };
 

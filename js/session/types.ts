@@ -1,6 +1,6 @@
 // The public types of `cachelet/session`.
-import type { Cache, CacheOptions, Duration } from "../../cache/index.js";
-import type { AsyncClient } from "../../index.js";
+import type { Cache, CacheOptions, Duration } from "../cache/index.js";
+import type { AsyncClient } from "../index.js";
 
 /** A session keeps the timeouts that it was started with. `Infinity` disables a timeout. */
 export interface Timeouts {

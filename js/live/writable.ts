@@ -1,8 +1,8 @@
 // A live key that can be written. It shows a new value at once, because a text field loses its cursor position if its
 // value arrives a round trip late.
-import { requireClient } from "../../client/require-client.js";
-import { checkOptions } from "../../errors/options.js";
-import type { AsyncClient, Cachelet } from "../../index.js";
+import { requireClient } from "../client/require-client.js";
+import { checkOptions } from "../errors/options.js";
+import type { AsyncClient, Cachelet } from "../index.js";
 import { type KeyOptions, KeyStore, limited } from "./key.js";
 
 /** Options of `writableKey()` and `useWritableKey()`. */

@@ -1,19 +1,19 @@
 // The client of one session. wipe() stops the writes that a tab made before it learned of the wipe. This client stops
 // the later ones, and withholds every reply that arrives after the session's end, because it may be the next user's.
-import type { ScopeTraits } from "../../cache/below.js";
+import type { ScopeTraits } from "../cache/below.js";
 import {
   type Backend,
   type SessionBackend,
   type Subscriber,
   type SubscriptionHandle,
   traitsOf,
-} from "../../client/backend.js";
-import type { Args, Clears, EndpointTraits } from "../../client/core/endpoint.js";
-import type { AsyncClient } from "../../client/portable.js";
-import { hookOf } from "../../client/trace.js";
-import { SESSIONS } from "../../client/tracking-access.js";
-import { ClosedError } from "../../errors/index.js";
-import type { Reply } from "../../resp/codec.js";
+} from "../client/backend.js";
+import type { Args, Clears, EndpointTraits } from "../client/core/endpoint.js";
+import type { AsyncClient } from "../client/portable.js";
+import { hookOf } from "../client/trace.js";
+import { SESSIONS } from "../client/tracking-access.js";
+import { ClosedError } from "../errors/index.js";
+import type { Reply } from "../resp/codec.js";
 
 export const clearsOf = (db: AsyncClient): Clears | undefined => (traitsOf(db) as EndpointTraits).clears;
 

@@ -2,11 +2,11 @@
 // whenever it may have changed.
 //
 // Only a synchronous client has a `portable()` method, so that is how this file recognizes one.
-import { type KeySource, traitsOf } from "../../client/backend.js";
-import { requireClient } from "../../client/require-client.js";
-import { checkOptions } from "../../errors/options.js";
-import type { AsyncClient, Cachelet } from "../../index.js";
-import { withTimeout } from "../../storage/internal/stalls.js";
+import { type KeySource, traitsOf } from "../client/backend.js";
+import { requireClient } from "../client/require-client.js";
+import { checkOptions } from "../errors/options.js";
+import type { AsyncClient, Cachelet } from "../index.js";
+import { withTimeout } from "../storage/internal/stalls.js";
 import { getBatched } from "./batch.js";
 import { isEngineMissing, isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";

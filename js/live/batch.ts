@@ -1,6 +1,6 @@
 // Combines the reads that live stores make in one tick.
-import { batchesOf } from "../../cache/bulk.js";
-import type { AsyncClient } from "../../index.js";
+import { batchesOf } from "../cache/bulk.js";
+import type { AsyncClient } from "../index.js";
 
 /**
  * Returns a function that collects the keys that are requested from an owner in one tick, and passes them to `read`

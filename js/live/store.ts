@@ -1,5 +1,5 @@
 // The part that all live stores share: subscribers, the current state, and reading again when a key changes.
-import type { AsyncClient, Cachelet } from "../../index.js";
+import type { AsyncClient, Cachelet } from "../index.js";
 import { isEqual } from "./equal.js";
 import { type Feed, feedOf } from "./feed.js";
 

@@ -1,13 +1,13 @@
 // Tells the live stores of one client when to read their keys again. They share one connection, which is open while
 // any of them has a subscriber. All work is deferred to a microtask, so that the changes of one tick cause one round of
 // reads, and a component that unsubscribes and subscribes again keeps the connection.
-import { asyncClientOf, scopeOf } from "../../cache/below.js";
-import { traitsOf } from "../../client/backend.js";
-import type { EndpointTraits } from "../../client/core/endpoint.js";
-import { isClosed, track } from "../../client/tracking.js";
-import { soon, timer } from "../../engine/timers.js";
-import { warnOnce } from "../../errors/options.js";
-import type { AsyncClient, Cachelet } from "../../index.js";
+import { asyncClientOf, scopeOf } from "../cache/below.js";
+import { traitsOf } from "../client/backend.js";
+import type { EndpointTraits } from "../client/core/endpoint.js";
+import { isClosed, track } from "../client/tracking.js";
+import { soon, timer } from "../engine/timers.js";
+import { warnOnce } from "../errors/options.js";
+import type { AsyncClient, Cachelet } from "../index.js";
 import { type NotificationEvents, notify } from "./notifications.js";
 
 /** `isReset` means that the database was flushed, or that changes may have been missed. */

@@ -1,7 +1,7 @@
 // Checks the options of sessions. Unlike elsewhere, an unknown option is an error: a misspelled timeout would keep a
 // user signed in for longer than intended.
-import { type Duration, milliseconds } from "../../errors/duration.js";
-import type { OptionNames } from "../../errors/options.js";
+import { type Duration, milliseconds } from "../errors/duration.js";
+import type { OptionNames } from "../errors/options.js";
 import type { SessionsOptions, SignInOptions, Timeouts } from "./types.js";
 
 const DEFAULT_WARNING_MS = 60_000;

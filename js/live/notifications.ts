@@ -1,13 +1,13 @@
 // Reports changed keys where CLIENT TRACKING is unavailable: for users without the permission, and under a leader tab
 // with the slim engine of an earlier release.
 // Keyspace notifications cover neither flushes nor imports, so those are found by polling counters in INFO.
-import { literally } from "../../cache/below.js";
-import type { TrackingEvents } from "../../client/tracking.js";
-import { timer } from "../../engine/timers.js";
-import { ClosedError, ReplyError } from "../../errors/index.js";
-import { warnOnce } from "../../errors/options.js";
-import { SWEEPS } from "../../generated/reads.js";
-import type { AsyncClient } from "../../index.js";
+import { literally } from "../cache/below.js";
+import type { TrackingEvents } from "../client/tracking.js";
+import { timer } from "../engine/timers.js";
+import { ClosedError, ReplyError } from "../errors/index.js";
+import { warnOnce } from "../errors/options.js";
+import { SWEEPS } from "../generated/reads.js";
+import type { AsyncClient } from "../index.js";
 
 const POLL_INTERVAL_MS = 1_000;
 

@@ -1,6 +1,6 @@
 // Reads the session's keys from the leader, or from the store's summary while there is no engine.
-import type { StartupAccess, StringValues } from "../../client/core/endpoint.js";
-import type { AsyncClient } from "../../index.js";
+import type { StartupAccess, StringValues } from "../client/core/endpoint.js";
+import type { AsyncClient } from "../index.js";
 import { pendingActivity } from "./activity.js";
 import { type Contents, contentsOf, STATE_KEYS } from "./record.js";
 

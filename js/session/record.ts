@@ -7,7 +7,7 @@
 //   session:live…        the offline values of live clients: see remote/scoped/session-values.ts
 //
 // None has a TTL. An expired record must remain, so that the next tab to open knows that there is data to erase.
-import { decodeValue } from "../../serializer/readable.js";
+import { decodeValue } from "../serializer/readable.js";
 import type { Lifetime } from "./options.js";
 import type { SessionWarning } from "./types.js";
 

@@ -2,12 +2,12 @@
 //
 // A load writes its lock to the entry's key, so calling `wrap()` after every change would never end for a loader that
 // fails. Instead, a change causes a plain read, and a miss causes a load only if a value is expected to be there.
-import type { Duration } from "../../errors/duration.js";
-import { type CachedValue, type EntryHandle, OPEN_ENTRY } from "../../cache/handle.js";
-import type { Cache } from "../../cache/index.js";
-import { checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "../../cache/options.js";
-import { soon, timer } from "../../engine/timers.js";
-import { checkOptions } from "../../errors/options.js";
+import type { Duration } from "../errors/duration.js";
+import { type CachedValue, type EntryHandle, OPEN_ENTRY } from "../cache/handle.js";
+import type { Cache } from "../cache/index.js";
+import { checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "../cache/options.js";
+import { soon, timer } from "../engine/timers.js";
+import { checkOptions } from "../errors/options.js";
 import { batched, getBatched } from "./batch.js";
 import { isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";

@@ -4,15 +4,15 @@
 // its Scope as soon as it learns of a new generation. Timers only make a tab look at the clock: whether a session has
 // expired is always decided by a read from the leader. Without an engine, it is decided by the store's summary, which
 // is checked again as part of the erasure.
-import { createCache } from "../../cache/index.js";
-import { traitsOf } from "../../client/backend.js";
-import type { EndpointTraits, StartupAccess, StringValues } from "../../client/core/endpoint.js";
-import { atMost } from "../../client/core/watchdog.js";
-import { SESSIONS } from "../../client/tracking-access.js";
-import { timer } from "../../engine/timers.js";
-import { ClosedError } from "../../errors/index.js";
-import type { AsyncClient } from "../../index.js";
-import { encodeValue } from "../../serializer/readable.js";
+import { createCache } from "../cache/index.js";
+import { traitsOf } from "../client/backend.js";
+import type { EndpointTraits, StartupAccess, StringValues } from "../client/core/endpoint.js";
+import { atMost } from "../client/core/watchdog.js";
+import { SESSIONS } from "../client/tracking-access.js";
+import { timer } from "../engine/timers.js";
+import { ClosedError } from "../errors/index.js";
+import type { AsyncClient } from "../index.js";
+import { encodeValue } from "../serializer/readable.js";
 import { isEqual } from "../live/equal.js";
 import { feedOf } from "../live/feed.js";
 import { clearPendingActivity, PENDING_PREFIX, pendingActivity, setPendingActivity } from "./activity.js";

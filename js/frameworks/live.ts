@@ -1,5 +1,0 @@
-// `cachelet/live`: stores that follow a key or a cached result, for any UI framework.
-export { type KeyOptions, liveKey } from "./live/key.js";
-export type { LiveState, LiveStore } from "./live/store.js";
-export { liveWrap, type WrapOptions } from "./live/wrap.js";
-export { type WritableKey, writableKey, type WritableKeyOptions } from "./live/writable.js";
