@@ -1,6 +1,6 @@
 // `withLock()`: mutual exclusion through a key that holds its owner's random token, and expires unless it is renewed.
 import { backoff } from "../client/core/retry.js";
-import { after, sleep } from "../client/core/watchdog.js";
+import { after, sleep } from "../timing/watchdog.js";
 import { requireClient } from "../client/require-client.js";
 import { isWorkers } from "../database/requests.js";
 import { type Duration, milliseconds } from "../errors/duration.js";

@@ -9,8 +9,8 @@
 // the time of their creation.
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits } from "../client/core/endpoint.js";
-import { atMost } from "../client/core/watchdog.js";
-import { soon, timer } from "../engine/timers.js";
+import { atMost } from "../timing/watchdog.js";
+import { soon, timer } from "../timing/timers.js";
 import type { AsyncClient } from "../index.js";
 import { MAX_DELAY_MS } from "./breaker.js";
 import { decode, encode, timeOf } from "./record.js";

@@ -3,7 +3,7 @@ import { checkOptions, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
 import { platformDial } from "../database/links.js";
 import { openStore, openStoreSync } from "../database/recovery.js";
-import { whenImported } from "../storage/internal/stalls.js";
+import { whenImported } from "../timing/stalls.js";
 import { Cachelet } from "./client.js";
 import { OPEN_OPTIONS, type OpenOptions } from "./open-options.js";
 

@@ -19,7 +19,7 @@ import { HOOK, type TraceHook } from "./trace.js";
 import { SESSIONS } from "./tracking-access.js";
 import type { Reader } from "../engine/copies.js";
 import { isShort } from "../engine/short.js";
-import { soon } from "../engine/timers.js";
+import { soon } from "../timing/timers.js";
 import { type Backend, type ClientTraits, type CommandRunner, type ScanPage, TRAITS } from "./backend.js";
 import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
 

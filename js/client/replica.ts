@@ -4,7 +4,7 @@ import type { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
 import { DEFAULT_PORT, invalidUrl, parseRedisUrl, type RedisUrl } from "../resp/url.js";
 import type { Reply } from "../resp/codec.js";
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 import type { ClientTraits } from "./backend.js";

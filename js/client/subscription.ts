@@ -11,7 +11,7 @@ import { checkOptions, type Size, toBytes } from "../errors/options.js";
 import { FrameReader } from "../resp/frames.js";
 import { isValue } from "./arguments.js";
 import type { Backend, Subscriber } from "./backend.js";
-import { soon, timer } from "../engine/timers.js";
+import { soon, timer } from "../timing/timers.js";
 import { readText } from "../resp/text.js";
 import { type Waiter, waitersOf } from "../database/waiters.js";
 

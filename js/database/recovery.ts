@@ -1,5 +1,5 @@
 // Opens a store and loads its data into an engine.
-import { later } from "../engine/timers.js";
+import { later } from "../timing/timers.js";
 import { ClosedError, EngineLostError, StorageError } from "../errors/index.js";
 import { ERASE_NOTHING } from "../generated/numbers.js";
 import type { Storage, Store } from "../storage/adapter.js";

@@ -2,7 +2,7 @@
 // belongs to the request that created it, and ends silently when that request's client disconnects. Durable Objects and
 // other platforms have no such boundary.
 import type { Instance } from "./instance.js";
-import { later, timer } from "../engine/timers.js";
+import { later, timer } from "../timing/timers.js";
 
 /** The part of a Worker's `ctx`, the third argument of its handlers, that Cachelet uses. */
 export interface RequestContext {

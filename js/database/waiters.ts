@@ -3,7 +3,7 @@
 // that request runs.
 import type { Connection, Instance } from "./instance.js";
 import { border } from "./requests.js";
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 
 /** A caller that waits in a Worker request. */
 export interface Waiter {

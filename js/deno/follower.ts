@@ -2,7 +2,7 @@
 //
 // `kv.watch` reports them at once on a KV server. On a SQLite file, it sees only the writes of its own process, and a
 // server's stream can break unnoticed. The follower therefore polls as well.
-import { after } from "../client/core/watchdog.js";
+import { after } from "../timing/watchdog.js";
 import type { KvEntry, KvRange } from "./kv.js";
 import type { Log } from "./log.js";
 

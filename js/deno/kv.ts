@@ -1,5 +1,5 @@
 // The part of Deno KV that a shared database uses, its limits, and retries of its transient errors.
-import { after, afterTicks, timeoutError } from "../client/core/watchdog.js";
+import { after, afterTicks, timeoutError } from "../timing/watchdog.js";
 import { ClosedError, StorageError } from "../errors/index.js";
 import type { Read, ReadAhead } from "./read-ahead.js";
 

@@ -7,7 +7,7 @@
 //   5. Delete the old objects.
 //
 // After a crash before step 4, the old store is intact. After a later one, the next `openShared()` repeats step 5.
-import { sleep } from "../client/core/watchdog.js";
+import { sleep } from "../timing/watchdog.js";
 import type { Cachelet } from "../client/client.js";
 import { openStored } from "../client/open.js";
 import type { AsyncClient } from "../client/portable.js";

@@ -3,7 +3,7 @@
 // An instance that has just committed knows the head and can commit again at once, while the others must read first. Left
 // alone, it would always win. A writer that keeps losing therefore stores a ticket, and writers defer to the oldest
 // ticket. Tickets are only advice: correctness rests on the check of the head, so a ticket can be removed at any time.
-import { sleep } from "../client/core/watchdog.js";
+import { sleep } from "../timing/watchdog.js";
 import { type Commit, type Key, type KvEntry, type KvRange } from "./kv.js";
 import type { Log } from "./log.js";
 

@@ -1,7 +1,7 @@
 // The default clock of commands. Reading the time costs about as much as a GET, so the calls of one synchronous stretch
 // share a reading, a few dozen at most; a stretch ends with the microtask queue. Only the platform's own `Date.now` is
 // shared: one that a test has put in its place moves within a stretch, too.
-import { soon } from "./timers.js";
+import { soon } from "../timing/timers.js";
 
 /** Commands that may share one reading: a loop of them sees time move all the same. */
 const SHARED = 32;

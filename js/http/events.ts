@@ -5,7 +5,7 @@ import type { Connection, Transport } from "../database/instance.js";
 import { APART, border, watchFor } from "../database/requests.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { FrameReader } from "../resp/frames.js";
-import { soon, timer } from "../engine/timers.js";
+import { soon, timer } from "../timing/timers.js";
 import type { Access } from "./backend.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
 import { HIGH_WATER_BYTES } from "./socket-sender.js";

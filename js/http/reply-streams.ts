@@ -1,6 +1,6 @@
 // Sends large replies as streams, and runs their commands only as fast as the caller reads. The replies to one batch
 // can be larger than a Durable Object's whole isolate.
-import { later } from "../engine/timers.js";
+import { later } from "../timing/timers.js";
 import { warnOnce } from "../errors/options.js";
 import { concat } from "../resp/codec.js";
 import type { Awaitable } from "./backend.js";

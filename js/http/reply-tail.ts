@@ -1,6 +1,6 @@
 // A reply that is too large to hold is passed on as its first bytes, with a tail that produces the rest on demand. Code
 // that only counts replies or looks at their type need not know. Code that sends or discards one must take its tail.
-import { later } from "../engine/timers.js";
+import { later } from "../timing/timers.js";
 
 export interface Tail {
   /** The number of bytes that it holds. It is zero after the last chunk. */

@@ -1,7 +1,7 @@
 // Backpressure for the server WebSockets of Workers and Deno, whose send() accepts any amount of data.
 import { backoff } from "../client/core/retry.js";
 import type { Transport } from "../database/connection.js";
-import { later } from "../engine/timers.js";
+import { later } from "../timing/timers.js";
 
 /**
  * A socket or event stream that buffers more is full. Closing it does not release its buffer, and no limit covers the sum

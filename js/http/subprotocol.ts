@@ -3,7 +3,7 @@
 import { word } from "../client/names.js";
 import { textOf } from "../client/subscription.js";
 import type { Connection, Peer, Transport } from "../database/connection.js";
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 import { FrameScanner } from "../resp/frames.js";
 import { RequestReader } from "../resp/requests.js";
 import { encode } from "../resp/text.js";

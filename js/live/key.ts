@@ -6,7 +6,7 @@ import { type KeySource, traitsOf } from "../client/backend.js";
 import { requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
-import { withTimeout } from "../storage/internal/stalls.js";
+import { withTimeout } from "../timing/stalls.js";
 import { getBatched } from "./batch.js";
 import { isEngineMissing, isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";

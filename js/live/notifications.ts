@@ -3,7 +3,7 @@
 // Keyspace notifications cover neither flushes nor imports, so those are found by polling counters in INFO.
 import { literally } from "../cache/below.js";
 import type { TrackingEvents } from "../client/tracking.js";
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { warnOnce } from "../errors/options.js";
 import { SWEEPS } from "../generated/reads.js";

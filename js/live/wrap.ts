@@ -6,7 +6,7 @@ import type { Duration } from "../errors/duration.js";
 import { type CachedValue, type EntryHandle, OPEN_ENTRY } from "../cache/handle.js";
 import type { Cache } from "../cache/index.js";
 import { checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "../cache/options.js";
-import { soon, timer } from "../engine/timers.js";
+import { soon, timer } from "../timing/timers.js";
 import { checkOptions } from "../errors/options.js";
 import { batched, getBatched } from "./batch.js";
 import { isTransient } from "./feed.js";

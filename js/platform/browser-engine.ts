@@ -1,5 +1,5 @@
 // Loads the engine in browsers: from the wasm file, or from a JavaScript module that embeds it if the bundler left the file out.
-import { whenImported } from "../storage/internal/stalls.js";
+import { whenImported } from "../timing/stalls.js";
 import { fetchEmbedded } from "./fetch-embedded.js";
 import { explainPolicy } from "./policy.js";
 

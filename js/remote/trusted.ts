@@ -5,7 +5,7 @@ import { cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
 import { serverEndpoint } from "../client/core/tcp.js";
 import { AsyncClient } from "../client/portable.js";
 import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../resp/url.js";
-import { whenImported } from "../storage/internal/stalls.js";
+import { whenImported } from "../timing/stalls.js";
 import { RemoteExecutor } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
 import { webSocketEndpoint } from "./websocket.js";

@@ -4,7 +4,7 @@ import type { Args, Connection, ConnectionEvents, Exchange, Role } from "../clie
 import { commandsIn, sizeOf } from "../client/core/pipelining.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import { serverSettings } from "../client/core/tcp.js";
-import { after, timeoutError } from "../client/core/watchdog.js";
+import { after, timeoutError } from "../timing/watchdog.js";
 import { openWebSocket, type WebSocketStream } from "../client/core/websocket.js";
 import { word } from "../client/marks.js";
 import { textOf } from "../client/subscription.js";

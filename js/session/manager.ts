@@ -7,9 +7,9 @@
 import { createCache } from "../cache/index.js";
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits, StartupAccess, StringValues } from "../client/core/endpoint.js";
-import { atMost } from "../client/core/watchdog.js";
+import { atMost } from "../timing/watchdog.js";
 import { SESSIONS } from "../client/tracking-access.js";
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 import { ClosedError } from "../errors/index.js";
 import type { AsyncClient } from "../index.js";
 import { encodeValue } from "../serializer/readable.js";

@@ -1,6 +1,6 @@
 // Identifies a browser tab. sessionStorage keeps the ID across reloads, but a duplicated tab gets a copy of it. A page
 // therefore holds a Web Lock on its ID, and takes a new ID if another page holds that lock.
-import { withTimeout } from "../storage/internal/stalls.js";
+import { withTimeout } from "../timing/stalls.js";
 
 const STORAGE_KEY = "cachelet:tab";
 

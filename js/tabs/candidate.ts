@@ -8,7 +8,7 @@ import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
 import { SILENCE } from "./protocol.js";
 import type { Reign } from "./reign.js";
-import { delay } from "./timers.js";
+import { delay } from "../timing/unthrottled.js";
 
 /** A tab that lost the lead while it was opening the store may still take the store, and gives it back at once. */
 const TAKEN_RETRIES = 2;

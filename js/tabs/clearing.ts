@@ -4,14 +4,14 @@
 // compares generations whenever it reaches a leader, so it also learns of what happened while it was frozen or away.
 import type { Clears, StringValues } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
-import { later, soon } from "../engine/timers.js";
+import { later, soon } from "../timing/timers.js";
 import { ClosedError, InterruptedError, StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage } from "../storage/adapter.js";
 import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
 import type { Place } from "./place.js";
 import { type Generation, type Loss, newId, SILENCE } from "./protocol.js";
-import { delay } from "./timers.js";
+import { delay } from "../timing/unthrottled.js";
 
 /** A wipe that has found no leader in this many checks, about five seconds, erases the store itself. */
 const MAX_LEADERLESS_CHECKS = 16;

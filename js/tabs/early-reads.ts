@@ -7,7 +7,7 @@ import type { LocalExecutor } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
-import { delay, ifAwake } from "./timers.js";
+import { delay, ifAwake } from "../timing/unthrottled.js";
 
 /** How long loading waits for the first command, so that its chunk does not queue behind an arbitrary one. */
 const FIRST_COMMAND_MS = 10;

@@ -7,7 +7,7 @@ import { erase } from "../database/erase.js";
 import { inTime } from "../database/steps.js";
 import { StorageTakenError } from "../errors/index.js";
 import type { Storage } from "../storage/adapter.js";
-import { FIRST_STALL_MS, withTimeout } from "../storage/internal/stalls.js";
+import { FIRST_STALL_MS, withTimeout } from "../timing/stalls.js";
 import { openChannel } from "./channel.js";
 import { type Generation, type Names, newId, type Notice, type Preview } from "./protocol.js";
 import { fits, type Summary } from "./summary.js";

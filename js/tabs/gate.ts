@@ -4,7 +4,7 @@
 // The engine's invalidations precede the reply that starts a follower's next lease, so a cached reply is never older
 // than the latest write. See `lease.ts` for the follower's side.
 import { READ_LEASE_MS } from "./protocol.js";
-import { after } from "./timers.js";
+import { after } from "../timing/unthrottled.js";
 
 /** Browsers round `performance.now()`, and each tab has its own. */
 const CLOCK_MARGIN_MS = 5;

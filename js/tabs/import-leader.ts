@@ -1,5 +1,5 @@
 // Downloads the JavaScript that only a leader needs.
-import { whenImported } from "../storage/internal/stalls.js";
+import { whenImported } from "../timing/stalls.js";
 import type { Engine } from "./leader-code.js";
 
 type Code = Engine["code"];

@@ -7,7 +7,7 @@ import type { EarlyReads } from "./early-reads.js";
 import type { Engine } from "./leader-code.js";
 import { newId, type Preview } from "./protocol.js";
 import { recorded, type Recorder } from "./taken.js";
-import { after } from "./timers.js";
+import { after } from "../timing/unthrottled.js";
 
 /** A tab that was closed a moment ago may still hold the store. */
 const STORE_RETRIES = 5;

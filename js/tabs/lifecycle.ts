@@ -4,7 +4,7 @@
 // only hands over the other tabs, and this one can write until the last of these events. It must leave then, because a
 // page that holds a Web Lock cannot enter the back/forward cache.
 import type { Visits } from "../client/core/endpoint.js";
-import { later } from "../engine/timers.js";
+import { later } from "../timing/timers.js";
 import { whenLeft } from "../platform/hidden.js";
 import type { Member } from "./member.js";
 

@@ -1,6 +1,6 @@
 // One tab's view of the Web Locks that protocol.ts describes, except for the queue in which it waits to lead.
-import { atMost } from "../client/core/watchdog.js";
-import { FIRST_STALL_MS, withTimeout } from "../storage/internal/stalls.js";
+import { atMost } from "../timing/watchdog.js";
+import { FIRST_STALL_MS, withTimeout } from "../timing/stalls.js";
 import { type Names, PROBE } from "./protocol.js";
 import { unavailable } from "./unavailable.js";
 

@@ -1,5 +1,5 @@
 // Loads the engine in a follower before it is needed, so that a failover is quick and works offline.
-import { timer } from "../engine/timers.js";
+import { timer } from "../timing/timers.js";
 
 /** Leaves the network and the processor to the page while it starts. */
 const FIRST_DELAY_MS = 1_000;

@@ -13,7 +13,7 @@ import { type Claim, type Loss, type Names, newId, type Preview } from "./protoc
 import { readValues } from "./summary.js";
 import { Taken } from "./taken.js";
 import { Tenure } from "./tenure.js";
-import { ifAwake } from "./timers.js";
+import { ifAwake } from "../timing/unthrottled.js";
 
 /** The tab that leads. */
 export interface ReignOwner {

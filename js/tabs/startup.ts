@@ -12,7 +12,7 @@ import type { Member, User } from "./member.js";
 import type { Place, PlaceConnection } from "./place.js";
 import { newId, SILENCE, type Preview } from "./protocol.js";
 import { fits } from "./summary.js";
-import { delay } from "./timers.js";
+import { delay } from "../timing/unthrottled.js";
 
 type Replacing = ReturnType<StartupAccess["replace"]>;
 

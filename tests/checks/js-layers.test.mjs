@@ -6,6 +6,7 @@ import { dirname, join, posix } from "node:path";
 import { filesBelow, root } from "../../scripts/shell.mjs";
 
 const LAYERS = [
+  "timing",
   "errors",
   "resp",
   "serializer",

@@ -9,9 +9,9 @@ import { installed } from "../js/package.mjs";
 /** What an adapter brings beside itself. */
 const SHARED = ["errors/classes", "errors/index", "storage/internal/contract"];
 const OPTIONS = "errors/options";
-const INDEXEDDB = ["exit-record", "indexeddb-connection", "indexeddb-fence", "last-writes", "page-exit", "read-ahead", "stalls", "web-lock"].map((name) => `storage/internal/${name}`);
+const INDEXEDDB = ["exit-record", "indexeddb-connection", "indexeddb-fence", "last-writes", "page-exit", "read-ahead", "web-lock"].map((name) => `storage/internal/${name}`);
 const PACKS = ["object-names", "pack", "pack-compaction", "pack-format", "packed-values"].map((name) => `storage/internal/${name}`);
-const OWN = { memory: PACKS, files: ["storage/internal/file-limits", "storage/internal/lock", "storage/internal/windows", ...PACKS], "durable-object": ["storage/internal/object-table", "storage/internal/open-transaction", "storage/internal/redo-log", "storage/internal/rollback-guard", "storage/internal/row-reader", "storage/internal/space-limit", "storage/internal/value-table", OPTIONS], "deno-kv": ["storage/internal/deno-kv-keys", OPTIONS], indexeddb: [...INDEXEDDB, "resp/bytes", "storage/internal/browser", OPTIONS], opfs: ["storage/internal/browser", ...PACKS, OPTIONS], "workers-kv": ["errors/duration", OPTIONS] };
+const OWN = { memory: PACKS, files: ["storage/internal/file-limits", "storage/internal/lock", "storage/internal/windows", ...PACKS], "durable-object": ["storage/internal/object-table", "storage/internal/open-transaction", "storage/internal/redo-log", "storage/internal/rollback-guard", "storage/internal/row-reader", "storage/internal/space-limit", "storage/internal/value-table", OPTIONS], "deno-kv": ["storage/internal/deno-kv-keys", OPTIONS], indexeddb: [...INDEXEDDB, "resp/bytes", "storage/internal/browser", "timing/stalls", OPTIONS], opfs: ["storage/internal/browser", ...PACKS, OPTIONS], "workers-kv": ["errors/duration", OPTIONS] };
 /** Which modules of a platform one imports. */
 const PLATFORM = { files: ["node:fs", "node:os", "node:path", "node:process", "node:timers", "node:url"] };
 /** No adapters. */

@@ -3,7 +3,7 @@ import { ClosedError, type ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { Args, Connection, ConnectionEvents, Endpoint, Loss, Role } from "./endpoint.js";
 import { backoff } from "./retry.js";
-import { after, afterTicks, timeoutError } from "./watchdog.js";
+import { after, afterTicks, timeoutError } from "../../timing/watchdog.js";
 
 /** The session that a connector works for. */
 export interface ConnectorOwner extends ConnectionEvents {

@@ -14,7 +14,7 @@ import { Session } from "./session.js";
 import { SessionState } from "./state.js";
 import { mayWrite } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
-import { atMost } from "./watchdog.js";
+import { atMost } from "../../timing/watchdog.js";
 
 /** Returns a request's only reply, or throws it if it is an error. */
 export function onlyReply(replies: readonly Reply[] | null): Reply {

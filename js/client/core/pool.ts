@@ -4,7 +4,7 @@ import type { Reply } from "../../resp/codec.js";
 import type { Endpoint, Role } from "./endpoint.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { afterTicks, atMost, timeoutError } from "./watchdog.js";
+import { afterTicks, atMost, timeoutError } from "../../timing/watchdog.js";
 
 const MAX_IDLE = 8;
 

@@ -10,7 +10,7 @@ import { batchesOf, Collector } from "./pipelining.js";
 import { changedNothing, isExec, isMulti, isReadOnlyError, MAX_RETRIES, mayResend } from "./retry.js";
 import { SessionState } from "./state.js";
 import { blockingTime, isStateful, mayWrite } from "./traits.js";
-import { timeoutError, Watchdog } from "./watchdog.js";
+import { timeoutError, Watchdog } from "../../timing/watchdog.js";
 
 /** Optional behavior that a session's user adds. */
 export interface SessionHooks {

@@ -10,7 +10,7 @@ import { abortable, onlyReply, SessionExecutor } from "./executor.js";
 import { listen } from "./listen.js";
 import { FINISH_TIMEOUT_MS, type Pool } from "./pool.js";
 import { mayWrite } from "./traits.js";
-import { atMost } from "./watchdog.js";
+import { atMost } from "../../timing/watchdog.js";
 import { rethrow } from "../caller-stack.js";
 
 /** The nodes of a sharded database, and how to reach them. */

@@ -3,7 +3,7 @@ import type { ByteStream, Dial } from "../../database/links.js";
 import { DEFAULT_PORT, type Login, type RedisUrl } from "../../resp/url.js";
 import { type Args, type ConnectionEvents, type Endpoint, timeoutOption } from "./endpoint.js";
 import { type Channel, RespConnection } from "./resp-connection.js";
-import { after } from "./watchdog.js";
+import { after } from "../../timing/watchdog.js";
 import type { Duration } from "../../errors/duration.js";
 
 /** Timeouts and limits for the connections to a server. 0 disables a timeout. */

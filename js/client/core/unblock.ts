@@ -9,7 +9,7 @@ import type { Args } from "./endpoint.js";
 import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import type { Session } from "./session.js";
 import { isWrite, mayBlock } from "./traits.js";
-import { after, afterTicks } from "./watchdog.js";
+import { after, afterTicks } from "../../timing/watchdog.js";
 
 /** The pause before CLIENT UNBLOCK is repeated for a command that had not arrived. */
 const RETRY_MS = 5;

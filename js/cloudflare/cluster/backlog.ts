@@ -2,9 +2,9 @@
 //
 // All clients of an isolate share one limit. Replies can be asked for later, so pipelines take turns in half of it.
 // Requests and messages cannot be made to wait, so beyond the limit, the clients that do not read are disconnected.
-import { sleep } from "../../client/core/watchdog.js";
+import { sleep } from "../../timing/watchdog.js";
 import type { Transport } from "../../database/connection.js";
-import { soon, timer } from "../../engine/timers.js";
+import { soon, timer } from "../../timing/timers.js";
 import {
   addQueuedBytes,
   backlogLimit,

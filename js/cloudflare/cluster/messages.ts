@@ -7,7 +7,7 @@
 import { keySlot } from "../../client/scatter.js";
 import type { Instance } from "../../database/instance.js";
 import { type Delivery, Slots } from "../../database/slots.js";
-import { later } from "../../engine/timers.js";
+import { later } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { concat, encodeCommand } from "../../resp/codec.js";

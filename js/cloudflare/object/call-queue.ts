@@ -3,7 +3,7 @@
 // A client sends its next batch without waiting for the previous one, and the object cannot tell its callers apart. All
 // calls therefore wait until an unfinished batch has run its last command. They also wait while a huge reply is in the
 // engine, where it takes the memory that their own replies may need.
-import { later, soon } from "../../engine/timers.js";
+import { later, soon } from "../../timing/timers.js";
 import type { Awaitable } from "../../http/backend.js";
 import { MAX_BUFFERED_BYTES, MemoryAccount } from "../../http/isolate-memory.js";
 import { CHUNK_BYTES, ReplyStreams } from "../../http/reply-streams.js";

@@ -4,7 +4,7 @@ import type { Connection, ConnectionEvents, Exchange } from "../../client/core/e
 import { RespConnection } from "../../client/core/resp-connection.js";
 import { tcpChannel } from "../../client/core/tcp.js";
 import type { Dial } from "../../database/links.js";
-import { later } from "../../engine/timers.js";
+import { later } from "../../timing/timers.js";
 import { ClosedError } from "../../errors/index.js";
 import { CHUNK_BYTES } from "../../http/reply-streams.js";
 import { FrameScanner } from "../../resp/frames.js";

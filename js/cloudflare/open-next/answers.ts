@@ -1,6 +1,6 @@
 // Keeps the answers of a NextCacheObject in the read cache.
 import { sizeOf } from "../../client/core/cacheable.js";
-import { sleep } from "../../client/core/watchdog.js";
+import { sleep } from "../../timing/watchdog.js";
 import {
   entries,
   type Entry,

@@ -1,6 +1,6 @@
 // An isolate's calls to a NextCacheObject, with timeouts and retries. All requests share it, so it holds no promises.
 import { Breaker, timeoutOf } from "../../cache/breaker.js";
-import { sleep } from "../../client/core/watchdog.js";
+import { sleep } from "../../timing/watchdog.js";
 import type { Durations } from "../../frameworks/next/entries.js";
 import { type Report, reporter } from "../../frameworks/next/store.js";
 import type { ObjectNamespace } from "../cluster/member.js";

@@ -6,7 +6,7 @@ import type { Args } from "../../client/core/endpoint.js";
 import { onlyReply } from "../../client/core/executor.js";
 import { copyOf, sizeOf } from "../../client/core/cacheable.js";
 import { isRepeatable, isStateful } from "../../client/core/traits.js";
-import { sleep } from "../../client/core/watchdog.js";
+import { sleep } from "../../timing/watchdog.js";
 import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
 import { NO_SYNC_TOKEN } from "../../http/sync-header.js";

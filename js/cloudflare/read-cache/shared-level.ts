@@ -4,7 +4,7 @@
 // served, so skipped, lost, late and reordered operations of the Cache API can only cause misses.
 import { timeoutOf } from "../../cache/breaker.js";
 import { sizeOf } from "../../client/core/cacheable.js";
-import { sleep } from "../../client/core/watchdog.js";
+import { sleep } from "../../timing/watchdog.js";
 import type { RequestContext } from "../../database/requests.js";
 import type { Duration } from "../../errors/duration.js";
 import { checkOptions } from "../../errors/options.js";

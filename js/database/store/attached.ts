@@ -1,7 +1,7 @@
 // A database's open store, as clients and servers use it: waiting for durability, wiping and closing.
 import type { Door } from "../../engine/door.js";
 import type { Recovered } from "../../engine/recovered.js";
-import { later } from "../../engine/timers.js";
+import { later } from "../../timing/timers.js";
 import { StorageError, StorageTakenError } from "../../errors/index.js";
 import { ERASE_ALL, ERASE_FLUSHED, ERASE_NOTHING, REPLIES_FREE, REPLIES_HELD } from "../../generated/numbers.js";
 import type { Store } from "../../storage/adapter.js";

@@ -6,7 +6,7 @@
 // the slow timers of a hidden page, and promises that end with a Worker's request.
 import { chance } from "../../engine/chance.js";
 import type { Door } from "../../engine/door.js";
-import { soon } from "../../engine/timers.js";
+import { soon } from "../../timing/timers.js";
 import { StorageError, StorageTakenError } from "../../errors/index.js";
 import {
   ACTION_FLUSH,

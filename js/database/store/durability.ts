@@ -1,6 +1,6 @@
 // The callers that wait until their writes are durable.
 import type { Door } from "../../engine/door.js";
-import { later } from "../../engine/timers.js";
+import { later } from "../../timing/timers.js";
 import { StorageError } from "../../errors/index.js";
 
 /** A 1 ms timer that has not fired after this long never will, because its Worker's request has ended. */

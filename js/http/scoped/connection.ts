@@ -5,7 +5,7 @@
 import { word } from "../../client/names.js";
 import { textOf } from "../../client/subscription.js";
 import type { Connection, Transport } from "../../database/connection.js";
-import { timer } from "../../engine/timers.js";
+import { timer } from "../../timing/timers.js";
 import { RequestReader } from "../../resp/requests.js";
 import { HEARTBEAT, HEARTBEAT_REPLY, MAX_REQUEST_BYTES, type TokenProblem } from "../../resp/scoped-protocol.js";
 import { encode } from "../../resp/text.js";

@@ -2,7 +2,7 @@
 // run in temporary sessions, and one connection receives the changed keys and the messages for all of them.
 import { inbox, textOf } from "../../client/subscription.js";
 import type { Connection, Instance } from "../../database/instance.js";
-import { soon } from "../../engine/timers.js";
+import { soon } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { type Arg, concat, encodeCommand, type Reply } from "../../resp/codec.js";
 import { encodePush } from "../../resp/encode-reply.js";

@@ -1,5 +1,5 @@
 // Revokes a user's scoped tokens: `POST /revoke-tokens` with `{"user":"7"}`, and the function that sends it.
-import { later } from "../../engine/timers.js";
+import { later } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { MAX_CLOCK_SKEW_MS, MAX_LIFETIME_MS, userOf } from "./token.js";
 

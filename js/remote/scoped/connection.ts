@@ -1,7 +1,7 @@
 // A WebSocket that presents and renews a scoped token. resp/scoped-protocol.ts describes the protocol.
 import type { Connection, ConnectionEvents, Exchange } from "../../client/core/endpoint.js";
 import { RespConnection } from "../../client/core/resp-connection.js";
-import { after, afterTicks, timeoutError } from "../../client/core/watchdog.js";
+import { after, afterTicks, timeoutError } from "../../timing/watchdog.js";
 import { openWebSocket, type WebSocketStream } from "../../client/core/websocket.js";
 import { textOf } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";

@@ -6,7 +6,7 @@ import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/cacheable.js";
 import { textOf } from "../../client/subscription.js";
-import { clockTimer, soon, timer } from "../../engine/timers.js";
+import { clockTimer, soon, timer } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import type { OfflineValues, Replies } from "./offline.js";

@@ -1,7 +1,7 @@
 // Connections to an IndexedDB database and their transactions, as promises.
 import { StorageError } from "../../errors/index.js";
 import type { Query } from "./indexeddb-fence.js";
-import { FIRST_STALL_MS, watchStalls, withTimeout } from "./stalls.js";
+import { FIRST_STALL_MS, watchStalls, withTimeout } from "../../timing/stalls.js";
 
 const OBJECTS = "objects";
 

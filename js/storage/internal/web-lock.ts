@@ -1,7 +1,7 @@
 // The Web Lock that marks the owner of an IndexedDB store. It is released when its tab or worker closes.
 import { takenError } from "./browser.js";
 import { failure } from "./indexeddb-connection.js";
-import { withTimeout } from "./stalls.js";
+import { withTimeout } from "../../timing/stalls.js";
 
 /** How long a request waits for a lock that is held. */
 const WAIT_MS = 500;

@@ -1,7 +1,7 @@
 // Timers that stay accurate in hidden tabs. Browsers run a hidden page's timers only once a second, which is too coarse
 // to distinguish a silent leader from a slow tab. Workers are not throttled, so a hidden page uses a small worker's
 // timers.
-import { nextTask } from "../engine/timers.js";
+import { nextTask } from "./timers.js";
 
 const SOURCE = "onmessage = ({ data: [id, ms] }) => setTimeout(() => postMessage(id), ms);";
 
