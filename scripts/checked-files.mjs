@@ -5,7 +5,7 @@ import { join, sep } from "node:path";
 import { filesBelow, root } from "./shell.mjs";
 
 /** Dependencies, build output, generated code and the frozen fixtures of releases. */
-const EXCLUDED = /(?:^|\/)(?:node_modules|target|dist|generated)\/|^tests\/released\//;
+const EXCLUDED = /(?:^|\/)(?:node_modules|target|dist|generated)\/|^tests\/released\/(?![^/]+\.test\.mjs$)/;
 
 /** @returns {Set<string>} the paths of the files that predate the linter */
 export function exemptFiles() {

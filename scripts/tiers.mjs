@@ -1,8 +1,8 @@
 // @ts-check
-// Finds the files `tests/*/*.test.mjs`, and assigns each to a tier.
+// Finds the files `*.test.mjs` in tests/SUBJECT and tests/SUBJECT/TOPIC, and assigns each to a tier.
 // A file that no tier lists is an integration test. Data safety tests stay in CI: give a slow one a short form.
 import { readdirSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join, posix, resolve } from "node:path";
 import { exemptFiles } from "./checked-files.mjs";
 import { Advice, root } from "./shell.mjs";
 
@@ -18,14 +18,14 @@ const EXEMPT_TEST = /^(?:js\/run-|clients\/[^_]|packaging\/)/;
 const TIERS = {
   check: ["checks/", "packaging/generated.mjs"],
   core: [
-    "api/fake-timers.test.mjs",
     "cargo/commands.test.mjs",
+    "clients/api/fake-timers.test.mjs",
     "js/run-deno.mjs",
     "js/run-node.mjs",
     "js/run-workerd.mjs",
     "persistence/windows-files.test.mjs",
     "playground/lessons.test.mjs",
-    "scripts/",
+    "tooling/",
   ],
   full: [
     "browser/firefox.test.mjs",
@@ -40,6 +40,9 @@ const TIERS = {
     "cargo/wasm-node.test.mjs",
     "clients/cli.mjs",
     "clients/hostile.mjs",
+    "clients/libraries/",
+    "clients/remote/websocket-idle.test.mjs",
+    "clients/remote/websocket-runtimes.test.mjs",
     "clients/upstash-browser.test.mjs",
     "clients/upstash.mjs",
     "cloudflare/better-auth.test.mjs",
@@ -50,13 +53,14 @@ const TIERS = {
     "js/run-console.mjs",
     "js/run-oracle.mjs",
     "js/run-reference.mjs",
-    "libraries/",
+    "lua/limits.test.mjs",
     "memory/endurance.test.mjs",
     "packaging/bundled.test.mjs",
     "packaging/docs-site.test.mjs",
     "packaging/examples.test.mjs",
     "packaging/manifest.test.mjs",
     "packaging/peer-dependencies.test.mjs",
+    "packaging/projects/",
     "packaging/types.mjs",
     "playground/challenges.test.mjs",
     "playground/code-and-requests.test.mjs",
@@ -68,11 +72,7 @@ const TIERS = {
     "playground/programs.test.mjs",
     "playground/screen.test.mjs",
     "playground/views.test.mjs",
-    "projects/",
-    "remote/websocket-idle.test.mjs",
-    "remote/websocket-runtimes.test.mjs",
     "scoped/browser.test.mjs",
-    "scripting/limits.test.mjs",
     "server/tls.test.mjs",
     "soak/",
   ],
@@ -112,12 +112,22 @@ export const lanesOf = (path) => LANES[path.replace(/^tests\//, "")] ?? 1;
 export const hasLongForm = (path) =>
   /from "[./\w]*\/support\/selection\.mjs";$/m.test(readFileSync(resolve(root, path), "utf8"));
 
+/**
+ * @param {string} folder a path below tests/, like the results
+ * @returns {string[]}
+ */
+function subfolders(folder) {
+  return readdirSync(join(root, "tests", folder), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !entry.name.startsWith("."))
+    .map(({ name }) => posix.join(folder, name));
+}
+
 /** @returns {TestFile[]} */
 export function testFiles() {
   const exempt = exemptFiles();
-  const names = readdirSync(join(root, "tests"), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .flatMap(({ name: folder }) => readdirSync(join(root, "tests", folder)).map((file) => `${folder}/${file}`))
+  const names = subfolders("")
+    .flatMap((subject) => [subject, ...subfolders(subject)])
+    .flatMap((folder) => readdirSync(join(root, "tests", folder)).map((file) => `${folder}/${file}`))
     .filter((name) => name.endsWith(".test.mjs") || (exempt.has(`tests/${name}`) && EXEMPT_TEST.test(name)))
     .sort();
   const stale = [...Object.values(TIERS), COMPILING, Object.keys(LANES)]

@@ -1,7 +1,7 @@
 //! Correctly rounded conversions between doubles and decimal text.
 //!
 //! The standard library gives the same results, but its tables and algorithms add about 20 KB to the gzipped module.
-//! Use these instead of `str::parse::<f64>` and of formatting an `f64`. tests/api/slim.test.mjs checks that both stay out.
+//! Use these instead of `str::parse::<f64>` and of formatting an `f64`. tests/clients/api/slim.test.mjs checks that both stay out.
 
 use super::big::{round_binary, Big};
 use super::digits::approximate;

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { buildSite, createSite, nextConfig } from "../projects/open-next-site.mjs";
+import { buildSite, createSite, nextConfig } from "../packaging/projects/open-next-site.mjs";
 import { startWorker } from "../support/workerd.mjs";
 import { cpuMs, findWorkerd } from "./cloudflare/runtime.mjs";
 import { median, table } from "./measure.mjs";

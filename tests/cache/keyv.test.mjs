@@ -1,4 +1,4 @@
-// cachelet/keyv under Keyv 5 and 6. tests/projects/adapters.mjs runs Keyv's own suite and cacheable.
+// cachelet/keyv under Keyv 5 and 6. tests/packaging/projects/adapters.mjs runs Keyv's own suite and cacheable.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCache } from "cache-manager";

@@ -1,4 +1,4 @@
-// cachelet/unstorage under unstorage 1. tests/projects/adapters.mjs covers unstorage 2.
+// cachelet/unstorage under unstorage 1. tests/packaging/projects/adapters.mjs covers unstorage 2.
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";

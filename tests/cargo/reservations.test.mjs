@@ -5,6 +5,6 @@ import { cargo, rust, WASM } from "./cargo.mjs";
 const env = {
   ...wasmEnv(rust),
   CACHELET_AUDIT: "1",
-  CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER: "node tests/reservations/run.mjs",
+  CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER: "node tests/memory/reservations/run.mjs",
 };
 await cargo(["test", ...WASM, "--profile", "quick", "--test", "reservations"], { cargo: rust.cargo, env });

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
-import { fileOf } from "../backup/large-keys.mjs";
-import { run } from "../backup/transfer.mjs";
+import { fileOf } from "../persistence/backup/large-keys.mjs";
+import { run } from "../persistence/backup/transfer.mjs";
 import { runsAllCases, sampledTest } from "../memory/support/selection.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 

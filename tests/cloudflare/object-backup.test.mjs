@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
-import { addLargeKey, addSmallKeys, fileOf, infoField, MB } from "../backup/large-keys.mjs";
+import { addLargeKey, addSmallKeys, fileOf, infoField, MB } from "../persistence/backup/large-keys.mjs";
 import { folder } from "../clients/_redis.mjs";
 import { root } from "../clients/_server.mjs";
-import { fails, run, sampleFile, summaryOf } from "../backup/transfer.mjs";
+import { fails, run, sampleFile, summaryOf } from "../persistence/backup/transfer.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
 const test = sampledTest(/resized/, /several databases/);

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { root } from "../../scripts/shell.mjs";
 import { bundleWorker, startWorker, WAIT_MODULE } from "../support/workerd.mjs";
-import { addLargeKey, fileOf, infoField, MB } from "../backup/large-keys.mjs";
-import { sampleOf, stateOfSample } from "../backup/sample-data.mjs";
-import { run } from "../backup/transfer.mjs";
+import { addLargeKey, fileOf, infoField, MB } from "../persistence/backup/large-keys.mjs";
+import { sampleOf, stateOfSample } from "../persistence/backup/sample-data.mjs";
+import { run } from "../persistence/backup/transfer.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
 const test = sampledTest(/resized/);

@@ -1,4 +1,4 @@
-// A build directory and values for the tests of cachelet/next. tests/projects/next-cache.mjs uses Next.js itself.
+// A build directory and values for the tests of cachelet/next. tests/packaging/projects/next-cache.mjs uses Next.js itself.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";

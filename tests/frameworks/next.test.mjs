@@ -1,4 +1,4 @@
-// The handlers of cachelet/next, called as Next.js 16 calls them. `node tests/projects/projects.test.mjs "next.js 16"` runs a real site.
+// The handlers of cachelet/next, called as Next.js 16 calls them. `node tests/packaging/projects/projects.test.mjs "next.js 16"` runs a real site.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serialize } from "node:v8";

@@ -1,4 +1,4 @@
-// openNextCache() in a stand-in for OpenNext's command line. tests/projects/open-next.test.mjs uses the real one.
+// openNextCache() in a stand-in for OpenNext's command line. tests/packaging/projects/open-next.test.mjs uses the real one.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";

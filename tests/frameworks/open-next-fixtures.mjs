@@ -1,5 +1,5 @@
 // Runs openNextCache() and its object in one process, with the globals and the call order of OpenNext.
-// tests/projects/open-next.test.mjs uses OpenNext itself.
+// tests/packaging/projects/open-next.test.mjs uses OpenNext itself.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createOverrides } from "../../dist/cloudflare/open-next/overrides.js";
 import { BUILD_FETCHES_GLOBAL, BUILD_START_GLOBAL } from "../../dist/cloudflare/open-next/runtime.js";

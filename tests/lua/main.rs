@@ -1,7 +1,7 @@
 //! Compares Cachelet's Lua VM with Lua 5.1, and with redis-server for the features that only Redis has. Both sides run
 //! the same generated programs and must print the same lines.
 //!
-//! `npm test -- lua` is a short run, and `CACHELET_LUA_LINES=1000000 npm test -- lua` a long one. `CACHELET_LUA_SEED`
+//! `npm test -- cargo/lua` is a short run, and with `CACHELET_LUA_LINES=1000000` a long one. `CACHELET_LUA_SEED`
 //! selects other programs.
 
 use cachelet::lua::{Machine, Outcome, Value};

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import axe from "axe-core";
 import { filesBelow } from "../../scripts/shell.mjs";
 import { launch, pipedIn } from "../js/chromium.mjs";
-import { served, shell } from "../projects/projects.test.mjs";
+import { served, shell } from "./projects/projects.test.mjs";
 import { enginesIn } from "../support/downloads.mjs";
 import { until } from "../support/wait.mjs";
 

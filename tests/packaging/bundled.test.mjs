@@ -1,4 +1,4 @@
-// How the engine loads in an esbuild bundle, which lacks the wasm file. tests/projects/bundlers.mjs has the other bundlers.
+// How the engine loads in an esbuild bundle, which lacks the wasm file. tests/packaging/projects/bundlers.mjs has the other bundlers.
 // needs: chromium
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

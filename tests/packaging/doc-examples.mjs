@@ -19,7 +19,7 @@ function showsResult(line) {
 /**
  * Returns the examples of a page, and the lines that look tested but would not be.
  * An example without an import continues the previous one.
- * `openNextFiles` are the blocks that tests/projects/open-next*.test.mjs run, by the file name in their first line.
+ * `openNextFiles` are the blocks that tests/packaging/projects/open-next*.test.mjs run, by the file name in their first line.
  */
 export function parseExamples(markdown) {
   const examples = [];

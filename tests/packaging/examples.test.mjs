@@ -23,7 +23,7 @@ import { stripVTControlCharacters } from "node:util";
 import { root } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
-import { served, shell, useRecentNode } from "../projects/projects.test.mjs";
+import { served, shell, useRecentNode } from "./projects/projects.test.mjs";
 import { until } from "../support/wait.mjs";
 import { testBrowserExample } from "./browser-example.mjs";
 

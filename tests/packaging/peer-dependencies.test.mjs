@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 /** Test files to repeat with the major versions that are installed under an alias. */
 const REPEATS = {
-  "tests/drivers/isolation.test.mjs": "ioredis=ioredis6,redis=redis5",
+  "tests/clients/drivers/isolation.test.mjs": "ioredis=ioredis6,redis=redis5",
   "tests/frameworks/hono-cache.test.mjs": "hono=hono5",
   "tests/frameworks/hono-session.test.mjs": "hono=hono5",
 };

@@ -1,5 +1,5 @@
 // Databases opened with `loadOnDemand`: what they read, and that nothing else differs from loading everything.
-// tests/crash/on_demand.rs compares the two on random commands.
+// tests/persistence/crash/on_demand.rs compares the two on random commands.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open, openSync } from "../../dist/platform/node.js";

@@ -13,7 +13,7 @@ import { redisProgram } from "../../scripts/servers.mjs";
 import { until } from "../support/wait.mjs";
 import { folder, startRedis } from "../clients/_redis.mjs";
 import { cli, freePort, Raw, startServer } from "../clients/_server.mjs";
-import { sampleFile, succeeds } from "../backup/transfer.mjs";
+import { sampleFile, succeeds } from "./backup/transfer.mjs";
 
 /** @type {(() => unknown)[]} */
 const cleanups = [];

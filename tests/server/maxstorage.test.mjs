@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
 import { importRdbSync } from "../../dist/rdb.js";
-import { snapshotOf, succeeds } from "../backup/transfer.mjs";
+import { snapshotOf, succeeds } from "../persistence/backup/transfer.mjs";
 import { Raw, startServer } from "../clients/_server.mjs";
 import { until } from "../support/wait.mjs";
 

@@ -7,9 +7,17 @@ import { after, test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { exportRdb, importRdb } from "../../dist/rdb.js";
 import { files } from "../../dist/storage/files.js";
-import { addLargeKey, addSmallKeys, fileOf, infoField, MB, stateOfFile, TYPES } from "../backup/large-keys.mjs";
+import {
+  addLargeKey,
+  addSmallKeys,
+  fileOf,
+  infoField,
+  MB,
+  stateOfFile,
+  TYPES,
+} from "../persistence/backup/large-keys.mjs";
 import { root } from "../clients/_server.mjs";
-import { run } from "../backup/transfer.mjs";
+import { run } from "../persistence/backup/transfer.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 /** With its overhead and the small keys, the database is close to its `maxmemory` of 48 MB. */

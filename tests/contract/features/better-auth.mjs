@@ -1,4 +1,4 @@
-// The secondary storage for Better Auth. tests/projects/better-auth.test.mjs runs the library itself.
+// The secondary storage for Better Auth. tests/packaging/projects/better-auth.test.mjs runs the library itself.
 import { betterAuthStorage } from "cachelet/cache";
 import { check, feature, oneOf, quietScenario, range, same, scenario } from "../registry.mjs";
 import { cache } from "./client.mjs";

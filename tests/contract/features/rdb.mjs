@@ -1,4 +1,4 @@
-// exportRdb() and importRdb(). tests/backup/rdb-clients.test.mjs covers every type, large keys and the other failures.
+// exportRdb() and importRdb(). tests/persistence/backup/rdb-clients.test.mjs covers every type, large keys and the other failures.
 import { exportRdb, importRdb } from "cachelet/rdb";
 import { check, feature, range, same, scenario } from "../registry.mjs";
 

@@ -1,4 +1,4 @@
-// The trace hook. tests/api/tracing.test.mjs covers its details and the OpenTelemetry recipe.
+// The trace hook. tests/clients/api/tracing.test.mjs covers its details and the OpenTelemetry recipe.
 import { createCache } from "cachelet/cache";
 import { typed } from "cachelet/typed";
 import { check, feature, same, scenario } from "../registry.mjs";
