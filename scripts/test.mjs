@@ -1,6 +1,6 @@
 // @ts-check
 // Sets up, builds, and runs test files: `node scripts/test.mjs TIER[,TIER] [WORD...]`.
-// With words, it runs the files of any tier whose paths contain one of them. CONTRIBUTING.md describes the tiers.
+// With words, it runs the files of any tier whose paths contain one of them. tests/README.md describes the tiers.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { build } from "./build.mjs";

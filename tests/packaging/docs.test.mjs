@@ -38,7 +38,14 @@ const repositoryPages = [
   "examples/README.md",
   "examples/deno/README.md",
   "examples/live/README.md",
+  "scripts/README.md",
+  "scripts/docs/README.md",
   "tests/README.md",
+  "tests/bench/README.md",
+  "tests/cargo/README.md",
+  "tests/simulator/README.md",
+  "tests/support/README.md",
+  "tests/support/production/README.md",
   "www/lessons/README.md",
 ];
 

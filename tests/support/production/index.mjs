@@ -1,5 +1,5 @@
 // @ts-check
-// Production mode: models the limits of Cloudflare that local workerd does not enforce. See CONTRIBUTING.md.
+// Production mode: models the limits of Cloudflare that local workerd does not enforce. See README.md.
 // This file adds the code in isolate/ to each Worker, and turns the violations that it prints into test failures.
 import assert from "node:assert/strict";
 import { join, posix } from "node:path";
