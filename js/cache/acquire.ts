@@ -1,5 +1,7 @@
 // Decides which caller loads a missing value. The others wait for it, in this process or in any other.
-import { timeoutError } from "./breaker.js";
+import { doublingDelay } from "../timing/backoff.js";
+import { timeoutException } from "../timing/timeouts.js";
+import { sleep } from "../timing/timers.js";
 import { decodeOutcome, type Outcome } from "./outcome.js";
 import type { CacheRecord, Stamps } from "./record.js";
 import type { Contents, Extras, Hints, Lease, Store, Tagging } from "./store.js";
@@ -7,6 +9,7 @@ import type { Contents, Extras, Hints, Lease, Store, Tagging } from "./store.js"
 /** How long after its `loadTimeout` the holder of a lock has to report the outcome. */
 const GRACE_MS = 500;
 
+const FIRST_POLL_INTERVAL_MS = 2;
 const MAX_POLL_INTERVAL_MS = 100;
 
 /** A cached value. `text` is the whole entry. */
@@ -51,7 +54,7 @@ export async function acquire(store: Store, request: Request): Promise<Acquired>
   let extras: Extras = previous ? {} : { claim: { lock: lease.lock, expected: null } };
   let contents = previous ?? (await store.read(lease.key, hints, extras));
 
-  for (let pause = 2; ;) {
+  for (let polls = 0; ;) {
     const { text, record, outcome, refusal } = contents;
     if (text === lease.lock) return { kind: "locked", stamps: contents.stamps ?? (await store.stamp(tagging)) };
     const hit = contents === previous ? undefined : toHit(contents);
@@ -65,7 +68,7 @@ export async function acquire(store: Store, request: Request): Promise<Acquired>
     const isAbandoned = lock !== undefined && waited > timeoutOf(lock) + GRACE_MS;
     if ((waited > maxWait && !isAbandoned) || now - start > 2 * maxWait) {
       const what = `waiting for another load of ${JSON.stringify(lease.key)}`;
-      return { kind: "failed", error: timeoutError(`${what} exceeded loadTimeout (${loadTimeout} ms)`) };
+      return { kind: "failed", error: timeoutException(`${what} exceeded loadTimeout (${loadTimeout} ms)`) };
     }
 
     if (!lock || isAbandoned) {
@@ -74,8 +77,7 @@ export async function acquire(store: Store, request: Request): Promise<Acquired>
       if (isStuck) await store.delete([lease.key]);
       extras = { claim: { lock: lease.lock, expected: isStuck ? null : text }, tagging };
     } else if (seen.has(lock.id)) {
-      await new Promise((resolve) => setTimeout(resolve, pause));
-      pause = Math.min(2 * pause, MAX_POLL_INTERVAL_MS);
+      await sleep(doublingDelay(polls++, FIRST_POLL_INTERVAL_MS, MAX_POLL_INTERVAL_MS));
       extras = { readsOutcome: true };
     } else {
       seen.set(lock.id, now);

@@ -7,9 +7,7 @@
 // each request. It holds no promises or timers, which requests of a Worker cannot share.
 import { traitsOf } from "../client/backend.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
-
-/** The longest delay that setTimeout() accepts. */
-export const MAX_DELAY_MS = 0x7fffffff;
+import { timeoutException, withTimeout } from "../timing/timeouts.js";
 
 const TIMEOUTS_TO_OPEN = 3;
 
@@ -29,21 +27,10 @@ const byObject = new WeakMap<object, Map<string, Circuit>>();
 /** Converts the `timeout` option to milliseconds. 0 and Infinity disable the timeout. */
 export const timeoutOf = (timeout: Duration = "2s"): number => milliseconds(timeout, "timeout") || Infinity;
 
-export const timeoutError = (message: string): Error => new DOMException(message, "TimeoutError");
-
 /** The errors of requests that were not run because the circuit was open. */
 const skipped = new WeakSet<object>();
 
 export const wasSkipped = (error: unknown): boolean => skipped.has(error as object);
-
-/** Settles like `work`, or rejects with the result of `onTimeout` after `ms`. */
-export function withTimeout<T>(work: Promise<T>, ms: number, onTimeout: () => Error): Promise<T> {
-  if (ms > MAX_DELAY_MS) return work;
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(onTimeout()), ms);
-    work.finally(() => clearTimeout(timer)).then(resolve, reject);
-  });
-}
 
 /**
  * Guards the requests to one database. All breakers with the same database and timeout share their state.
@@ -72,7 +59,7 @@ export class Breaker {
       const wait = circuit.retryAt - Date.now();
       // A longer wait means that the clock was set back.
       if (wait > 0 && wait <= 2 * this.#timeout) {
-        const error = timeoutError(`the database is skipped because ${circuit.timeouts} requests timed out`);
+        const error = timeoutException(`the database is skipped because ${circuit.timeouts} requests timed out`);
         skipped.add(error);
         return Promise.reject(error);
       }
@@ -87,7 +74,7 @@ export class Breaker {
     try {
       return await withTimeout(request(), this.#timeout, () => {
         isLate = true;
-        return timeoutError(`the database did not respond within ${this.#timeout} ms`);
+        return timeoutException(`the database did not respond within ${this.#timeout} ms`);
       });
     } finally {
       if (isLate) this.#countTimeout();

@@ -7,9 +7,11 @@ import { border } from "../database/requests.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { deserialize, serialize } from "../serializer/index.js";
+import { timeoutException, withTimeout } from "../timing/timeouts.js";
+import { MAX_TIMER_MS } from "../timing/timers.js";
 import { acquire, type Acquired, type Hit } from "./acquire.js";
 import { asyncClientOf, scopeOf } from "./below.js";
-import { MAX_DELAY_MS, timeoutError, timeoutOf, wasSkipped, withTimeout } from "./breaker.js";
+import { timeoutOf, wasSkipped } from "./breaker.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
 import { CACHE_OPTIONS, type CacheOptions, checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "./options.js";
@@ -79,8 +81,8 @@ export class Cache {
     this.#options = options;
     this.#defaultWaitUntil = defaultWaitUntil;
     this.#prefix = options.prefix ?? "cache:";
-    this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_DELAY_MS);
-    this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_DELAY_MS);
+    this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_TIMER_MS);
+    this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_TIMER_MS);
     this.#store = new Store(this.#client, this.#prefix, this.#lockTtl, timeoutOf(options.timeout));
     checkEntryOptions(options);
     this.#startup = new Startup(this.#client, this.#store);
@@ -397,7 +399,7 @@ export class Cache {
     this.#scope?.throwIfAborted();
     this.#stats.loads++;
     return withTimeout(Promise.resolve(load()), this.#loadTimeout, () =>
-      timeoutError(`loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`),
+      timeoutException(`loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`),
     );
   }
 

@@ -1,14 +1,13 @@
 // `withLock()`: mutual exclusion through a key that holds its owner's random token, and expires unless it is renewed.
-import { backoff } from "../client/core/retry.js";
-import { after, sleep } from "../timing/watchdog.js";
 import { requireClient } from "../client/require-client.js";
 import { isWorkers } from "../database/requests.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { checkOptions, warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import type { Reply } from "../resp/codec.js";
+import { backoff } from "../timing/backoff.js";
+import { MAX_TIMER_MS, realSleep, realTimer } from "../timing/timers.js";
 import { asyncClientOf } from "./below.js";
-import { MAX_DELAY_MS } from "./breaker.js";
 import { FIRST_RETRY_MS, MAX_RETRY_MS, textOf, Turn } from "./lock-turn.js";
 import { checked, type Command, isErrorReply, Requests, type Step } from "./requests.js";
 
@@ -120,7 +119,7 @@ class Lock {
       const left = Math.max(startedAt + waitMs - Date.now(), 0);
       const pause = Math.min(retryDelay(attempt), this.#turn.maxPauseMs, left);
       pollAt = Date.now() + pause;
-      await sleep(pause);
+      await realSleep(pause);
     }
   }
 
@@ -162,13 +161,13 @@ class Lock {
     this.#validUntil = sentAt + LOST_AT * this.#ttl;
     this.#renewalError = undefined;
     this.#cancelExpiry?.();
-    this.#cancelExpiry = after(Math.max(this.#validUntil - now, 0), () => this.#lose("it was not renewed in time"));
+    this.#cancelExpiry = realTimer(() => this.#lose("it was not renewed in time"), Math.max(this.#validUntil - now, 0));
     this.#scheduleRenewal(sentAt + RENEW_AT * this.#ttl, 1);
   }
 
   #scheduleRenewal(time: number, attempt: number): void {
     this.#renewAt = time;
-    this.#cancelRenewal = after(Math.max(time - Date.now(), 0), () => void this.#renew(attempt));
+    this.#cancelRenewal = realTimer(() => void this.#renew(attempt), Math.max(time - Date.now(), 0));
   }
 
   async #renew(attempt: number): Promise<void> {
@@ -263,7 +262,7 @@ export async function withLock<T>(
   checkOptions("withLock", options, { ttl: 1, wait: 1, signal: 1, prefix: 1 });
   const { ttl = "10s", wait = "30s", prefix = "lock:", signal } = options;
   const ttlMs = milliseconds(ttl, "ttl");
-  if (ttlMs === 0 || ttlMs > MAX_DELAY_MS) throw new RangeError(`ttl must be between 1 ms and 24 days, got ${ttl}`);
+  if (ttlMs === 0 || ttlMs > MAX_TIMER_MS) throw new RangeError(`ttl must be between 1 ms and 24 days, got ${ttl}`);
 
   const controller = new AbortController();
   let loss: Error | undefined;

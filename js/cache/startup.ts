@@ -9,10 +9,9 @@
 // the time of their creation.
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits } from "../client/core/endpoint.js";
-import { atMost } from "../timing/watchdog.js";
-import { soon, timer } from "../timing/timers.js";
 import type { AsyncClient } from "../index.js";
-import { MAX_DELAY_MS } from "./breaker.js";
+import { atMost } from "../timing/timeouts.js";
+import { MAX_TIMER_MS, soon, timer } from "../timing/timers.js";
 import { decode, encode, timeOf } from "./record.js";
 import type { Contents, Entry, Lease, Store, Tagging } from "./store.js";
 
@@ -89,7 +88,7 @@ export class Startup {
       cancel();
       const found = this.find(key);
       if (!found) return undefined;
-      cancel = timer(check, Math.min(this.#pending.get(key)!.value!.expiresAt - Date.now(), MAX_DELAY_MS), true);
+      cancel = timer(check, Math.min(this.#pending.get(key)!.value!.expiresAt - Date.now(), MAX_TIMER_MS), true);
       return found;
     };
     const check = (): void => {

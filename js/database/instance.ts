@@ -9,7 +9,7 @@ import { type Dial, type Join, link } from "./links.js";
 import type { AttachedStore } from "./store/attached.js";
 import type { OpenTransaction } from "../storage/internal/open-transaction.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { clockTimer, later, nextTask, soon } from "../timing/timers.js";
+import { clockTimer, realTimer as later, nextTask, soon } from "../timing/timers.js";
 import { TICK_END } from "../generated/numbers.js";
 
 export type { Connection, Peer, Transport } from "./connection.js";

@@ -1,8 +1,8 @@
 // Opens a store and loads its data into an engine.
-import { later } from "../timing/timers.js";
 import { ClosedError, EngineLostError, StorageError } from "../errors/index.js";
 import { ERASE_NOTHING } from "../generated/numbers.js";
 import type { Storage, Store } from "../storage/adapter.js";
+import { realSleep } from "../timing/timers.js";
 import { erase, listObjects } from "./erase.js";
 import { inTime, isPromise, now, type Steps } from "./steps.js";
 import { AttachedStore, type Cleared, isInBrowser } from "./store/attached.js";
@@ -90,7 +90,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
         store,
         () => {
           if (!onLoading || Date.now() - yieldedAt < MAX_BLOCKING_MS) return checkOpen();
-          return new Promise<void>((go) => later(go, 0)).then(() => ((yieldedAt = Date.now()), checkOpen()));
+          return realSleep(0).then(() => ((yieldedAt = Date.now()), checkOpen()));
         },
         options.onProgress,
       );

@@ -1,8 +1,9 @@
 // Helpers for the requests of a Cloudflare Worker. They share an isolate's memory, but a socket, stream or timer
 // belongs to the request that created it, and ends silently when that request's client disconnects. Durable Objects and
 // other platforms have no such boundary.
+import { doublingDelay } from "../timing/backoff.js";
+import { realSleep, timer } from "../timing/timers.js";
 import type { Instance } from "./instance.js";
-import { later, timer } from "../timing/timers.js";
 
 /** The part of a Worker's `ctx`, the third argument of its handlers, that Cachelet uses. */
 export interface RequestContext {
@@ -118,12 +119,12 @@ export function share<T, A extends any[]>(
   };
   return async (context, ...args) => {
     // Other requests poll, because the promise of a cancelled request never settles.
-    for (let wait = 1; ; wait = Math.min(2 * wait, 50)) {
+    for (let polls = 0; ; polls++) {
       if (shared && !shared.value && Math.abs(Date.now() - shared.begun) > OPEN_TIMEOUT_MS) shared = undefined;
       const found = shared;
       if (!found) return begin(context, args);
       if (found.value) return found.value.of;
-      await new Promise<void>((wake) => later(wake, wait));
+      await realSleep(doublingDelay(polls, 1, 50));
       if (found.error) throw found.error.of;
     }
   };

@@ -1,9 +1,10 @@
 // Serves the Worker requests that wait for a key, the store or a message. A request can end silently, and an element
 // popped for it would be lost. So each waiter polls with a timer of its own request, and is served at once only while
 // that request runs.
+import { doublingDelay } from "../timing/backoff.js";
+import { timer } from "../timing/timers.js";
 import type { Connection, Instance } from "./instance.js";
 import { border } from "./requests.js";
-import { timer } from "../timing/timers.js";
 
 /** A caller that waits in a Worker request. */
 export interface Waiter {
@@ -42,19 +43,19 @@ class Waiters {
     }
     const entry = { isHere: border(), seen: Date.now() };
     let cancel = () => {};
-    let wait = 1;
+    let polls = 0;
+    const schedule = () => timer(pass, doublingDelay(polls++, 1, MAX_POLL_MS));
     const pass = () => {
       if (!this.#all.has(waiter) || this.#instance.closed) return;
       entry.seen = Date.now();
       if (entry.seen - this.#instance.lastTick > MAX_POLL_MS) this.#instance.tick();
       this.#serve(waiter);
-      wait = Math.min(2 * wait, MAX_POLL_MS);
-      if (this.#all.has(waiter)) cancel = timer(pass, wait);
+      if (this.#all.has(waiter)) cancel = schedule();
     };
     this.#all.set(waiter, entry);
     this.#instance.serveRequest = () => this.#serveAll();
     try {
-      cancel = timer(pass, wait);
+      cancel = schedule();
     } catch {
       // Workers have no timers outside a request.
     }

@@ -2,7 +2,7 @@
 //
 // `kv.watch` reports them at once on a KV server. On a SQLite file, it sees only the writes of its own process, and a
 // server's stream can break unnoticed. The follower therefore polls as well.
-import { after } from "../timing/watchdog.js";
+import { realTimer } from "../timing/timers.js";
 import type { KvEntry, KvRange } from "./kv.js";
 import type { Log } from "./log.js";
 
@@ -39,12 +39,12 @@ export class Follower {
     if (performance.now() + delay >= this.#pollAt) return;
     this.#pollAt = performance.now() + delay;
     this.#cancelPoll?.();
-    this.#cancelPoll = after(delay, () => {
+    this.#cancelPoll = realTimer(() => {
       this.#pollAt = Infinity;
       this.#polledAt = this.#log.sequence;
       if (!this.#reader) void this.#watch();
       this.#refresh();
-    });
+    }, delay);
   }
 
   stop(): void {

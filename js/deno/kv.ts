@@ -1,6 +1,7 @@
 // The part of Deno KV that a shared database uses, its limits, and retries of its transient errors.
-import { after, afterTicks, timeoutError } from "../timing/watchdog.js";
 import { ClosedError, StorageError } from "../errors/index.js";
+import { afterTicks, timeoutError } from "../timing/timeouts.js";
+import { realTimer } from "../timing/timers.js";
 import type { Read, ReadAhead } from "./read-ahead.js";
 
 export type Key = readonly (string | number)[];
@@ -95,6 +96,7 @@ export class Retrier {
           const isLocked = LOCKED.test(message);
           mayHaveRun ||= !isLocked;
           if (isLastAttempt) throw new KvError(message, error, true, mayHaveRun);
+          // Unlike backoff(), this grows with the time waited, and more slowly while the file is only locked.
           delay = Math.min(isLocked ? 1 + waited / 32 : FIRST_DELAY_MS + waited, MAX_DELAY_MS);
         }
         // The client's watchdog counts ticks of the same length. So even on a busy thread, the command fails with KV's
@@ -115,7 +117,7 @@ export class Retrier {
   /** Calls `resume` after a delay, or earlier on `close()` or a call of the returned function. */
   #pause(milliseconds: number, resume: () => void): () => void {
     const wake = () => (cancel(), this.#pending.delete(wake), resume());
-    const cancel = after(milliseconds, wake);
+    const cancel = realTimer(wake, milliseconds);
     this.#pending.add(wake);
     return wake;
   }
@@ -132,7 +134,7 @@ export class Retrier {
       const result = work();
       const finish = () => (cancel(), this.#pending.delete(fail));
       const fail = (error: unknown) => (finish(), reject(error));
-      const cancel = after(this.#timeout, () => fail(timeoutError(`no reply within ${this.#timeout} ms`)));
+      const cancel = realTimer(() => fail(timeoutError(`no reply within ${this.#timeout} ms`)), this.#timeout);
       this.#pending.add(fail);
       result.then((value) => (finish(), resolve(value)), fail);
     });

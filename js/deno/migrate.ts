@@ -7,7 +7,6 @@
 //   5. Delete the old objects.
 //
 // After a crash before step 4, the old store is intact. After a later one, the next `openShared()` repeats step 5.
-import { sleep } from "../timing/watchdog.js";
 import type { Cachelet } from "../client/client.js";
 import { openStored } from "../client/open.js";
 import type { AsyncClient } from "../client/portable.js";
@@ -15,6 +14,7 @@ import { randomId } from "../engine/chance.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Store } from "../storage/adapter.js";
 import { denoKV, type KvLike } from "../storage/deno-kv.js";
+import { realSleep } from "../timing/timers.js";
 import { type Commit, DELETES_PER_COMMIT, type Key, retrying } from "./kv.js";
 import { CLEANUP_PENDING, type Entry, type Layout, type Location, type Metadata } from "./layout.js";
 
@@ -76,7 +76,7 @@ class Ownership {
           );
         }
       }
-      await sleep(POLL_INTERVAL_MS);
+      await realSleep(POLL_INTERVAL_MS);
     }
   }
 
@@ -117,7 +117,7 @@ export async function migrate(location: Location, newMetadata: () => Metadata, t
     while (performance.now() < deadline) {
       const { shared, owner } = await location.read();
       if (shared.versionstamp !== null || owner.versionstamp === null) break;
-      await sleep(POLL_INTERVAL_MS);
+      await realSleep(POLL_INTERVAL_MS);
     }
   }
 }

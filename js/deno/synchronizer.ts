@@ -1,7 +1,7 @@
 // Keeps a replica in step with its shard's log: loads it, catches it up, and appends its drafts.
-import { backoff } from "../client/core/retry.js";
 import { ImportError } from "../redis-files/index.js";
 import { ClosedError, StorageError } from "../errors/index.js";
+import { backoff } from "../timing/backoff.js";
 import { Backlog } from "./backlog.js";
 import type { SharedClock } from "./clock.js";
 import { KvError, type KvRange, MissingPart } from "./kv.js";

@@ -3,7 +3,7 @@
 // An instance that has just committed knows the head and can commit again at once, while the others must read first. Left
 // alone, it would always win. A writer that keeps losing therefore stores a ticket, and writers defer to the oldest
 // ticket. Tickets are only advice: correctness rests on the check of the head, so a ticket can be removed at any time.
-import { sleep } from "../timing/watchdog.js";
+import { realSleep } from "../timing/timers.js";
 import { type Commit, type Key, type KvEntry, type KvRange } from "./kv.js";
 import type { Log } from "./log.js";
 
@@ -134,7 +134,7 @@ export class Turns {
       else if (silence < Math.min(Number(first.value), MAX_TIMEOUT_MS)) {
         // Each poll is a billed read, so only the next in line polls quickly.
         const queued = place < 0 ? Infinity : ((place - 1) * TURN_MS) / 2;
-        await sleep(Math.min(Math.max(MIN_POLL_MS, silence / 4, queued), MAX_POLL_MS));
+        await realSleep(Math.min(Math.max(MIN_POLL_MS, silence / 4, queued), MAX_POLL_MS));
       } else await this.#range.commit((commit) => commit.check({ ...first, key: oldest }).delete(oldest));
     }
     this.#turn ??= { startedAt: performance.now(), rounds: 0, requests: 0 };

@@ -2,12 +2,10 @@
 import { Duplex } from "node:stream";
 import { setImmediate as immediate, setInterval as interval } from "node:timers";
 import type { Connection, Instance } from "../database/instance.js";
+import { MAX_TIMER_MS } from "../timing/timers.js";
 
 // Captured at load time, because some test runners also replace the exports of node:timers with fake timers.
 const [nextTurn, repeat] = [immediate, interval];
-
-/** The longest delay that setInterval() accepts. */
-const FOREVER = 0x7fffffff;
 
 let connections = 0;
 
@@ -98,7 +96,7 @@ export class EngineSocket extends Duplex {
       if (chunks.length > 0) this.#connection?.receive(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks));
       this.#isAnswered = false;
       this.#connection?.receive(last);
-      if (!this.#isAnswered && this.#connection) this.#hold ??= repeat(() => {}, FOREVER);
+      if (!this.#isAnswered && this.#connection) this.#hold ??= repeat(() => {}, MAX_TIMER_MS);
       done();
     } catch (error) {
       done(error as Error);

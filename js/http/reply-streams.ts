@@ -1,8 +1,8 @@
 // Sends large replies as streams, and runs their commands only as fast as the caller reads. The replies to one batch
 // can be larger than a Durable Object's whole isolate.
-import { later } from "../timing/timers.js";
 import { warnOnce } from "../errors/options.js";
 import { concat } from "../resp/codec.js";
+import { realTimer } from "../timing/timers.js";
 import type { Awaitable } from "./backend.js";
 import { MAX_BUFFERED_BYTES, type MemoryAccount, roomForStreams } from "./isolate-memory.js";
 import { sizeWithTail, type Tail, takeTail } from "./reply-tail.js";
@@ -77,7 +77,7 @@ export class ReplyStreams {
       end();
     };
     const watch = (controller: ReadableByteStreamController, progressAt = Date.now()) => {
-      stopWatching = later(() => {
+      stopWatching = realTimer(() => {
         if (!hasStalled(progressAt, host.isContended?.() ?? false)) return watch(controller, progressAt);
         const reason = "a large reply was discarded, because its caller stopped reading";
         warnOnce(reason);

@@ -1,6 +1,6 @@
 // A reply that is too large to hold is passed on as its first bytes, with a tail that produces the rest on demand. Code
 // that only counts replies or looks at their type need not know. Code that sends or discards one must take its tail.
-import { later } from "../timing/timers.js";
+import { realTimer } from "../timing/timers.js";
 
 export interface Tail {
   /** The number of bytes that it holds. It is zero after the last chunk. */
@@ -16,7 +16,7 @@ const UNCLAIMED_TIMEOUT_MS = 60_000;
 const tails = new WeakMap<Uint8Array, { tail: Tail; cancelTimer(): void }>();
 
 export function withTail(head: Uint8Array, tail: Tail): Uint8Array {
-  tails.set(head, { tail, cancelTimer: later(() => tail.drop(), UNCLAIMED_TIMEOUT_MS) });
+  tails.set(head, { tail, cancelTimer: realTimer(() => tail.drop(), UNCLAIMED_TIMEOUT_MS) });
   return head;
 }
 

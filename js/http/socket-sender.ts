@@ -1,7 +1,7 @@
 // Backpressure for the server WebSockets of Workers and Deno, whose send() accepts any amount of data.
-import { backoff } from "../client/core/retry.js";
 import type { Transport } from "../database/connection.js";
-import { later } from "../timing/timers.js";
+import { backoff } from "../timing/backoff.js";
+import { realTimer } from "../timing/timers.js";
 
 /**
  * A socket or event stream that buffers more is full. Closing it does not release its buffer, and no limit covers the sum
@@ -48,7 +48,7 @@ export function socketSender(
   };
   const poll = (count: number) => {
     const delay = backoff(1 + count / POLLS_PER_DOUBLING, 1, MAX_POLL_MS);
-    cancelPoll = later(() => (hasDrained() ? drained() : poll(count + 1)), delay);
+    cancelPoll = realTimer(() => (hasDrained() ? drained() : poll(count + 1)), delay);
   };
   const write = (bytes: Uint8Array) => {
     socket.send(bytes);

@@ -3,11 +3,11 @@
 import { word } from "../client/names.js";
 import { textOf } from "../client/subscription.js";
 import type { Connection, Peer, Transport } from "../database/connection.js";
-import { timer } from "../timing/timers.js";
 import { FrameScanner } from "../resp/frames.js";
 import { RequestReader } from "../resp/requests.js";
 import { encode } from "../resp/text.js";
 import { RESP_PROTOCOL, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
+import { timer } from "../timing/timers.js";
 import { isSecret } from "./guard.js";
 
 /** A connection that has not authenticated by then is closed. */

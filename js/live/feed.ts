@@ -5,9 +5,9 @@ import { asyncClientOf, scopeOf } from "../cache/below.js";
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits } from "../client/core/endpoint.js";
 import { isClosed, track } from "../client/tracking.js";
-import { soon, timer } from "../timing/timers.js";
 import { warnOnce } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
+import { soon, timer } from "../timing/timers.js";
 import { type NotificationEvents, notify } from "./notifications.js";
 
 /** `isReset` means that the database was flushed, or that changes may have been missed. */

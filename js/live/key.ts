@@ -6,7 +6,7 @@ import { type KeySource, traitsOf } from "../client/backend.js";
 import { requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
-import { withTimeout } from "../timing/stalls.js";
+import { withStallTimeout } from "../timing/stalls.js";
 import { getBatched } from "./batch.js";
 import { isEngineMissing, isTransient } from "./feed.js";
 import { BaseStore, type LiveStore } from "./store.js";
@@ -24,7 +24,7 @@ const isPending = (result: unknown): boolean => typeof (result as PromiseLike<un
 /** Limits the wait for the result of an application's function, because the store is not updated meanwhile. */
 export function limited(option: "read" | "write", result: unknown): unknown {
   return isPending(result)
-    ? withTimeout("finish", Promise.resolve(result), undefined, `the ${option} function`)
+    ? withStallTimeout("finish", Promise.resolve(result), undefined, `the ${option} function`)
     : result;
 }
 

@@ -3,11 +3,11 @@
 // Keyspace notifications cover neither flushes nor imports, so those are found by polling counters in INFO.
 import { literally } from "../cache/below.js";
 import type { TrackingEvents } from "../client/tracking.js";
-import { timer } from "../timing/timers.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { warnOnce } from "../errors/options.js";
 import { SWEEPS } from "../generated/reads.js";
 import type { AsyncClient } from "../index.js";
+import { timer } from "../timing/timers.js";
 
 const POLL_INTERVAL_MS = 1_000;
 

@@ -1,11 +1,11 @@
 // `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
 import { timeoutOption } from "../client/core/endpoint.js";
-import { atMost, timeoutError } from "../timing/watchdog.js";
 import type { AsyncClient } from "../client/portable.js";
 import { ClosedError } from "../errors/index.js";
 import { checkOptions } from "../errors/options.js";
 import { isScopedToken } from "../resp/scoped-protocol.js";
 import { whenImported } from "../timing/stalls.js";
+import { atMost, timeoutError } from "../timing/timeouts.js";
 import type { RemoteOptions } from "./options.js";
 import { connectScoped } from "./scoped/index.js";
 import { explainToken, SignedOutError } from "./scoped/tokens.js";

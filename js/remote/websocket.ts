@@ -4,7 +4,6 @@ import type { Args, Connection, ConnectionEvents, Exchange, Role } from "../clie
 import { commandsIn, sizeOf } from "../client/core/pipelining.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import { serverSettings } from "../client/core/tcp.js";
-import { after, timeoutError } from "../timing/watchdog.js";
 import { openWebSocket, type WebSocketStream } from "../client/core/websocket.js";
 import { word } from "../client/marks.js";
 import { textOf } from "../client/subscription.js";
@@ -12,6 +11,8 @@ import { ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 import type { WebSocketUrl } from "../resp/url.js";
 import { RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
+import { timeoutError } from "../timing/timeouts.js";
+import { realTimer } from "../timing/timers.js";
 import type { RemoteEndpoint } from "./executor.js";
 import type { RemoteOptions } from "./options.js";
 
@@ -183,14 +184,14 @@ class WebSocketConnection implements Connection {
   #keepAwake(): void {
     const { commandTimeout } = this.#peer;
     const interval = Math.min(KEEP_AWAKE_MS, commandTimeout / 2);
-    this.#cancelTimer = after(interval, () => {
+    this.#cancelTimer = realTimer(() => {
       if (!this.#resp!.isBusy) return this.#retireIfIdle();
       if (this.#hasExtensions && this.#silenceMs >= commandTimeout)
         return this.#lost(timeoutError(`no reply within ${commandTimeout} ms`));
       this.#silenceMs += interval;
       this.#socket.send("");
       this.#keepAwake();
-    });
+    }, interval);
   }
 
   #retireIfIdle(): void {

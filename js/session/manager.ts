@@ -7,14 +7,14 @@
 import { createCache } from "../cache/index.js";
 import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits, StartupAccess, StringValues } from "../client/core/endpoint.js";
-import { atMost } from "../timing/watchdog.js";
 import { SESSIONS } from "../client/tracking-access.js";
-import { timer } from "../timing/timers.js";
 import { ClosedError } from "../errors/index.js";
 import type { AsyncClient } from "../index.js";
 import { encodeValue } from "../serializer/readable.js";
 import { isEqual } from "../live/equal.js";
 import { feedOf } from "../live/feed.js";
+import { atMost } from "../timing/timeouts.js";
+import { timer } from "../timing/timers.js";
 import { clearPendingActivity, PENDING_PREFIX, pendingActivity, setPendingActivity } from "./activity.js";
 import { checkSignIn, lifetimeOf, warningMs } from "./options.js";
 import { readContents } from "./reader.js";

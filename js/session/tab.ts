@@ -1,13 +1,13 @@
 // Identifies a browser tab. sessionStorage keeps the ID across reloads, but a duplicated tab gets a copy of it. A page
 // therefore holds a Web Lock on its ID, and takes a new ID if another page holds that lock.
-import { withTimeout } from "../timing/stalls.js";
+import { withStallTimeout } from "../timing/stalls.js";
 
 const STORAGE_KEY = "cachelet:tab";
 
 let identifying: Promise<string> | undefined;
 
 export const tabId = (): Promise<string> =>
-  (identifying ??= withTimeout("respond to the lock request", identify()).catch(() => crypto.randomUUID()));
+  (identifying ??= withStallTimeout("respond to the lock request", identify()).catch(() => crypto.randomUUID()));
 
 /** Frames share their tab's sessionStorage, so each has a key with its position. */
 function storageKey(frame: Window): string {

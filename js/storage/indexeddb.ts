@@ -27,7 +27,7 @@ import { connect, type Connection, type EndCause, failure, isOverQuota, nameOf, 
 import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor, readVersion } from "./internal/indexeddb-fence.js";
 import { LastWrites, type Transaction } from "./internal/last-writes.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
-import { withTimeout } from "../timing/stalls.js";
+import { withStallTimeout as withTimeout } from "../timing/stalls.js";
 import { claim, type Held } from "./internal/web-lock.js";
 
 const limits: Limits = { object: 8 << 20, operations: 10_000, bytes: 64 << 20 };

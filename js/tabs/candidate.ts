@@ -1,14 +1,14 @@
 // A tab as a candidate for leader: its engine, its attempts to open the store, and their outcome.
-import { backoff } from "../client/core/retry.js";
 import type { Instance } from "../database/instance.js";
 import { StorageTakenError } from "../errors/index.js";
+import { backoff } from "../timing/backoff.js";
+import { unthrottledSleep } from "../timing/unthrottled.js";
 import { isSlim } from "./build.js";
 import { type LeaderOptions, openAsLeader, type Term } from "./leader.js";
 import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
 import { SILENCE } from "./protocol.js";
 import type { Reign } from "./reign.js";
-import { delay } from "../timing/unthrottled.js";
 
 /** A tab that lost the lead while it was opening the store may still take the store, and gives it back at once. */
 const TAKEN_RETRIES = 2;
@@ -79,7 +79,7 @@ export class Candidate {
   async #awaitEngine(loading: Promise<Engine>, reign: Reign, locks: Locks): Promise<Engine> {
     const deadline = performance.now() + ENGINE_TIMEOUT_MS;
     for (;;) {
-      const engine = await Promise.race([loading, reign.released, delay(SILENCE)]);
+      const engine = await Promise.race([loading, reign.released, unthrottledSleep(SILENCE)]);
       if (engine) return engine;
       if (reign.isOver || (performance.now() > deadline && (await locks.hasRivals()))) throw new SlowEngineError();
     }
@@ -129,7 +129,7 @@ export class Candidate {
         }
         const isPassed = await term.mayPass();
         if (!reign.isOver) [this.#outranksSlim, this.#hasFailed, this.#hasPassed] = [false, true, isPassed];
-        const retry = delay(SILENCE + backoff(this.#engineFailures, SILENCE, MAX_BACKOFF_MS));
+        const retry = unthrottledSleep(SILENCE + backoff(this.#engineFailures, SILENCE, MAX_BACKOFF_MS));
         return { error, isPassed, lacksEngine: this.#engineFailures > 0, retry };
       }
     }

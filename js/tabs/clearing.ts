@@ -4,14 +4,14 @@
 // compares generations whenever it reaches a leader, so it also learns of what happened while it was frozen or away.
 import type { Clears, StringValues } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
-import { later, soon } from "../timing/timers.js";
 import { ClosedError, InterruptedError, StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage } from "../storage/adapter.js";
+import { realTimer, soon } from "../timing/timers.js";
+import { unthrottledSleep } from "../timing/unthrottled.js";
 import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
 import type { Place } from "./place.js";
 import { type Generation, type Loss, newId, SILENCE } from "./protocol.js";
-import { delay } from "../timing/unthrottled.js";
 
 /** A wipe that has found no leader in this many checks, about five seconds, erases the store itself. */
 const MAX_LEADERLESS_CHECKS = 16;
@@ -97,7 +97,7 @@ export class Clearing implements User, Clears {
       checks = member.place?.wipe || member.isLeader ? 0 : checks + 1;
       const limit = member.awaitsEngine || this.#isLeaderStarting ? 0 : MAX_LEADERLESS_CHECKS;
       if (member.isJoined && checks > limit) await this.#erase(wipe);
-      await delay(SILENCE);
+      await unthrottledSleep(SILENCE);
     }
   }
 
@@ -165,7 +165,7 @@ export class Clearing implements User, Clears {
       soon(report);
     } else if (generation.reason === "unreadable" && this.#member.isLeader && most === Infinity) {
       // This tab has just discarded the store. The callback may want the client, which openShared() has yet to return.
-      later(report, 0);
+      realTimer(report, 0);
     }
   }
 

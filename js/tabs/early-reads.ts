@@ -7,7 +7,7 @@ import type { LocalExecutor } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
-import { delay, ifAwake } from "../timing/unthrottled.js";
+import { ifAwake, unthrottledSleep } from "../timing/unthrottled.js";
 
 /** How long loading waits for the first command, so that its chunk does not queue behind an arbitrary one. */
 const FIRST_COMMAND_MS = 10;
@@ -79,7 +79,7 @@ export class EarlyReads {
       const hasCommand = new Promise<void>((resolve) => (this.#onCommand = instance.heard = resolve));
       this.#isLoading = true;
       this.#onReadable(instance);
-      await Promise.race([hasCommand, delay(FIRST_COMMAND_MS)]);
+      await Promise.race([hasCommand, unthrottledSleep(FIRST_COMMAND_MS)]);
       this.#onCommand = instance.heard = undefined;
     } else await new Promise<void>(ifAwake);
     if (this.#instance!.closed) throw new ClosedError();

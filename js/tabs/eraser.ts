@@ -7,7 +7,7 @@ import { erase } from "../database/erase.js";
 import { inTime } from "../database/steps.js";
 import { StorageTakenError } from "../errors/index.js";
 import type { Storage } from "../storage/adapter.js";
-import { FIRST_STALL_MS, withTimeout } from "../timing/stalls.js";
+import { FIRST_STALL_MS, withStallTimeout } from "../timing/stalls.js";
 import { openChannel } from "./channel.js";
 import { type Generation, type Names, newId, type Notice, type Preview } from "./protocol.js";
 import { fits, type Summary } from "./summary.js";
@@ -54,7 +54,7 @@ export async function eraseShared(
     return erased;
   };
   try {
-    return await withTimeout("erase the store", navigator.locks.request(tab.names.lead, { steal: true }, lead));
+    return await withStallTimeout("erase the store", navigator.locks.request(tab.names.lead, { steal: true }, lead));
   } catch (error) {
     if (!(error instanceof DOMException)) throw error;
     if (error.name !== "AbortError") throw unavailable(storage.description, error);

@@ -3,8 +3,8 @@
 //
 // The engine's invalidations precede the reply that starts a follower's next lease, so a cached reply is never older
 // than the latest write. See `lease.ts` for the follower's side.
+import { afterUnthrottled } from "../timing/unthrottled.js";
 import { READ_LEASE_MS } from "./protocol.js";
-import { after } from "../timing/unthrottled.js";
 
 /** Browsers round `performance.now()`, and each tab has its own. */
 const CLOCK_MARGIN_MS = 5;
@@ -93,7 +93,7 @@ export class Gate {
   #advanceAfter(ms: number): void {
     if (this.#hasTimer) return;
     this.#hasTimer = true;
-    after(Math.ceil(ms), () => {
+    afterUnthrottled(Math.ceil(ms), () => {
       this.#hasTimer = false;
       if (this.#queue.length > 0) this.#enter(() => this.#advance());
     });

@@ -6,7 +6,7 @@ import type { Gate } from "./gate.js";
 import type { HeldOutputs } from "./held-replies.js";
 import { type Answer, type Ask, type Names, type Outcome, UNANSWERED, WINDOW } from "./protocol.js";
 import type { Taken } from "./taken.js";
-import { after, ifAwake } from "../timing/unthrottled.js";
+import { afterUnthrottled as after, ifAwake } from "../timing/unthrottled.js";
 
 const HELLO = encodeCommand(["HELLO", 3]);
 

@@ -3,11 +3,12 @@ import type { OpenOptions } from "../client/open.js";
 import type { Instance } from "../database/instance.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
+import { sleep } from "../timing/timers.js";
+import { afterUnthrottled } from "../timing/unthrottled.js";
 import type { EarlyReads } from "./early-reads.js";
 import type { Engine } from "./leader-code.js";
 import { newId, type Preview } from "./protocol.js";
 import { recorded, type Recorder } from "./taken.js";
-import { after } from "../timing/unthrottled.js";
 
 /** A tab that was closed a moment ago may still hold the store. */
 const STORE_RETRIES = 5;
@@ -131,7 +132,7 @@ function unlessStalled(opening: Promise<Store>, storage: Storage, term: Term): P
       isOver = true;
       reject(new StorageError(`${storage.description} did not open in time`));
     };
-    const wait = (): void => after(OPEN_TIMEOUT_MS, () => void check());
+    const wait = (): void => afterUnthrottled(OPEN_TIMEOUT_MS, () => void check());
     wait();
   });
 }
@@ -142,7 +143,7 @@ async function openStore(storage: Storage, takeOver: boolean, discard: boolean):
       return await storage.open({ takeOver, ...(discard && { discard }) });
     } catch (error) {
       if (!(error instanceof StorageTakenError) || retries === 0) throw error;
-      await new Promise((resolve) => setTimeout(resolve, STORE_RETRY_MS));
+      await sleep(STORE_RETRY_MS);
     }
   }
 }

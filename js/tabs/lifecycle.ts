@@ -4,8 +4,8 @@
 // only hands over the other tabs, and this one can write until the last of these events. It must leave then, because a
 // page that holds a Web Lock cannot enter the back/forward cache.
 import type { Visits } from "../client/core/endpoint.js";
-import { later } from "../timing/timers.js";
 import { whenLeft } from "../platform/hidden.js";
+import { realTimer } from "../timing/timers.js";
 import type { Member } from "./member.js";
 
 export class Lifecycle implements Visits {
@@ -46,7 +46,7 @@ export class Lifecycle implements Visits {
     this.#member.beginLeaving();
     // A page that is already hidden gets no such event. It is frozen next, or destroyed together with its locks.
     addEventListener("visibilitychange", () => this.#leave(), { signal });
-    later(() => signal.aborted || this.#leave(), 0);
+    realTimer(() => signal.aborted || this.#leave(), 0);
   }
 
   #leave(): void {

@@ -8,7 +8,7 @@ import { openChannel } from "./channel.js";
 import { SessionOutput } from "./held-replies.js";
 import { Lease } from "./lease.js";
 import { type Place, type PlaceConnection, recoverable, sessionEnded, waits } from "./place.js";
-import { after, areSlow } from "../timing/unthrottled.js";
+import { afterUnthrottled as after, areSlow } from "../timing/unthrottled.js";
 import {
   type Answer,
   type Ask,

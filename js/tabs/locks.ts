@@ -1,6 +1,6 @@
 // One tab's view of the Web Locks that protocol.ts describes, except for the queue in which it waits to lead.
-import { atMost } from "../timing/watchdog.js";
-import { FIRST_STALL_MS, withTimeout } from "../timing/stalls.js";
+import { FIRST_STALL_MS, withStallTimeout } from "../timing/stalls.js";
+import { atMost } from "../timing/timeouts.js";
 import { type Names, PROBE } from "./protocol.js";
 import { unavailable } from "./unavailable.js";
 
@@ -34,7 +34,7 @@ export class Locks {
       navigator.locks.request(this.#names.member(this.#id), { signal }, () => (held(), left)).catch(refused);
     });
     try {
-      await withTimeout("respond to the lock request", granted);
+      await withStallTimeout("respond to the lock request", granted);
     } catch (error) {
       if (signal.aborted) return;
       presence.abort();

@@ -27,7 +27,7 @@ import {
   VERSION,
 } from "./protocol.js";
 import { Reign, type ReignOwner, shut } from "./reign.js";
-import { after, delay, ifAwake } from "../timing/unthrottled.js";
+import { afterUnthrottled as after, unthrottledSleep as delay, ifAwake } from "../timing/unthrottled.js";
 
 /** Somebody in this tab who has sessions where the commands are run. */
 export interface User {

@@ -5,7 +5,10 @@ import { timer } from "../timing/timers.js";
 const FIRST_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 60_000;
 
-/** Calls `load` until it succeeds. A failure is reported only if this tab has to lead, which loads the engine again. */
+/**
+ * Calls `load` until it succeeds. A failure is reported only if this tab has to lead, which loads the engine again.
+ * The delay quadruples with each failure, unlike `doublingDelay()`.
+ */
 export function preload(load: () => Promise<unknown>, signal: AbortSignal, delayMs = FIRST_DELAY_MS): void {
   if (signal.aborted) return;
   const attempt = () => {

@@ -2,6 +2,7 @@
 import type { Instance } from "../database/instance.js";
 import { messageOf } from "../database/store/errors.js";
 import { ClosedError } from "../errors/index.js";
+import { ifAwake } from "../timing/unthrottled.js";
 import type { EarlyReads } from "./early-reads.js";
 import { Gate } from "./gate.js";
 import { HeldOutputs, lastEffect } from "./held-replies.js";
@@ -13,7 +14,6 @@ import { type Claim, type Loss, type Names, newId, type Preview } from "./protoc
 import { readValues } from "./summary.js";
 import { Taken } from "./taken.js";
 import { Tenure } from "./tenure.js";
-import { ifAwake } from "../timing/unthrottled.js";
 
 /** The tab that leads. */
 export interface ReignOwner {

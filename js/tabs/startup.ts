@@ -6,13 +6,13 @@ import type { StartupAccess, StringValues } from "../client/core/endpoint.js";
 import { StorageTakenError } from "../errors/index.js";
 import { warnOnce } from "../errors/options.js";
 import type { Storage } from "../storage/adapter.js";
+import { unthrottledSleep } from "../timing/unthrottled.js";
 import type { Clearing } from "./clearing.js";
 import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
 import type { Place, PlaceConnection } from "./place.js";
 import { newId, SILENCE, type Preview } from "./protocol.js";
 import { fits } from "./summary.js";
-import { delay } from "../timing/unthrottled.js";
 
 type Replacing = ReturnType<StartupAccess["replace"]>;
 
@@ -71,7 +71,7 @@ export class Startup implements User, StartupAccess {
     } catch (error) {
       if (!(error instanceof StorageTakenError)) throw error;
       // Tabs reach a session's deadline together, and must not keep interrupting each other.
-      await delay(SILENCE * (1 + Math.random()));
+      await unthrottledSleep(SILENCE * (1 + Math.random()));
     }
     // The next leader provides a current preview, unless the erasure has.
     if (this.#preview?.summary === summary) this.#preview = undefined;

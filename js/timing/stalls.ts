@@ -24,7 +24,7 @@ export function watchStalls(onStall: (stalls: number) => void): () => void {
  * @param retry called at each stall before the last
  * @param subject replaces "the browser"
  */
-export function withTimeout<T>(
+export function withStallTimeout<T>(
   action: string,
   response: Promise<T>,
   retry?: () => void,
@@ -43,5 +43,5 @@ export function withTimeout<T>(
 
 /** Limits the wait for an `import()`, which a browser has to download. */
 export function whenImported<T>(name: string, importing: Promise<T>): Promise<T> {
-  return "indexedDB" in globalThis ? withTimeout(`download ${name}`, importing) : importing;
+  return "indexedDB" in globalThis ? withStallTimeout(`download ${name}`, importing) : importing;
 }

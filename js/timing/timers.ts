@@ -1,5 +1,15 @@
-// Scheduling that works when a test has installed fake timers. Their callbacks may run late or never, and a timer can
-// be cancelled only by the implementation that created it.
+// Timers and sleeps. This folder is the lowest layer, and also has timeouts.ts, watchdog.ts and backoff.ts.
+//
+//   timer, sleep                        use the current timers, which an application's test may have replaced with fakes
+//   realTimer, realSleep                use the timers from load time, for I/O that must go on under fake timers
+//   clockTimer                          also counts the time for which the device sleeps
+//   soon, nextTask                      need no timer
+//   afterUnthrottled, unthrottledSleep  stay accurate in a hidden tab (unthrottled.ts)
+//
+// The callbacks of fake timers may run late or never, and only the implementation that created a timer can cancel it.
+
+/** The longest delay that setTimeout() and setInterval() accept. */
+export const MAX_TIMER_MS = 0x7fffffff;
 
 /** Calls `work` in a microtask. It uses a promise, because tests can replace `queueMicrotask`. */
 export function soon(work: () => void): void {
@@ -9,11 +19,14 @@ export function soon(work: () => void): void {
 /** Captured at load time, for work that must run even under fake timers. */
 const { setTimeout: platformTimeout, clearTimeout: clearPlatformTimeout } = globalThis;
 
-/** Calls `work` after `ms` of real time. Returns a function that cancels it. */
-export function later(work: () => void, ms: number): () => void {
-  const started = platformTimeout(work, ms);
+/** Calls `work` after `ms` of real time, at most {@link MAX_TIMER_MS}. Returns a function that cancels it. */
+export function realTimer(work: () => void, ms: number): () => void {
+  const started = platformTimeout(work, Math.min(ms, MAX_TIMER_MS));
   return () => clearPlatformTimeout(started);
 }
+
+/** Resolves after `ms` of real time. */
+export const realSleep = (ms: number): Promise<void> => new Promise((wake) => realTimer(wake, ms));
 
 /**
  * Calls `work` after `ms`, using the current timers, which may be fake. Returns a function that cancels it. An `idle`
@@ -25,6 +38,9 @@ export function timer(work: () => void, ms: number, idle = false): () => void {
   if (idle) (started as { unref?: () => void }).unref?.();
   return () => clearTimeout(started);
 }
+
+/** Resolves after `ms`, using the current timers, which may be fake. */
+export const sleep = (ms: number): Promise<void> => new Promise((wake) => setTimeout(wake, ms));
 
 /** Calls `work` in a later task, without the delay of a hidden page's timers. Returns a function that cancels this. */
 export function nextTask(work: () => void): () => void {

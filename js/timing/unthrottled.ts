@@ -18,7 +18,7 @@ const isHidden = () => typeof document !== "undefined" && document.hidden;
 export const areSlow = () => isRefused && isHidden();
 
 /** Calls `work` after `ms`. */
-export function after(ms: number, work: () => void): void {
+export function afterUnthrottled(ms: number, work: () => void): void {
   const id = ++last;
   waiting.set(id, work);
   // The first of the two timers wins, because a worker that was frozen with its page may not resume with it.
@@ -27,7 +27,7 @@ export function after(ms: number, work: () => void): void {
 }
 
 /** Resolves after `ms`. */
-export const delay = (ms: number) => new Promise<void>((done) => after(ms, done));
+export const unthrottledSleep = (ms: number): Promise<void> => new Promise((done) => afterUnthrottled(ms, done));
 
 /**
  * Runs `work` in the next task, unless the page is frozen. Chromium may freeze a page's timers and storage while it

@@ -1,40 +1,5 @@
 // Detects a connection that has been silent for too long.
-
-// Captured at load time, so that a test's fake timers neither fire nor suppress timeouts of real connections.
-const { setTimeout, clearTimeout } = globalThis;
-
-const MAX_DELAY_MS = 0x7fffffff;
-
-/** Calls `work` after a delay. Returns a function that cancels it. */
-export function after(milliseconds: number, work: () => void): () => void {
-  const timer = setTimeout(work, Math.min(milliseconds, MAX_DELAY_MS));
-  return () => clearTimeout(timer);
-}
-
-export const sleep = (milliseconds: number): Promise<void> => new Promise((wake) => after(milliseconds, wake));
-
-/** Browsers throttle a hidden tab's timers much more from the fifth in a chain. */
-const TICKS_PER_DEADLINE = 4;
-
-/**
- * Like {@link after}, but in consecutive timers. If this thread is busy for a long time, that uses up only one of them,
- * so replies that arrived meanwhile are read first.
- */
-export function afterTicks(milliseconds: number, work: () => void): () => void {
-  let left = TICKS_PER_DEADLINE;
-  let cancel: () => void;
-  const tick = () => (left-- > 0 ? void (cancel = after(milliseconds / TICKS_PER_DEADLINE, tick)) : work());
-  tick();
-  return () => cancel();
-}
-
-/** Waits for a promise that never rejects, but no longer than so many milliseconds. */
-export function atMost(milliseconds: number, work: Promise<unknown>): Promise<void> {
-  return new Promise((resolve) => {
-    const cancel = afterTicks(milliseconds, resolve);
-    void work.then(() => (cancel(), resolve()));
-  });
-}
+import { realTimer } from "./timers.js";
 
 const TICKS_PER_TIMEOUT = 8;
 
@@ -71,13 +36,13 @@ export class Watchdog {
     const grace = Math.min(GRACE_MS, this.#tick);
     this.#graceEnd = now + grace;
     this.#cancelGrace?.();
-    this.#cancelGrace = after(grace, () => {
+    this.#cancelGrace = realTimer(() => {
       this.#graceEnd = 0;
       this.#cancelGrace = undefined;
       if (!this.#isRunning || this.#cancelTick) return;
       this.#ticks = 0;
       this.#schedule();
-    });
+    }, grace);
   }
 
   /** Notes that the peer is alive. The tick in progress is partly over, so it does not count. */
@@ -100,12 +65,9 @@ export class Watchdog {
   }
 
   #schedule(): void {
-    this.#cancelTick = after(this.#tick, () => {
+    this.#cancelTick = realTimer(() => {
       this.#schedule();
       if (++this.#ticks >= TICKS_PER_TIMEOUT) this.#onSilence(this.#ticks / TICKS_PER_TIMEOUT);
-    });
+    }, this.#tick);
   }
 }
-
-/** The `cause` of an error that a timeout produced. */
-export const timeoutError = (message: string): Error => Object.assign(new Error(message), { name: "TimeoutError" });

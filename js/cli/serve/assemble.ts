@@ -2,6 +2,7 @@
 // changed.
 import { slotRanges } from "../../client/core/fixed-shards.js";
 import type { Arg, Reply } from "../../resp/codec.js";
+import { sleep } from "../../timing/timers.js";
 import { isMyself, type NodeInfo, parseNodes, SLOTS } from "../transfer/nodes.js";
 
 /** A cluster node that can run commands. */
@@ -27,11 +28,7 @@ async function viewOf(node: ClusterNode): Promise<NodeInfo[]> {
 
 /** Polls until a condition holds. Returns false on timeout. */
 async function waitUntil(is: () => Promise<boolean>): Promise<boolean> {
-  for (
-    const end = Date.now() + CONVERGENCE_TIMEOUT_MS;
-    Date.now() < end;
-    await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS))
-  )
+  for (const end = Date.now() + CONVERGENCE_TIMEOUT_MS; Date.now() < end; await sleep(POLL_INTERVAL_MS))
     if (await is()) return true;
   return false;
 }

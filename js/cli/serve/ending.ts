@@ -1,6 +1,7 @@
 // Shuts down a server that was started from the command line: on a signal, on SHUTDOWN, or when its engine crashes.
 import type { Cachelet } from "../../client/client.js";
 import type { Instance } from "../../database/instance.js";
+import { sleep } from "../../timing/timers.js";
 import { type Say, WARNING } from "./log.js";
 
 /** Logs the reason, shuts down, and exits the process with `code`. */
@@ -101,7 +102,7 @@ async function mayEnd(instance: Instance): Promise<boolean> {
     let may: boolean | undefined;
     instance.work(() => (may = instance.door.rarely((engine) => engine.may_end(instance.door.now()))));
     if (may !== false || instance.closed) return may ?? instance.closed;
-    await new Promise((go) => setTimeout(go, POLL_INTERVAL_MS));
+    await sleep(POLL_INTERVAL_MS);
     if (!instance.closed) instance.tick();
   }
 }

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants as access, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { encode } from "../../resp/text.js";
+import { doublingDelay } from "../../timing/backoff.js";
 import { textOf } from "../input.js";
 import { UsageError } from "../options.js";
 import { quote } from "../../resp/print.js";
@@ -186,7 +187,7 @@ class Scripts {
       delete script.child;
       this.tell(0, "-script-child", `${pid} ${code} ${signal}`);
       if ((code === 1 || signal > 0) && script.retries < MAX_RETRIES) {
-        const delay = script.retry * 2 ** script.retries++;
+        const delay = doublingDelay(script.retries++, script.retry);
         script.at = Date.now() + delay;
         setTimeout(() => {
           // A timer can fire before the clock reaches its time, and no other timer would start the script.

@@ -6,6 +6,8 @@ import process from "node:process";
 import { resolve } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Arg, Reply } from "../../resp/codec.js";
+import { doublingDelay } from "../../timing/backoff.js";
+import { sleep } from "../../timing/timers.js";
 import { assemble, type ClusterNode, replicaToPromote, settled } from "./assemble.js";
 import { onSignals } from "./ending.js";
 import { type Options, optionsOf, UsageError } from "../options.js";
@@ -180,9 +182,9 @@ class WorkerNode implements ClusterNode {
   async waitBeforeRestart(): Promise<void> {
     if (Date.now() - this.#started > BACKOFF_RESET_MS) this.#deaths = 0;
     const pause =
-      this.#deaths === 0 ? 0 : Math.min(FIRST_RESTART_DELAY_MS * 2 ** (this.#deaths - 1), MAX_RESTART_DELAY_MS);
+      this.#deaths === 0 ? 0 : doublingDelay(this.#deaths - 1, FIRST_RESTART_DELAY_MS, MAX_RESTART_DELAY_MS);
     this.#deaths++;
-    await new Promise((wake) => setTimeout(wake, pause));
+    await sleep(pause);
   }
 }
 

@@ -7,6 +7,8 @@ import type { Connection, Transport } from "../../database/instance.js";
 import type { Cachelet } from "../../client/client.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { open } from "../../platform/node.js";
+import { doublingDelay } from "../../timing/backoff.js";
+import { sleep } from "../../timing/timers.js";
 import { usage } from "../client/connection.js";
 import { connectWebSocket, RefusedError, type WebSocketClient } from "../../client/core/websocket-node.js";
 
@@ -49,17 +51,17 @@ export async function feedCommand(args: readonly string[]): Promise<number> {
     if (!url || !/^wss?:$/.test(url.protocol)) usage("the target URL must start with wss:// or ws://");
     db = await open({ replicaOf: source! });
     say(`replicating from ${new URL(source!).host}`);
-    for (let wait: number = RETRY_DELAYS_MS[0]; ; wait = Math.min(2 * wait, RETRY_DELAYS_MS[1])) {
+    for (let attempt = 0; ; attempt++) {
       try {
         await feed(db, url, () => {
-          wait = RETRY_DELAYS_MS[0];
+          attempt = 0;
           say(`replicating to ${url.host}`);
         });
       } catch (error) {
         if (error instanceof RefusedError) throw error;
         say((error as Error).message);
       }
-      await new Promise((wake) => setTimeout(wake, wait));
+      await sleep(doublingDelay(attempt, ...RETRY_DELAYS_MS));
     }
   } catch (error) {
     say((error as Error).message);

@@ -1,9 +1,13 @@
 // Keeps one connection open while it is needed: connecting, the handshake, the connect timeout and backoff.
 import { ClosedError, type ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { backoff } from "../../timing/backoff.js";
+import { afterTicks, timeoutError } from "../../timing/timeouts.js";
+import { realTimer } from "../../timing/timers.js";
 import type { Args, Connection, ConnectionEvents, Endpoint, Loss, Role } from "./endpoint.js";
-import { backoff } from "./retry.js";
-import { after, afterTicks, timeoutError } from "../../timing/watchdog.js";
+
+const FIRST_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 1_000;
 
 /** The session that a connector works for. */
 export interface ConnectorOwner extends ConnectionEvents {
@@ -141,13 +145,13 @@ export class Connector {
   #retry(): void {
     if (this.#attempt || this.#cancelRetry) return;
     if (!this.#owner.needsConnection()) return this.#stopDeadline();
-    const delay = backoff(++this.#failures, undefined, this.#endpoint.maxBackoff);
+    const delay = backoff(++this.#failures, FIRST_BACKOFF_MS, this.#endpoint.maxBackoff ?? MAX_BACKOFF_MS);
     if (delay === 0) return this.connect();
     this.#startDeadline();
-    this.#cancelRetry = after(delay, () => {
+    this.#cancelRetry = realTimer(() => {
       this.#cancelRetry = undefined;
       this.connect();
-    });
+    }, delay);
   }
 
   #startDeadline(): void {

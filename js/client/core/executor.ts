@@ -2,6 +2,7 @@
 import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js";
 import { thrownFor } from "../../errors/oversized.js";
 import type { Reply } from "../../resp/codec.js";
+import { atMost } from "../../timing/timeouts.js";
 import type { ClientTraits, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
 import { asReplies, blocks, hasBlockingForm, NEEDS_SESSION, outlastsClose, splitAtBlocking } from "../blocking.js";
 import { rethrow, withCallerStack } from "../caller-stack.js";
@@ -14,7 +15,6 @@ import { Session } from "./session.js";
 import { SessionState } from "./state.js";
 import { mayWrite } from "./traits.js";
 import { blockUntilAborted } from "./unblock.js";
-import { atMost } from "../../timing/watchdog.js";
 
 /** Returns a request's only reply, or throws it if it is an error. */
 export function onlyReply(replies: readonly Reply[] | null): Reply {

@@ -1,10 +1,10 @@
 // The extra sessions that blocking commands and transactions need, shared by all clients of one endpoint.
 import { ClosedError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { afterTicks, atMost, timeoutError } from "../../timing/timeouts.js";
 import type { Endpoint, Role } from "./endpoint.js";
 import { Session } from "./session.js";
 import { SessionState } from "./state.js";
-import { afterTicks, atMost, timeoutError } from "../../timing/watchdog.js";
 
 const MAX_IDLE = 8;
 

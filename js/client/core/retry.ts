@@ -8,18 +8,6 @@ import { isRepeatable, isWrite } from "./traits.js";
 /** How often a request is resent. The limit matters if the request itself brings the server down. */
 export const MAX_RETRIES = 3;
 
-const FIRST_DELAY_MS = 50;
-const MAX_DELAY_MS = 1_000;
-
-/**
- * The delay after so many consecutive failures, by default before reconnecting. Jitter keeps clients from returning all at
- * once, and makes it up to twice as long.
- */
-export function backoff(failures: number, firstMs = FIRST_DELAY_MS, maxMs = MAX_DELAY_MS): number {
-  if (failures <= 1) return 0;
-  return Math.min(firstMs * 2 ** (failures - 2), maxMs) * (1 + Math.random());
-}
-
 const isNamed = (name: string) => (args: Args) => word(args[0]) === name;
 
 export const isExec = isNamed("exec");

@@ -3,6 +3,8 @@
 import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js";
 import { isBytes } from "../../resp/bytes.js";
 import type { Reply } from "../../resp/codec.js";
+import { timeoutError } from "../../timing/timeouts.js";
+import { Watchdog } from "../../timing/watchdog.js";
 import { isMarked, word } from "../marks.js";
 import { Connector, type Handshake } from "./connector.js";
 import { type Args, clearedCause, type Endpoint, type Exchange, type Loss, type Role } from "./endpoint.js";
@@ -10,7 +12,6 @@ import { batchesOf, Collector } from "./pipelining.js";
 import { changedNothing, isExec, isMulti, isReadOnlyError, MAX_RETRIES, mayResend } from "./retry.js";
 import { SessionState } from "./state.js";
 import { blockingTime, isStateful, mayWrite } from "./traits.js";
-import { timeoutError, Watchdog } from "../../timing/watchdog.js";
 
 /** Optional behavior that a session's user adds. */
 export interface SessionHooks {

@@ -1,6 +1,7 @@
 // The backend of an async client for a database that is split by hash slot. Each node is reached through the core.
 import { ClosedError, ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { atMost } from "../../timing/timeouts.js";
 import type { Backend, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
 import { blocks } from "../blocking.js";
 import { MAX_REDIRECTS } from "../delivery.js";
@@ -10,7 +11,6 @@ import { abortable, onlyReply, SessionExecutor } from "./executor.js";
 import { listen } from "./listen.js";
 import { FINISH_TIMEOUT_MS, type Pool } from "./pool.js";
 import { mayWrite } from "./traits.js";
-import { atMost } from "../../timing/watchdog.js";
 import { rethrow } from "../caller-stack.js";
 
 /** The nodes of a sharded database, and how to reach them. */

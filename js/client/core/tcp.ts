@@ -1,9 +1,9 @@
 // The transport to a Redis server: a byte stream from a `Dial` function.
 import type { ByteStream, Dial } from "../../database/links.js";
 import { DEFAULT_PORT, type Login, type RedisUrl } from "../../resp/url.js";
+import { realTimer } from "../../timing/timers.js";
 import { type Args, type ConnectionEvents, type Endpoint, timeoutOption } from "./endpoint.js";
 import { type Channel, RespConnection } from "./resp-connection.js";
-import { after } from "../../timing/watchdog.js";
 import type { Duration } from "../../errors/duration.js";
 
 /** Timeouts and limits for the connections to a server. 0 disables a timeout. */
@@ -67,7 +67,7 @@ export function tcpChannel(
       if (abort || isEnded) return destroy();
       dialing.abort();
       streams.then(({ writer }) => writer.close()).catch(lost);
-      cancelTimer = after(CLOSE_TIMEOUT_MS, destroy);
+      cancelTimer = realTimer(destroy, CLOSE_TIMEOUT_MS);
     },
   };
 }

@@ -4,12 +4,13 @@
 // reads. So another connection sends CLIENT UNBLOCK, and the command's own reply shows which came first.
 import { InterruptedError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { afterTicks } from "../../timing/timeouts.js";
+import { realTimer } from "../../timing/timers.js";
 import { word } from "../marks.js";
 import type { Args } from "./endpoint.js";
 import { CONFIRM_TIMEOUT_MS, type Pool } from "./pool.js";
 import type { Session } from "./session.js";
 import { isWrite, mayBlock } from "./traits.js";
-import { after, afterTicks } from "../../timing/watchdog.js";
 
 /** The pause before CLIENT UNBLOCK is repeated for a command that had not arrived. */
 const RETRY_MS = 5;
@@ -54,7 +55,7 @@ export async function blockUntilAborted(
     const reply = session.isAwaitingReply ? id && (await pool.unblock(id)) : 0;
     isUnblocked = reply === 1;
     if (isSettled || isUnblocked) return;
-    if (reply === 0) cancelRetry = after(RETRY_MS, tryToUnblock);
+    if (reply === 0) cancelRetry = realTimer(tryToUnblock, RETRY_MS);
     // Without an ID, or permission for the command, closing is the only way.
     else giveUp();
   };

@@ -2,9 +2,7 @@
 //
 // All clients of an isolate share one limit. Replies can be asked for later, so pipelines take turns in half of it.
 // Requests and messages cannot be made to wait, so beyond the limit, the clients that do not read are disconnected.
-import { sleep } from "../../timing/watchdog.js";
 import type { Transport } from "../../database/connection.js";
-import { soon, timer } from "../../timing/timers.js";
 import {
   addQueuedBytes,
   backlogLimit,
@@ -14,6 +12,7 @@ import {
 } from "../../http/isolate-memory.js";
 import { hasStalled, STALL_CHECK_MS } from "../../http/stall.js";
 import { concat } from "../../resp/codec.js";
+import { realSleep, soon, timer } from "../../timing/timers.js";
 
 /** A shard sends up to this much at once, so a transport that has room must take as much to keep up. */
 const BLOCK_BYTES = 256 << 10;
@@ -127,7 +126,7 @@ export class Backlog {
       const isInTheWay = (other: Backlog) => other.#windowBytes > 0 || waiting.has(other);
       const stalled = Backlog.#stalled().find(isInTheWay);
       if (stalled) stalled.#drop();
-      else await sleep(ROOM_POLL_MS);
+      else await realSleep(ROOM_POLL_MS);
     }
     waiting.delete(this);
     this.reserve(bytes);

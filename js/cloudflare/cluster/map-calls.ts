@@ -1,6 +1,6 @@
 // The map's RPC to the shards and the witness. During a deploy, they may run a release that lacks some of these calls.
-import { withTimeout } from "../../cache/breaker.js";
 import { ReplyError } from "../../errors/index.js";
+import { withTimeout } from "../../timing/timeouts.js";
 import type { MapHost } from "./map.js";
 import type { ClusterName, MemberStub } from "./peers.js";
 import { updatedRecord, type WitnessRecord } from "./witness.js";

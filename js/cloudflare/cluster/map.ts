@@ -20,6 +20,7 @@
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
 import { ReplyError } from "../../errors/index.js";
+import { doublingDelay } from "../../timing/backoff.js";
 import { MapCheck, type MapCheckHost } from "./map-check.js";
 import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
 import { moveFailureReason, moveProblem } from "./move-failure.js";
@@ -345,7 +346,7 @@ export class ClusterMap {
     const state = this.#state!;
     if (this.#calls.failed > 0 && this.#calls.succeeded === 0) {
       const rounds = state.backoff?.rounds ?? 0;
-      const until = this.#host.now() + Math.min(MIN_BACKOFF_MS * 2 ** rounds, MAX_BACKOFF_MS);
+      const until = this.#host.now() + doublingDelay(rounds, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
       this.#save({ ...state, backoff: { rounds: rounds + 1, until, problems: [...this.problems] } });
     } else if (state.backoff) {
       this.#save({ ...state, backoff: undefined });

@@ -17,6 +17,7 @@ import type { Part } from "../../http/reply-streams.js";
 import type { ScopedHub } from "../../http/scoped/hub.js";
 import type { Revocation } from "../../http/scoped/revocation.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
+import { sleep } from "../../timing/timers.js";
 import { asBytesOrStream, asRpcReplies } from "../object/replies.js";
 import { RevocationTable } from "../object/revocations.js";
 import type { RpcReplies } from "../rpc.js";
@@ -116,7 +117,7 @@ const ROUND_DELAY_MS = 20;
 
 const CLOCK = {
   now: () => Date.now(),
-  pause: (milliseconds: number) => new Promise<void>((wake) => setTimeout(wake, milliseconds)),
+  pause: sleep,
 };
 
 const MOVED = encode("-MOVED ");

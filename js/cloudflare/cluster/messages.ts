@@ -7,12 +7,12 @@
 import { keySlot } from "../../client/scatter.js";
 import type { Instance } from "../../database/instance.js";
 import { type Delivery, Slots } from "../../database/slots.js";
-import { later } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { concat, encodeCommand } from "../../resp/codec.js";
 import { RequestReader } from "../../resp/requests.js";
 import type { OpenTransaction } from "../../storage/internal/open-transaction.js";
+import { realSleep } from "../../timing/timers.js";
 import type { ClusterName, MemberStub } from "./peers.js";
 import type { Shard } from "./shard.js";
 import { ownerOf } from "./table.js";
@@ -110,7 +110,7 @@ export class MessageRouter {
         refusal = error;
       }
       if (pending.length === 0) break;
-      await new Promise<void>((resume) => later(resume, 0));
+      await realSleep(0);
     }
     if (refusal) throw refusal;
   }

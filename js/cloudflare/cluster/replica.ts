@@ -16,6 +16,7 @@ import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import { warnOnce } from "../../errors/options.js";
 import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
+import { doublingDelay } from "../../timing/backoff.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
@@ -190,7 +191,7 @@ export class ReadReplica {
     this.#isPulling = false;
     if (isWhole) this.#failures = 0;
     else if (this.#isRefused) this.#retryAt = Date.now() + MAX_RETRY_MS;
-    else this.#retryAt = Date.now() + Math.min(MIN_RETRY_MS * 2 ** this.#failures++, MAX_RETRY_MS);
+    else this.#retryAt = Date.now() + doublingDelay(this.#failures++, MIN_RETRY_MS, MAX_RETRY_MS);
   }
 
   /** Frees the copy after the shard has refused a pull. */

@@ -1,6 +1,7 @@
 // The state machine of one shard. It routes by its own copy of the slot table, exports slots to other shards and
 // imports slots from them. map.ts lists the steps of a move.
 import type { Revocation } from "../../http/scoped/revocation.js";
+import { doublingDelay } from "../../timing/backoff.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
@@ -455,7 +456,7 @@ export class Shard {
 
   /** Asks the map to withdraw a hold's attempt. Its table shows whether the move was committed first. */
   async #settle(held: Hold): Promise<void> {
-    for (let delay = MIN_FENCE_RETRY_MS; this.#isCurrent(held); delay = Math.min(2 * delay, MAX_FENCE_RETRY_MS)) {
+    for (let retries = 0; this.#isCurrent(held); retries++) {
       try {
         this.#adoptProvisionally(await this.#host.map.fence(held.move, held.attempt));
         if (!this.#isCurrent(held)) return;
@@ -463,7 +464,7 @@ export class Shard {
         this.#host.slots.release();
         this.#save({ held: undefined });
       } catch {
-        await this.#host.pause(delay);
+        await this.#host.pause(doublingDelay(retries, MIN_FENCE_RETRY_MS, MAX_FENCE_RETRY_MS));
       }
     }
   }

@@ -3,10 +3,10 @@
 // A client sends its next batch without waiting for the previous one, and the object cannot tell its callers apart. All
 // calls therefore wait until an unfinished batch has run its last command. They also wait while a huge reply is in the
 // engine, where it takes the memory that their own replies may need.
-import { later, soon } from "../../timing/timers.js";
 import type { Awaitable } from "../../http/backend.js";
 import { MAX_BUFFERED_BYTES, MemoryAccount } from "../../http/isolate-memory.js";
 import { CHUNK_BYTES, ReplyStreams } from "../../http/reply-streams.js";
+import { realTimer, soon } from "../../timing/timers.js";
 
 /** With two, one caller that is slow to read its last replies delays nobody. */
 const MAX_STREAMS = 2;
@@ -60,7 +60,7 @@ export class CallQueue {
     this.#producedBytes += bytes;
     if (this.#producedBytes <= MAX_BUFFERED_BYTES) return;
     this.#producedBytes = 0;
-    later(this.block(), 0);
+    realTimer(this.block(), 0);
   }
 
   get #isBlocked(): boolean {

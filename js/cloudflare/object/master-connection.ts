@@ -4,12 +4,12 @@ import type { Connection, ConnectionEvents, Exchange } from "../../client/core/e
 import { RespConnection } from "../../client/core/resp-connection.js";
 import { tcpChannel } from "../../client/core/tcp.js";
 import type { Dial } from "../../database/links.js";
-import { later } from "../../timing/timers.js";
 import { ClosedError } from "../../errors/index.js";
 import { CHUNK_BYTES } from "../../http/reply-streams.js";
 import { FrameScanner } from "../../resp/frames.js";
 import { encode } from "../../resp/text.js";
 import type { RedisUrl } from "../../resp/url.js";
+import { realTimer } from "../../timing/timers.js";
 
 const PUSH = 0x3e;
 
@@ -157,7 +157,7 @@ export class MasterConnection implements Connection {
       let cancelTimer!: () => void;
       await new Promise<void>((wake) => {
         this.#wake = wake;
-        cancelTimer = later(wake, PAUSED_ACTIVITY_MS);
+        cancelTimer = realTimer(wake, PAUSED_ACTIVITY_MS);
       });
       cancelTimer();
       this.#events.active();

@@ -1,6 +1,6 @@
 // Keeps the answers of a NextCacheObject in the read cache.
 import { sizeOf } from "../../client/core/cacheable.js";
-import { sleep } from "../../timing/watchdog.js";
+import { realSleep } from "../../timing/timers.js";
 import {
   entries,
   type Entry,
@@ -63,7 +63,7 @@ export class Answers {
     let entry = findFresh(id, limits.maxStale);
     // Another request's promise would never settle if that request were cancelled, so its entry is polled.
     for (let waited = 0; entry && !entry.replies && waited < MAX_WAIT_MS; waited += MAX_POLL_INTERVAL_MS) {
-      await sleep(MAX_POLL_INTERVAL_MS);
+      await realSleep(MAX_POLL_INTERVAL_MS);
       if (entry.isAbandoned || isOverdue(entry)) entry = findFresh(id, limits.maxStale);
     }
     const keys = indexKeys(this.#identity, [key]);

@@ -1,8 +1,8 @@
 // An isolate's calls to a NextCacheObject, with timeouts and retries. All requests share it, so it holds no promises.
 import { Breaker, timeoutOf } from "../../cache/breaker.js";
-import { sleep } from "../../timing/watchdog.js";
 import type { Durations } from "../../frameworks/next/entries.js";
 import { type Report, reporter } from "../../frameworks/next/store.js";
+import { realSleep } from "../../timing/timers.js";
 import type { ObjectNamespace } from "../cluster/member.js";
 import { isTransient } from "../endpoint.js";
 import { stubOptions } from "../rpc.js";
@@ -77,7 +77,7 @@ export class Connection {
 
   async #keepRedelivering(): Promise<void> {
     for (const ms of REDELIVERY_PAUSES_MS) {
-      await sleep(ms);
+      await realSleep(ms);
       await this.#breaker.force(() => this.#redeliver()).catch(this.report);
       if (this.#undelivered.size === 0) return;
     }
@@ -98,7 +98,7 @@ export class Connection {
         return await this.#stub(attempt > 0).cacheletNext(method, request);
       } catch (error) {
         if (attempt === RETRY_PAUSES_MS.length || !isTransient(error as Error)) throw error;
-        await sleep(RETRY_PAUSES_MS[attempt]!);
+        await realSleep(RETRY_PAUSES_MS[attempt]!);
       }
     }
   }

@@ -6,11 +6,12 @@ import type { Args } from "../../client/core/endpoint.js";
 import { onlyReply } from "../../client/core/executor.js";
 import { copyOf, sizeOf } from "../../client/core/cacheable.js";
 import { isRepeatable, isStateful } from "../../client/core/traits.js";
-import { sleep } from "../../timing/watchdog.js";
 import { word } from "../../client/names.js";
 import { ReplyError } from "../../errors/index.js";
 import { NO_SYNC_TOKEN } from "../../http/sync-header.js";
 import type { Reply } from "../../resp/codec.js";
+import { doublingDelay } from "../../timing/backoff.js";
+import { realSleep } from "../../timing/timers.js";
 import type { SyncState } from "../sync-token.js";
 import {
   entries,
@@ -226,12 +227,12 @@ export class CachingExecutor implements SessionBackend {
     const joined = new Set<Entry>();
     this.#waiting.add(read);
     try {
-      for (let entry = this.#find(read), waited = 0; entry && waited < MAX_WAIT_MS;) {
+      for (let entry = this.#find(read), waited = 0, polls = 0; entry && waited < MAX_WAIT_MS;) {
         joined.add(entry);
         if (!entry.replies) {
           // Another request's promise would never settle if that request were cancelled, so its entry is polled.
-          const pause = Math.min(waited + 1, MAX_POLL_INTERVAL_MS);
-          await (this.#calls.get(entry) ?? sleep(pause));
+          const pause = doublingDelay(polls++, 1, MAX_POLL_INTERVAL_MS);
+          await (this.#calls.get(entry) ?? realSleep(pause));
           waited += pause;
         }
         if (read.sent) return (await read.sent)!;

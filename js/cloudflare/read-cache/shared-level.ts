@@ -4,10 +4,10 @@
 // served, so skipped, lost, late and reordered operations of the Cache API can only cause misses.
 import { timeoutOf } from "../../cache/breaker.js";
 import { sizeOf } from "../../client/core/cacheable.js";
-import { sleep } from "../../timing/watchdog.js";
 import type { RequestContext } from "../../database/requests.js";
 import type { Duration } from "../../errors/duration.js";
 import { checkOptions } from "../../errors/options.js";
+import { realSleep } from "../../timing/timers.js";
 import { FOREIGN_ORDER, MAX_CLOCK_SKEW_MS, type Moment } from "../sync-token.js";
 import { CacheApi } from "./cache-api.js";
 import { entries, type Entry, newEntry } from "./entries.js";
@@ -179,6 +179,6 @@ class DataCenterLevel implements SharedLevel {
    * once. If that were shared, each new isolate would call the object although the value has long been stored.
    */
   #afterUse(update: () => Promise<unknown>): void {
-    this.#context.waitUntil(sleep(0).then(update));
+    this.#context.waitUntil(realSleep(0).then(update));
   }
 }

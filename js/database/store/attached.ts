@@ -1,10 +1,10 @@
 // A database's open store, as clients and servers use it: waiting for durability, wiping and closing.
 import type { Door } from "../../engine/door.js";
 import type { Recovered } from "../../engine/recovered.js";
-import { later } from "../../timing/timers.js";
 import { StorageError, StorageTakenError } from "../../errors/index.js";
 import { ERASE_ALL, ERASE_FLUSHED, ERASE_NOTHING, REPLIES_FREE, REPLIES_HELD } from "../../generated/numbers.js";
 import type { Store } from "../../storage/adapter.js";
+import { realSleep } from "../../timing/timers.js";
 import { StoreDriver, type StoreOwner } from "./driver.js";
 import { DurabilityWaiters } from "./durability.js";
 import { messageOf } from "./errors.js";
@@ -175,7 +175,7 @@ export class AttachedStore {
     while (!this.#door.rarely((engine) => engine.clear_store(!deleted || !!this.store.present))) {
       // A script is running.
       driver.pauses++;
-      await new Promise<void>((resume) => later(resume, 1));
+      await realSleep(1);
       driver.pauses--;
     }
     driver.error = undefined;

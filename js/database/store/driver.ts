@@ -6,7 +6,6 @@
 // the slow timers of a hidden page, and promises that end with a Worker's request.
 import { chance } from "../../engine/chance.js";
 import type { Door } from "../../engine/door.js";
-import { soon } from "../../timing/timers.js";
 import { StorageError, StorageTakenError } from "../../errors/index.js";
 import {
   ACTION_FLUSH,
@@ -17,6 +16,7 @@ import {
   ERASE_NOTHING,
 } from "../../generated/numbers.js";
 import type { Awaitable, Operation, Store } from "../../storage/adapter.js";
+import { soon } from "../../timing/timers.js";
 import { erase } from "../erase.js";
 import { inTime, isPromise, type Steps } from "../steps.js";
 import { isOverQuota, messageOf } from "./errors.js";

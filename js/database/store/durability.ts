@@ -1,7 +1,7 @@
 // The callers that wait until their writes are durable.
 import type { Door } from "../../engine/door.js";
-import { later } from "../../timing/timers.js";
 import { StorageError } from "../../errors/index.js";
+import { realTimer } from "../../timing/timers.js";
 
 /** A 1 ms timer that has not fired after this long never will, because its Worker's request has ended. */
 const LOST_TIMER_MS = 2_000;
@@ -79,7 +79,7 @@ export class DurabilityWaiters {
     this.#timerSetAt = now;
     // A timer that seems lost may still be pending, if the clock has jumped.
     this.#cancelTimer?.();
-    this.#cancelTimer = later(() => {
+    this.#cancelTimer = realTimer(() => {
       this.#cancelTimer = undefined;
       this.#timerSetAt = 0;
       this.#hooks.tick();

@@ -9,9 +9,10 @@
 //
 // A sign-in that starts a new session leaves the key `ID:replaced` for each previous ID. That key does not name the new
 // session. It is separate, because to a regeneration any hash under the old ID means that the session has not ended.
-import { Breaker, timeoutError } from "../../cache/breaker.js";
+import { Breaker } from "../../cache/breaker.js";
 import { traitsOf } from "../../client/backend.js";
 import type { AsyncClient } from "../../index.js";
+import { timeoutException } from "../../timing/timeouts.js";
 
 /** The JSON of each value. */
 export type Fields = ReadonlyMap<string, string>;
@@ -274,7 +275,7 @@ export class SessionStore {
     } catch (error) {
       const { name, message } = error as Error;
       if (name !== "TimeoutError") throw error;
-      throw Object.assign(timeoutError(`cannot ${action} the session: ${message}`), { cause: error });
+      throw Object.assign(timeoutException(`cannot ${action} the session: ${message}`), { cause: error });
     }
   }
 }

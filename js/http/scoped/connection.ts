@@ -5,10 +5,10 @@
 import { word } from "../../client/names.js";
 import { textOf } from "../../client/subscription.js";
 import type { Connection, Transport } from "../../database/connection.js";
-import { timer } from "../../timing/timers.js";
 import { RequestReader } from "../../resp/requests.js";
 import { HEARTBEAT, HEARTBEAT_REPLY, MAX_REQUEST_BYTES, type TokenProblem } from "../../resp/scoped-protocol.js";
 import { encode } from "../../resp/text.js";
+import { timer } from "../../timing/timers.js";
 import { AUTH_TIMEOUT_MS } from "../subprotocol.js";
 import { type Budget, inputCost } from "./budget.js";
 import { isError, type Listener } from "./engine.js";

@@ -2,11 +2,11 @@
 // run in temporary sessions, and one connection receives the changed keys and the messages for all of them.
 import { inbox, textOf } from "../../client/subscription.js";
 import type { Connection, Instance } from "../../database/instance.js";
-import { soon } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import { type Arg, concat, encodeCommand, type Reply } from "../../resp/codec.js";
 import { encodePush } from "../../resp/encode-reply.js";
 import { encode } from "../../resp/text.js";
+import { soon } from "../../timing/timers.js";
 import { MAX_PUSHED_REPLY_BYTES } from "./limits.js";
 
 /** These are called while the engine delivers its output, so they must not run commands. */

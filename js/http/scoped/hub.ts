@@ -1,8 +1,8 @@
 // The connections with scoped tokens of one database, on any platform: their users, limits and revocations.
 import type { Connection, Instance } from "../../database/instance.js";
-import { soon } from "../../timing/timers.js";
 import { warnOnce } from "../../errors/options.js";
 import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
+import { soon } from "../../timing/timers.js";
 import type { MemoryAccount } from "../isolate-memory.js";
 import { Budget, connectionCost } from "./budget.js";
 import { type ConnectionOwner, ScopedConnection, type ScopedTransport } from "./connection.js";

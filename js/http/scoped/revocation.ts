@@ -1,6 +1,6 @@
 // Revokes a user's scoped tokens: `POST /revoke-tokens` with `{"user":"7"}`, and the function that sends it.
-import { later } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
+import { realSleep } from "../../timing/timers.js";
 import { MAX_CLOCK_SKEW_MS, MAX_LIFETIME_MS, userOf } from "./token.js";
 
 export const REVOKE_PATH = "/revoke-tokens";
@@ -59,5 +59,5 @@ export async function revokeTokens(
   if (result !== "OK")
     throw new ReplyError(error ?? `ERR ${REVOKE_PATH} gave an unexpected response (HTTP ${response.status})`);
   // A token that is created next must have a later time.
-  if (Date.now() === until) await new Promise<void>((resolve) => later(resolve, 2));
+  if (Date.now() === until) await realSleep(2);
 }

@@ -1,12 +1,13 @@
 // A WebSocket that presents and renews a scoped token. resp/scoped-protocol.ts describes the protocol.
 import type { Connection, ConnectionEvents, Exchange } from "../../client/core/endpoint.js";
 import { RespConnection } from "../../client/core/resp-connection.js";
-import { after, afterTicks, timeoutError } from "../../timing/watchdog.js";
 import { openWebSocket, type WebSocketStream } from "../../client/core/websocket.js";
 import { textOf } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";
 import { encodeCommand, type Reply } from "../../resp/codec.js";
 import { HEARTBEAT, SCOPED_PROTOCOL, SLOT_PROTOCOL, type TokenProblem } from "../../resp/scoped-protocol.js";
+import { afterTicks, timeoutError } from "../../timing/timeouts.js";
+import { realTimer } from "../../timing/timers.js";
 import { SignedOutError, type Tokens } from "./tokens.js";
 
 const HEARTBEAT_INTERVAL_MS = 30_000;
@@ -76,7 +77,7 @@ export class ScopedConnection implements Connection {
   #scheduleHeartbeat(): void {
     if (this.#isRenewing || this.#isClosed) return;
     this.#cancelTimer?.();
-    this.#cancelTimer = after(HEARTBEAT_INTERVAL_MS, () => this.probe());
+    this.#cancelTimer = realTimer(() => this.probe(), HEARTBEAT_INTERVAL_MS);
   }
 
   async #presentToken(): Promise<void> {

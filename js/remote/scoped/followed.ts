@@ -6,9 +6,9 @@ import type { KeySource } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { isText, readsOneKey } from "../../client/core/cacheable.js";
 import { textOf } from "../../client/subscription.js";
-import { clockTimer, soon, timer } from "../../timing/timers.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { clockTimer, MAX_TIMER_MS, soon, timer } from "../../timing/timers.js";
 import type { OfflineValues, Replies } from "./offline.js";
 
 const MAX_REPLIES_PER_KEY = 8;
@@ -17,8 +17,6 @@ const OVERSIZED_PAUSE_MS = 5_000;
 
 /** This lets a server that removes keys promptly push the change first. */
 const EXPIRY_DELAY_MS = 100;
-
-const MAX_TIMER_MS = 0x7fffffff;
 
 interface Entry {
   readonly listeners: Set<() => void>;

@@ -4,8 +4,8 @@
 //   key     { savedAt, replies, expiries }: two maps by read ID. Release 0.2.0 has no `expiries`
 //
 // Each transaction checks the owner, so a tab of an earlier user can neither read nor write another's values.
-import { timer } from "../../timing/timers.js";
 import { warnOnce } from "../../errors/options.js";
+import { timer } from "../../timing/timers.js";
 
 export interface SavedReply {
   readonly bytes: Uint8Array;

@@ -1,7 +1,7 @@
 // Connections to an IndexedDB database and their transactions, as promises.
 import { StorageError } from "../../errors/index.js";
+import { FIRST_STALL_MS, watchStalls, withStallTimeout } from "../../timing/stalls.js";
 import type { Query } from "./indexeddb-fence.js";
-import { FIRST_STALL_MS, watchStalls, withTimeout } from "../../timing/stalls.js";
 
 const OBJECTS = "objects";
 
@@ -203,7 +203,7 @@ function open(name: string, create: boolean): Promise<Opened> {
     request = () => requestOpen(name, () => create && !isOver, accept, reject);
   });
   request();
-  return withTimeout("open the database", response, request).finally(() => (isOver = true));
+  return withStallTimeout("open the database", response, request).finally(() => (isOver = true));
 }
 
 function requestOpen(

@@ -1,7 +1,7 @@
 // The Web Lock that marks the owner of an IndexedDB store. It is released when its tab or worker closes.
+import { withStallTimeout } from "../../timing/stalls.js";
 import { takenError } from "./browser.js";
 import { failure } from "./indexeddb-connection.js";
-import { withTimeout } from "../../timing/stalls.js";
 
 /** How long a request waits for a lock that is held. */
 const WAIT_MS = 500;
@@ -28,7 +28,7 @@ export async function claim(name: string, description: string, takeOver: boolean
           // Browsers manage locks in another process. Its answer to a query shows that it has handled the release.
           const confirmed = over.then(() => locks.query());
           // If the lock is still held after all, the next open reports that.
-          await withTimeout("release the lock", confirmed).catch(() => {});
+          await withStallTimeout("release the lock", confirmed).catch(() => {});
         };
         resolve({ release, stolen });
       });
@@ -46,7 +46,7 @@ export async function claim(name: string, description: string, takeOver: boolean
       });
   });
   // The request is not repeated, because a second one would find the lock held by the first.
-  return withTimeout("respond to the lock request", granted).catch((error: unknown) => {
+  return withStallTimeout("respond to the lock request", granted).catch((error: unknown) => {
     granted.then((late) => late.release()).catch(() => {});
     throw failure(description, error);
   });

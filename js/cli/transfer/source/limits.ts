@@ -1,10 +1,10 @@
 // Keeps the requests to a source within its size and rate limits. All commands are reads, so any can be repeated.
 import { setTimeout as sleep } from "node:timers/promises";
-import { backoff } from "../../../client/core/retry.js";
 import { ReplyError } from "../../../errors/index.js";
 import { BATCH_KEYS, type Runner, TransferError } from "../../../redis-files/items.js";
 import { isUnavailable } from "../../../redis-files/values.js";
 import type { Arg, Reply } from "../../../resp/codec.js";
+import { backoff } from "../../../timing/backoff.js";
 import { warn } from "../report.js";
 
 const QUOTA = /\bmax (?:daily |monthly )?(?:requests?|bandwidth) limit exceeded|\bquota\b/i;
