@@ -72,60 +72,99 @@ fn only_the_wasm_module_depends_on_the_target() {
     }
 }
 
-/// The names that a file imports from the root of the engine. `depth` is the number of `super::` that lead there.
-fn engine_imports(text: &str, depth: usize) -> Vec<String> {
+/// The folders of the engine whose modules are checked one by one. Any other folder counts as one module.
+const AREAS: [&str; 9] =
+    ["admin", "clients", "command", "expiry", "features", "host", "memory", "residency", "storage"];
+
+fn is_word(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
+}
+
+/// A file's text without comments and tests, on one line.
+fn code_of(text: &str) -> String {
     let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    let code = code.split("#[cfg(test)]mod tests {").next().unwrap_or_default();
-    let code = code.replace(&"super::".repeat(depth), "crate::engine::");
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    code.split("#[cfg(test)]mod tests {").next().unwrap_or_default().to_owned()
+}
+
+/// The names that follow a path such as `crate::engine::`, alone or in a list.
+fn names_after<'a>(code: &'a str, prefix: &str) -> Vec<&'a str> {
     let mut names = Vec::new();
-    for path in code.split("crate::engine::").skip(1) {
+    for path in code.split(prefix).skip(1) {
         let list =
             path.strip_prefix('{').map_or(vec![path], |list| list.split(';').next().unwrap().split(',').collect());
-        names.extend(list.iter().filter_map(|item| item.trim_start().split(|c| !is_word(c)).next()).map(str::to_owned));
+        names.extend(list.iter().filter_map(|item| item.trim_start().split(|c| !is_word(c)).next()));
     }
     names
 }
 
-#[test]
-fn the_modules_of_the_engine_import_each_other_without_cycles() {
-    // The root re-exports items, and an import of one of them counts as an import of its module.
-    let root = fs::read_to_string("src/engine/mod.rs").expect("src/engine/mod.rs");
+/// The module that a path below `src/engine` belongs to.
+fn module_of(parts: &[&str]) -> String {
+    let depth = if AREAS.contains(&parts[0]) { 2 } else { 1 };
+    parts[..depth.min(parts.len())].join("/")
+}
+
+/// The module of each name that a `mod.rs` declares or re-exports. `area` is the path of its folder.
+fn owners_in(area: &[&str]) -> BTreeMap<String, String> {
+    let file = Path::new("src/engine").join(area.join("/")).join("mod.rs");
+    let text = fs::read_to_string(file).expect("a mod.rs");
     let mut owners = BTreeMap::new();
-    for line in root.lines() {
-        if let Some(module) = line.strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';')) {
-            owners.insert(module, module);
-        } else if let Some((module, items)) =
-            line.trim_start_matches("pub ").strip_prefix("use ").and_then(|path| path.split_once("::"))
-        {
-            owners.extend(items.split(|c: char| !c.is_alphanumeric() && c != '_').map(|item| (item, module)));
+    for line in text.lines().map(|line| line.trim_start_matches("pub ").trim_start_matches("pub(super) ")) {
+        if let Some(name) = line.strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';')) {
+            owners.insert(name.to_owned(), module_of(&[area, &[name]].concat()));
+        } else if let Some((path, items)) = line.strip_prefix("use ").and_then(|path| path.rsplit_once("::")) {
+            let parts: Vec<_> = area.iter().copied().chain(path.split("::")).collect();
+            owners.extend(items.split(|c| !is_word(c)).map(|item| (item.to_owned(), module_of(&parts))));
         }
     }
+    owners
+}
+
+/// The modules of the engine, each with the others that it imports. A re-exported item counts as its module.
+fn engine_imports() -> BTreeMap<String, BTreeSet<String>> {
+    let root = owners_in(&[]);
+    let areas = AREAS.map(|area| (area, owners_in(&[area])));
     let mut files = Vec::new();
     sources(Path::new("src/engine"), &mut files);
-    let mut imports: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (name, text) in files.iter().filter(|(name, _)| !name.contains("tests") && !name.contains("simulation")) {
-        let path = Path::new(name).strip_prefix("src/engine").unwrap().with_extension("");
-        let parts: Vec<_> = path.iter().map(|part| part.to_string_lossy()).filter(|part| part != "mod").collect();
-        let Some(module) = parts.first() else { continue };
-        let used = engine_imports(text, parts.len()).into_iter().filter_map(|item| owners.get(item.as_str()).copied());
-        imports.entry(module.to_string()).or_default().extend(used.filter(|used| used != module));
+        let path = name.trim_start_matches("src/engine/").trim_end_matches(".rs");
+        let parts: Vec<_> = path.split('/').filter(|part| *part != "mod").collect();
+        let Some(folder) = parts.first() else { continue };
+        let mut code = code_of(text).replace(&"super::".repeat(parts.len()), "crate::engine::");
+        if parts.len() > 1 {
+            code = code.replace(&"super::".repeat(parts.len() - 1), &format!("crate::engine::{folder}::"));
+        }
+        let of_root = names_after(&code, "crate::engine::").into_iter().filter(|name| !AREAS.contains(name));
+        let mut used: Vec<_> = of_root.filter_map(|name| root.get(name)).collect();
+        for (area, owners) in &areas {
+            used.extend(
+                names_after(&code, &format!("crate::engine::{area}::")).iter().filter_map(|name| owners.get(*name)),
+            );
+        }
+        let module = module_of(&parts);
+        imports.entry(module.clone()).or_default().extend(used.into_iter().filter(|used| **used != module).cloned());
     }
-    assert!(imports["dispatch"].contains("session"), "imports are recognized");
-    assert_no_cycle(imports, "import");
+    imports
 }
 
 #[test]
-fn the_files_of_memory_management_import_each_other_without_cycles() {
-    let mut files = Vec::new();
-    sources(Path::new("src/engine/memory"), &mut files);
-    let mut imports = BTreeMap::new();
-    for (name, text) in &files {
-        let module = Path::new(name).file_stem().unwrap().to_string_lossy().into_owned();
-        imports.insert(module, text.split("super::").skip(1).filter_map(|path| path.split("::").next()).collect());
+fn the_modules_of_the_engine_import_each_other_without_cycles() {
+    let imports = engine_imports();
+    assert!(imports["command/dispatch"].contains("clients/session"), "imports of other areas are recognized");
+    assert!(imports["memory/eviction"].contains("memory/rule"), "imports within an area are recognized");
+    assert!(imports["command/retry"].contains("residency/shortage"), "re-exports are recognized");
+    let graph = imports.iter().map(|(module, used)| (module.clone(), used.iter().map(String::as_str).collect()));
+    assert_no_cycle(graph.collect(), "import");
+}
+
+#[test]
+fn the_root_of_the_engine_names_every_area() {
+    let root = fs::read_to_string("src/engine/mod.rs").expect("src/engine/mod.rs");
+    let map: String = root.lines().filter(|line| line.starts_with("//! |")).collect();
+    for entry in fs::read_dir("src/engine").expect("src/engine") {
+        let name = entry.expect("an entry").file_name().to_string_lossy().into_owned();
+        assert!(name == "mod.rs" || map.contains(&format!("`{name}`")), "src/engine/mod.rs omits {name}");
     }
-    assert_eq!(imports["eviction"], BTreeSet::from(["rule"]), "imports are recognized");
-    assert_no_cycle(imports, "import");
 }
 
 #[test]
@@ -161,7 +200,6 @@ struct EngineUse {
 
 /// Reads a file that rustfmt has formatted. It relies on every engine being named `engine` or `self`.
 fn engine_use(text: &str) -> EngineUse {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut found, mut code, mut header) = (EngineUse::default(), String::new(), "");
     for line in text.lines().take_while(|line| *line != "mod tests {") {
         if line.starts_with("impl") || line == "}" {
@@ -218,6 +256,9 @@ fn the_files_of_the_engine_call_each_other_without_cycles() {
         let used = file.calls.iter().filter(is_checked).filter_map(|method| owners.get(method.as_str()).copied());
         calls.insert(name.clone(), used.filter(|used| used != name).collect());
     }
-    assert!(calls["src/engine/transactions.rs"].contains("src/engine/execute.rs"), "calls are recognized");
+    assert!(
+        calls["src/engine/features/transactions.rs"].contains("src/engine/command/execute.rs"),
+        "calls are recognized"
+    );
     assert_no_cycle(calls, "call");
 }

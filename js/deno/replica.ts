@@ -1,5 +1,5 @@
 // This instance's copy of one shard: an engine that applies the log and drafts entries for it.
-// `src/engine/shared.rs` describes drafts and savepoints.
+// `src/engine/storage/shared.rs` describes drafts and savepoints.
 import type { Cachelet } from "../client/client.js";
 import { isWrite } from "../client/core/traits.js";
 import type { Args } from "../client/core/endpoint.js";

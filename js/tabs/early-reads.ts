@@ -1,5 +1,5 @@
 // Lets a leader serve reads while it is still loading a large store. The engine decides which commands can run, and
-// loads their chunks first: see src/engine/loading/early.rs.
+// loads their chunks first: see src/engine/storage/loading/early.rs.
 import { skipTransaction } from "../client/chain.js";
 import type { Args } from "../client/core/endpoint.js";
 import type { OpenOptions } from "../client/open.js";

@@ -10,159 +10,104 @@
 //! [`Engine`] is made of parts that each own their state. A part takes other parts as arguments, and never the engine.
 //! The methods of [`Engine`] do the work that spans parts, such as running a command or closing a session.
 //!
-//! # The path of a command
+//! # Areas
 //!
-//! Start reading here. Calls go down this list, and `tests/layers.rs` rejects cycles.
+//! Start reading at `command`. Each area's `mod.rs` lists its modules, and `tests/layers.rs` rejects cycles among those.
 //!
-//! | Module | Purpose |
+//! | Area | Purpose |
 //! | --- | --- |
-//! | `transport`, `tick`, `store_requests` | The host's entry points for sockets, timers and storage |
-//! | `input` | Buffers and parses requests |
-//! | `dispatch` | Finds the command in `table`, applies the rules of `admission`, and queues or runs it |
-//! | `execute` | Calls the handler, and records the command's `effects` for the log and the replicas |
-//! | `changes` | Passes changed keys on to WATCH, blocked clients, tracking and keyspace notifications |
-//! | `output` | Writes pushes and late replies to sessions |
-//! | `release` | Frees the state that a session holds in other parts |
-//!
-//! # Other modules
-//!
-//! | Area | Modules |
-//! | --- | --- |
-//! | Sessions | `session`, `lifecycle`, `connection`, `client`, `acl`, `hibernation`, `copies` (the read cache) |
-//! | Client features | `transactions`, `blocking`, `pubsub`, `tracking`, `scripts` |
-//! | Memory | `memory`, `expiry`, `deferred_expiry` |
-//! | Storage | `persistence`, `loading`, `quota`, `backup`, `shared` |
-//! | Other servers | `links`, `replication`, `wait`, `cluster`, `sentinel` |
-//! | Administration | `config`, `server`, `info`, `metrics`, `monitor`, `debug`, `digest`, `shutdown`, `modules` |
-//! | Support | `call` (handler arguments), `may_write`, `replay`, `host` (the host's services) |
-//! | Test support | `simulation`, `large_values` |
+//! | `host` | The host's entry points for sockets, timers and storage |
+//! | `command` | The path of a command: parsing, admission, execution and output |
+//! | `clients` | Sessions and the commands that manage them |
+//! | `acl` | Users and permissions |
+//! | `features` | Transactions, blocking commands, pub/sub and client tracking |
+//! | `scripts` | Lua scripts and functions |
+//! | `expiry` | Active and deferred expiration |
+//! | `residency` | Loads data from the store, and moves it out |
+//! | `memory` | Measures memory, compacts it and evicts keys |
+//! | `storage` | Effects, snapshots, recovery and imports |
+//! | `replication`, `cluster`, `sentinel` | Other servers |
+//! | `admin` | Configuration, INFO and diagnostics |
+//! | `tests` | Test helpers and the simulation of networks |
 //!
 //! Commands that need only the keyspace are in [`mod@crate::commands`].
 
 mod acl;
-mod admission;
-mod backup;
-mod blocking;
-mod call;
-mod changes;
-mod client;
-mod client_state;
+mod admin;
+mod clients;
 mod cluster;
-mod config;
-mod connection;
-mod copies;
-mod debug;
-mod deferred_expiry;
-mod digest;
-mod dispatch;
-mod effects;
-mod execute;
+mod command;
 mod expiry;
-mod hibernation;
+mod features;
 mod host;
-mod info;
-mod input;
-mod key_loading;
-mod lifecycle;
-mod links;
-mod loading;
-mod may_write;
 mod memory;
-mod metrics;
-mod modules;
-mod monitor;
-mod output;
-mod page_upkeep;
-mod pause_reason;
-mod persistence;
-mod pubsub;
-mod quota;
-mod release;
-mod replay;
 mod replication;
+mod residency;
 mod scripts;
 mod sentinel;
-mod server;
-mod session;
-mod shared;
-mod shutdown;
-mod full_store;
-mod space_check;
-mod storage_eviction;
-mod store_requests;
-mod stored_values;
-mod value_loading;
-mod value_sweep;
-mod table;
-mod tick;
-mod tracking;
-mod read_replies;
-mod transactions;
-mod transport;
-
-mod wait;
+mod storage;
 
 pub use acl::scope::scope_includes;
 pub use acl::{Acl, Entropy};
-pub use blocking::Waits;
-pub use call::Call;
+pub use admin::config::{read_directives, Config, Directive};
+pub use admin::metrics::{CommandStats, Metrics, Stats, Stopwatch};
+pub use admin::shutdown::Shutdown;
+pub use clients::connection::REDIS_VERSION;
+pub use clients::session::{OutputLimit, ReplyMode, Session, SessionId, SessionLimits, Sessions};
 pub use cluster::{ClusterNode, Rebuild};
-pub use config::{read_directives, Config, Directive};
-pub use connection::REDIS_VERSION;
-pub use effects::{EffectSink, EffectStream, Unit};
-pub use expiry::ActiveExpiry;
-pub use host::{Host, HostError, HostResult, PendingScript, Setting};
-pub use loading::Loading;
+pub use command::call::Call;
+use command::space_check::SpaceCheck;
+pub use command::table::{Command, List as CommandList, Table};
+pub use expiry::active::ActiveExpiry;
+pub use features::blocking::Waits;
+pub use host::services::{Host, HostError, HostResult, PendingScript, Setting};
 pub use memory::Memory;
-pub use metrics::{CommandStats, Metrics, Stats, Stopwatch};
 pub use replication::Replication;
 pub use scripts::Scripts;
 pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
-pub use session::{OutputLimit, ReplyMode, Session, SessionId, SessionLimits, Sessions};
-pub use shared::Shared;
-pub use shutdown::Shutdown;
-use space_check::SpaceCheck;
-pub use table::{Command, List as CommandList, Table};
+pub use storage::effects::{EffectSink, EffectStream, Unit};
+pub use storage::loading::Loading;
+pub use storage::shared::Shared;
 
 use crate::commands::Handled;
 use crate::keyspace::Keyspace;
 use crate::persist::Persistence;
 
-use call::help;
-use client::pause::Pauses;
-use pause_reason::PauseReason;
+use clients::client::pause::Pauses;
+use clients::pause_reason::PauseReason;
+use command::call::help;
 
-use monitor::Monitors;
-use pubsub::Subscriptions;
+use admin::monitor::Monitors;
+use features::pubsub::Subscriptions;
+use features::tracking::TrackingTable;
+use features::transactions::Watches;
 use sentinel::SentinelMode;
-use tracking::TrackingTable;
-use transactions::Watches;
 
 /// The handler of a command that needs the whole engine, such as its sessions, channels or configuration.
 pub type EngineHandler = fn(&mut Engine, Call) -> Handled;
 
 crate::families! { EngineHandler;
-    transactions::TABLE,
+    features::transactions::TABLE,
     "scripts" scripts::TABLE,
     "scripts" scripts::function_commands::TABLE,
-    pubsub::TABLE,
-    connection::TABLE,
+    features::pubsub::TABLE,
+    clients::connection::TABLE,
     "acl" acl::commands::TABLE,
-    client::TABLE,
-    config::TABLE,
-    server::TABLE,
-    "tracking" tracking::TABLE,
-    "monitoring" monitor::TABLE,
-    "monitoring" metrics::slowlog::TABLE,
-    "monitoring" metrics::latency::TABLE,
+    clients::client::TABLE,
+    admin::config::TABLE,
+    admin::server::TABLE,
+    "tracking" features::tracking::TABLE,
+    "monitoring" admin::monitor::TABLE,
+    "monitoring" admin::metrics::slowlog::TABLE,
+    "monitoring" admin::metrics::latency::TABLE,
     memory::TABLE,
-    wait::TABLE,
-    persistence::TABLE,
-    "dump" backup::TABLE,
+    features::wait::TABLE,
+    storage::persistence::TABLE,
+    "dump" storage::backup::TABLE,
     "replication" replication::TABLE,
     "cluster" cluster::TABLE,
     "cluster" cluster::GENERIC,
-    "replication" modules::TABLE,
+    "replication" admin::modules::TABLE,
 }
 
 /// The options for a new engine.
@@ -303,11 +248,5 @@ impl Engine {
     }
 }
 
-#[cfg(test)]
-pub(crate) mod large_values;
-#[cfg(test)]
-mod recovery_tests;
-#[cfg(test)]
-pub(crate) mod simulation;
 #[cfg(test)]
 pub(crate) mod tests;

@@ -3,7 +3,7 @@
 
 use super::{Request, Sentinel, Stage, HELLO};
 use crate::bytes::Rng;
-use crate::engine::simulation::{seeds, Network, Options, Server};
+use crate::engine::tests::simulation::{seeds, Network, Options, Server};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;

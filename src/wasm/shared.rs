@@ -1,6 +1,6 @@
 //! Bindings for an engine that shares one log with other engines, as on Deno KV. The host runs commands as a draft, and
 //! tries to append their effects (the commands that replay the changes) to the log. If another engine was first, it
-//! rolls the draft back, applies that engine's effects and retries. `src/engine/shared.rs` describes the protocol.
+//! rolls the draft back, applies that engine's effects and retries. `src/engine/storage/shared.rs` describes the protocol.
 
 use super::slots::to_js_error;
 use super::{micros, Door};

@@ -15,7 +15,7 @@ const read = (...path) => readFileSync(join(root, ...path), "utf8");
 
 /** The rows of a parameter table in the engine's source, with the text of each. */
 function rowsOf(file) {
-  const rows = read("src/engine/config", file).matchAll(
+  const rows = read("src/engine/admin/config", file).matchAll(
     /^ {4}(?:parameter|kept)\(\s*"([^"]+)",[^]*?(?=^ {4}\w|^\];)/gm,
   );
   return [...rows].map(([text, name]) => ({ name, text }));

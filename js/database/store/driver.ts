@@ -2,7 +2,7 @@
 //
 // The engine decides what is written and when (src/persist/writer/schedule.rs). It also handles a failed write: it
 // retries later, refuses new writes with MISCONF, and under `appendfsync always` fails the callers that were waiting
-// (src/engine/store_requests.rs). This file only deals with the platforms' quirks: a store that the browser has closed,
+// (src/engine/host/store_requests.rs). This file only deals with the platforms' quirks: a store that the browser has closed,
 // the slow timers of a hidden page, and promises that end with a Worker's request.
 import { chance } from "../../engine/chance.js";
 import type { Door } from "../../engine/door.js";

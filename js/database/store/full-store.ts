@@ -6,7 +6,7 @@
 // 4. Rewrite the snapshot in place, whatever that frees. Each rewrite also removes dead records from pages.
 // 5. Restart the object.
 //
-// From then on, the engine refuses the writes that would reach the last step (src/engine/space_check.rs).
+// From then on, the engine refuses the writes that would reach the last step (src/engine/command/space_check.rs).
 //
 // Data is normally deleted only after its replacement is stored, but a full store has no room for both. Here the deletions
 // go first, and one transaction commits them together with the writes.

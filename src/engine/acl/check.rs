@@ -6,7 +6,7 @@
 use super::rules::{Selector, User};
 use crate::bytes::glob;
 use crate::commands::spec::flags;
-use crate::engine::table::Command;
+use crate::engine::command::table::Command;
 use crate::resp::{Args, Fault};
 
 /// The reason for a denial, in ascending priority. If several selectors deny a command, the highest priority is

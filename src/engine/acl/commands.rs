@@ -9,7 +9,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::sha256::write_hex;
 use crate::commands::spec::CATEGORIES;
 use crate::commands::{Handled, Outcome};
-use crate::engine::table::Run;
+use crate::engine::command::table::Run;
 use crate::engine::{Call, Engine, EngineHandler};
 use crate::resp::{quoted, Fault, Reply};
 

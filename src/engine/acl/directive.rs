@@ -4,8 +4,8 @@
 //! argument in `+select|…` may contain spaces. Here such words are quoted.
 
 use super::rules::User;
-use crate::engine::config::SettingChange;
-use crate::engine::monitor::push_quoted;
+use crate::engine::admin::config::SettingChange;
+use crate::engine::admin::monitor::push_quoted;
 
 /// Describes a user's new state, or its deletion.
 pub(super) fn change(name: &[u8], user: Option<&User>) -> SettingChange {

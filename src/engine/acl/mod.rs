@@ -15,12 +15,12 @@ mod read_only;
 mod rules;
 pub(super) mod scope;
 
-use super::config::SettingChange;
-use super::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
-use super::table::{Command, Table};
 use super::{Engine, SessionId};
 use crate::bytes::sha256::{sha256, write_hex};
-use crate::engine::session::registration_bytes;
+use crate::engine::admin::config::SettingChange;
+use crate::engine::clients::session::registration_bytes;
+use crate::engine::clients::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
+use crate::engine::command::table::{Command, Table};
 use crate::memory::{list_growth, Mover, Need, Relocate};
 use crate::resp::{Args, Fault};
 use crate::structures::ordered::OrderedMap;

@@ -5,8 +5,8 @@
 
 use super::check::{channels_of, Denial, Reason};
 use crate::commands::spec::{flags, marks};
-use crate::engine::session::Session;
-use crate::engine::table::Command;
+use crate::engine::clients::session::Session;
+use crate::engine::command::table::Command;
 use crate::resp::Args;
 
 /// Checks a command against the limits of a read-only session. Other sessions always pass.

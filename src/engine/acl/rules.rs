@@ -6,7 +6,7 @@
 
 use crate::bytes::sha256::{sha256, write_hex};
 use crate::commands::spec::{Spec, CATEGORIES};
-use crate::engine::table::{Command, Table};
+use crate::engine::command::table::{Command, Table};
 use crate::resp::{split_inline, Args};
 use crate::structures::ordered::OrderedMap;
 

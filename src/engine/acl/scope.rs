@@ -11,7 +11,7 @@
 
 use crate::commands::spec::marks;
 use crate::commands::Handled;
-use crate::engine::table::Command;
+use crate::engine::command::table::Command;
 use crate::resp::{lost, lost_bytes, Args, Fault};
 
 const PREFIX: u8 = 1;

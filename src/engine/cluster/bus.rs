@@ -7,7 +7,7 @@ use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, Action, Cluster, Ends};
-use crate::engine::session::{Link, Purpose};
+use crate::engine::clients::session::{Link, Purpose};
 use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId, Sessions};
 use crate::keyspace::{Entry, Keyspace};
 use crate::memory::{grow_buffer, UNCHECKED};

@@ -37,7 +37,7 @@ use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::memory::Eviction;
+use crate::engine::residency::Eviction;
 use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{Entry, ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{copy_sparing, push_sparing};

@@ -2,9 +2,10 @@
 
 use crate::bytes::{key_slot, Rng, SlotSet};
 use crate::cluster::SlotMap;
-use crate::engine::digest::of_value;
+use crate::engine::admin::digest::of_value;
+use crate::engine::tests::large_values;
 use crate::engine::tests::{ask, engine, text};
-use crate::engine::{large_values, Engine};
+use crate::engine::Engine;
 
 const MOVED: &str = "0-4000 9000-9100";
 const KEPT: &str = "4001-8999 9101-16383";
@@ -125,7 +126,7 @@ fn commands_wait_for_the_new_owner() {
     assert_eq!(ask(&mut here, other, "GET bar"), "$1\r\n1\r\n");
     assert_eq!(ask(&mut here, other, "FLUSHALL"), "");
     // A synchronous call cannot wait, so it gets an error.
-    let kept = crate::engine::session::OwnedArgs::of([&b"GET"[..], b"foo"].into_iter());
+    let kept = crate::engine::clients::session::OwnedArgs::of([&b"GET"[..], b"foo"].into_iter());
     let mut out = Vec::new();
     here.call(own, kept.args(), &mut out);
     assert!(out.starts_with(b"-TRYAGAIN "));

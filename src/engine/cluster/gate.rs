@@ -5,7 +5,7 @@ use super::ClusterNode;
 use crate::bytes::key_slot;
 use crate::cluster::{flag, Cluster, Node, ME};
 use crate::commands::spec::{flags, Spec};
-use crate::engine::session::ClusterFlags;
+use crate::engine::clients::session::ClusterFlags;
 use crate::engine::{Command, Engine, Session};
 use crate::keyspace::Keyspace;
 use crate::rdb::pages::{load_key, to_fault};

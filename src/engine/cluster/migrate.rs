@@ -10,9 +10,9 @@
 use super::ClusterNode;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::engine::call::OnWait;
-use crate::engine::session::OwnedArgs;
-use crate::engine::session::{ClientRef, Purpose, LINK_WAIT};
+use crate::engine::clients::session::OwnedArgs;
+use crate::engine::clients::session::{ClientRef, Purpose, LINK_WAIT};
+use crate::engine::command::call::OnWait;
 use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;

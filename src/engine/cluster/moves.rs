@@ -28,7 +28,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome};
-use crate::engine::session::{ClientRef, Purpose};
+use crate::engine::clients::session::{ClientRef, Purpose};
 use crate::engine::{Call, Config, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::resp::{lost, Fault, ReplyScanner};

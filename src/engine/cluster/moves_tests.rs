@@ -2,7 +2,7 @@
 
 use crate::bytes::{key_slot, Rng};
 use crate::engine::cluster::simulation::{client, ready_cluster, say, World, MASTERS, NODES};
-use crate::engine::simulation::seeds;
+use crate::engine::tests::simulation::seeds;
 use crate::engine::tests::text;
 use crate::engine::SessionId;
 

@@ -12,7 +12,7 @@ const ORDINARY_BUFFERS: usize = 320 << 10;
 
 impl Engine {
     /// The memory of effects that have not been sent to the store or to a replica yet.
-    pub(super) fn pending_effect_bytes(&self) -> usize {
+    pub(in crate::engine) fn pending_effect_bytes(&self) -> usize {
         self.persist.buffer_bytes() + self.replication.follower_bytes(&self.sessions)
     }
 
@@ -45,13 +45,13 @@ impl Engine {
     }
 
     /// The bytes that do not count towards `maxmemory`.
-    pub(super) fn uncounted_bytes(&self) -> usize {
+    pub(in crate::engine) fn uncounted_bytes(&self) -> usize {
         let (working, ordinary) = self.working_bytes();
         working - ordinary
     }
 
     /// The current sizes for the memory rule. For `maxmemory`, ordinary buffers count as fixed memory.
-    pub(super) fn levels(&self, is_for_maxmemory: bool) -> Levels {
+    pub(in crate::engine) fn levels(&self, is_for_maxmemory: bool) -> Levels {
         let (working, ordinary) = self.working_bytes();
         let usage = self.memory.usage().unwrap_or_default();
         let lasting = usage.used.saturating_add(self.memory.unloaded).saturating_sub(working);
@@ -67,7 +67,7 @@ impl Engine {
     }
 
     /// The same, with the keys and values that only wait to move out counted as working space.
-    pub(super) fn levels_for(&mut self, cause: Cause) -> Levels {
+    pub(in crate::engine) fn levels_for(&mut self, cause: Cause) -> Levels {
         let mut levels = self.levels(cause == Cause::Maxmemory);
         if STORES_VALUES && self.memory.storage_limit > 0 && !matches!(cause, Cause::Storage(_)) {
             let (movable, oversized) = self.memory.unmoved_bytes(&mut self.keyspace, levels.allowance(cause).bytes);

@@ -6,7 +6,7 @@ use crate::keyspace::{Entry, Handle, Keyspace, ValueRef, STORES_VALUES};
 use crate::memory::{largest_stored, lower_largest_stored, Need, UNCHECKED};
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
-pub(super) const CACHE_SHARE: usize = 4;
+pub(in crate::engine) const CACHE_SHARE: usize = 4;
 
 /// Values above this fraction of the memory limit stay resident, because there might be no room to load them again.
 const LARGEST_SHARE: usize = 3;
@@ -15,28 +15,28 @@ const LARGEST_SHARE: usize = 3;
 const TOLERATED_SHARE: usize = 32;
 
 /// The longest key whose value is moved out. Its name is copied several times without a check.
-pub(super) const MAX_KEY: usize = UNCHECKED / 8;
+pub(in crate::engine) const MAX_KEY: usize = UNCHECKED / 8;
 
 impl Memory {
     /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
-    pub(super) fn budget(&self) -> usize {
+    pub(in crate::engine) fn budget(&self) -> usize {
         let half = (self.capacity() / 2).min(self.target_with_unloaded());
         // Staying below `maxmemory` keeps commands on the fast path.
         half.min(if self.limit > 0 { self.limit - self.room_for_keys() } else { usize::MAX })
     }
 
     /// The host's target does not apply to unloaded chunks, because they take no memory yet.
-    pub(super) fn target_with_unloaded(&self) -> usize {
+    pub(in crate::engine) fn target_with_unloaded(&self) -> usize {
         self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded)
     }
 
     /// `memoryLimit`, including the part that is set aside for unloaded chunks.
-    pub(super) fn capacity(&self) -> usize {
+    pub(in crate::engine) fn capacity(&self) -> usize {
         self.hard_limit().saturating_add(self.unloaded)
     }
 
     /// The part of that which data and working space can take. The stack and the allocator's reserve have the rest.
-    pub(super) fn allocatable(&self) -> usize {
+    pub(in crate::engine) fn allocatable(&self) -> usize {
         self.data_bytes().saturating_add(self.free_bytes())
     }
 
@@ -46,7 +46,7 @@ impl Memory {
     }
 
     /// Whether small keys should leave memory before large values do. They cost more to move, so they may fill half of it.
-    pub(super) fn has_too_many_keys(&self, space: &Keyspace) -> bool {
+    pub(in crate::engine) fn has_too_many_keys(&self, space: &Keyspace) -> bool {
         let budget = self.budget();
         self.storage_limit > 0
             && space.max_cached_bytes() <= budget / CACHE_SHARE
@@ -54,12 +54,12 @@ impl Memory {
     }
 
     /// The part of `maxmemory` that large values leave free.
-    pub(super) fn room_for_keys(&self) -> usize {
+    pub(in crate::engine) fn room_for_keys(&self) -> usize {
         self.limit / 16
     }
 
     /// The memory of the working set, and of the stored values that the running command has loaded.
-    pub(super) fn loaded_bytes(&self, space: &Keyspace) -> usize {
+    pub(in crate::engine) fn loaded_bytes(&self, space: &Keyspace) -> usize {
         let mut bytes = self.working_set.bytes() + self.partly_loaded;
         for &key in space.keys_in_use().iter().filter(|&&key| STORES_VALUES && !self.working_set.contains(key)) {
             let entry = space.entry_of(key, |entry| entry.reference().is_some() && !entry.is_unloaded());
@@ -69,14 +69,14 @@ impl Memory {
     }
 
     /// An upper bound on the memory of a key's value. It is exact if `added` bytes may make it too large to move out.
-    pub(super) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8], added: usize) -> usize {
+    pub(in crate::engine) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8], added: usize) -> usize {
         let known = self.working_set.bytes_of(space.handle(db, key)).map(|bytes| bytes + bytes / 8);
         let measure = || space.find(db, key).map_or(0, |entry| entry.value_bytes(64));
         known.filter(|&bytes| bytes.saturating_add(added) < self.max_storable()).unwrap_or_else(measure)
     }
 
     /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
-    pub(super) fn may_be_oversized(&self, need: &Need) -> bool {
+    pub(in crate::engine) fn may_be_oversized(&self, need: &Need) -> bool {
         let added = need.added();
         let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.is_growth_checked;
         is_unchecked
@@ -86,7 +86,7 @@ impl Memory {
 
     /// The memory of the values that could move out but have not, and of those that are too large to. A snapshot, a reader
     /// or a failing store can hold a value back. The search ends once the first sum has reached `enough`.
-    pub(super) fn unmoved_bytes(&self, space: &mut Keyspace, enough: usize) -> (usize, usize) {
+    pub(in crate::engine) fn unmoved_bytes(&self, space: &mut Keyspace, enough: usize) -> (usize, usize) {
         let mut movable = 0;
         let mut oversized = 0;
         space.visit_residents(&mut |key, entry| {
@@ -107,7 +107,7 @@ impl Memory {
     }
 
     /// The memory that writes leave free, so that every stored value can still be loaded.
-    pub(super) fn room_for_values(&self) -> usize {
+    pub(in crate::engine) fn room_for_values(&self) -> usize {
         let largest = if STORES_VALUES && self.storage_limit > 0 { largest_stored() } else { 0 };
         // An oversized value that fills `maxmemory` moves out for small keys. They still need the other half of memory.
         let max = self.max_stored().max(self.limit.min(self.capacity() / 2));
@@ -117,7 +117,7 @@ impl Memory {
 
     /// Lowers [`Memory::room_for_values`] if the largest value is gone, has shrunk or can no longer be stored. Returns
     /// whether it did. That takes all chunks to be loaded. Keys are visited only if the one that was found last time no longer needs the room.
-    pub(super) fn shrink_room_for_values(&mut self, space: &Keyspace) -> bool {
+    pub(in crate::engine) fn shrink_room_for_values(&mut self, space: &Keyspace) -> bool {
         let room = self.room_for_values();
         let min_bytes = self.usage().map_or(0, |usage| room.saturating_sub(usage.limit / TOLERATED_SHARE));
         let needs_room = |key| space.entry_of(key, |entry| self.room_for_value(key, entry) >= min_bytes).is_some();
@@ -154,12 +154,12 @@ impl Memory {
     }
 
     /// Whether neither the name nor the value is too large for the value to be moved out.
-    pub(super) fn may_store(&self, entry: &Entry) -> bool {
+    pub(in crate::engine) fn may_store(&self, entry: &Entry) -> bool {
         entry.key().len() <= MAX_KEY && entry.value_bytes(64) <= self.max_storable()
     }
 
     /// [`Memory::max_stored`] within the configured limits. A value above `maxstorage` would evict every key.
-    pub(super) fn max_storable(&self) -> usize {
+    pub(in crate::engine) fn max_storable(&self) -> usize {
         let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
         self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
     }

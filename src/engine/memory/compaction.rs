@@ -11,7 +11,7 @@ use crate::engine::{Engine, Memory, SessionId};
 use crate::memory::{buffer_growth, grow_buffer, Need, Relocate, RESERVE};
 
 impl Engine {
-    pub(super) fn supply(&mut self) -> Supply<'_> {
+    pub(in crate::engine) fn supply(&mut self) -> Supply<'_> {
         Supply {
             memory: &self.memory,
             persist: &mut self.persist,
@@ -23,7 +23,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
+    pub(in crate::engine) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
         let others: [&mut dyn Relocate; 13] = [
             &mut self.persist,

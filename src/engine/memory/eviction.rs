@@ -9,7 +9,7 @@ use crate::keyspace::Victims;
 pub(in crate::engine) const MAX_BULK: usize = 1024;
 
 /// Above this many bytes, keys are evicted in bulk rather than one at a time.
-pub(super) const BULK_BYTES: usize = 256 << 10;
+pub(in crate::engine) const BULK_BYTES: usize = 256 << 10;
 
 /// How the keys to evict are chosen.
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// How much may be evicted now for a cause.
-    pub(super) fn allowance(&mut self, cause: Cause) -> Allowance {
+    pub(in crate::engine) fn allowance(&mut self, cause: Cause) -> Allowance {
         if !self.may_evict_now() {
             return Allowance { bytes: 0, max_key: 0 };
         }

@@ -7,8 +7,8 @@
 use super::{Call, Engine};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
-use crate::engine::metrics::{human, Section};
-use crate::engine::session::Purpose;
+use crate::engine::admin::metrics::{human, Section};
+use crate::engine::clients::session::Purpose;
 use crate::memory::Usage;
 use std::fmt::Write;
 
@@ -144,7 +144,7 @@ pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
     text.line("maxmemory_policy", String::from_utf8_lossy(&policy));
 }
 
-pub(super) fn stats(engine: &mut Engine, mut call: Call) -> Handled {
+pub(in crate::engine) fn stats(engine: &mut Engine, mut call: Call) -> Handled {
     let figures = figures(engine);
     let rows = rows(engine, &figures);
     let mut reply = call.reply();
@@ -165,7 +165,7 @@ pub(super) fn stats(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-pub(super) fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
+pub(in crate::engine) fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
     let figures = figures(engine);
     let mut text = String::new();
     if let Some(Usage { used, peak, total, limit, exhausted, .. }) = figures.usage {

@@ -8,40 +8,27 @@
 //!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
-mod admission;
 mod accounting;
 mod budget;
-mod buffers;
-mod clients;
+mod client_state;
 mod compaction;
-mod figures;
-mod limit;
-mod offload;
-mod paging;
-mod paused_input;
-mod piece;
 mod eviction;
-mod oversized;
-mod rule;
-mod shortage;
-mod state;
+mod figures;
+mod piece;
 mod removals;
-mod retry;
 mod room;
+mod rule;
+mod state;
 mod supply;
-mod working_set;
 
-pub(super) use buffers::has_room_for_reply;
-pub(super) use clients::MIN_CLIENTS;
-pub(super) use eviction::{Choice, MAX_BULK};
+pub(super) use budget::{CACHE_SHARE, MAX_KEY};
+pub(super) use eviction::{Choice, BULK_BYTES, MAX_BULK};
 pub(super) use figures::info;
-pub(super) use offload::Search;
-pub(super) use paging::TAG_FULL;
-pub(super) use paused_input::Spilled;
-pub(super) use room::reply_bounds;
+pub(super) use piece::{relies_on_reserve, Effort, UNWIELDY};
+pub(super) use room::{is_large, loads_library, registers, reply_bounds, LARGE, LISTED};
 pub(super) use rule::Cause;
-pub(super) use shortage::Eviction;
 pub use state::Memory;
+pub(super) use state::{GARBAGE_BATCH, MAX_SPILL, SHORT_REPLY};
 pub(super) use supply::Supply;
 
 use super::{Call, Engine, EngineHandler};

@@ -38,7 +38,7 @@ const SMALL_HEAP: usize = 16 << 20;
 const TRIES_WITH_ANY_BLOCKS: usize = 6;
 
 /// A block of more than this part of the memory limit may find no hole to move to.
-pub(super) const UNWIELDY: usize = 16;
+pub(in crate::engine) const UNWIELDY: usize = 16;
 
 /// How often holes are merged for one need. Holes that are far apart take many passes to meet.
 const MAX_MERGES: usize = 16;
@@ -58,9 +58,9 @@ const BLOCK_GAP: usize = 32;
 const GROWTH_OVERHEAD: usize = 4096;
 
 /// The parts of the engine whose allocations can move.
-pub(super) struct Owners<'e> {
-    pub(super) keyspace: &'e mut Keyspace,
-    pub(super) others: [&'e mut dyn Relocate; 13],
+pub(in crate::engine) struct Owners<'e> {
+    pub(in crate::engine) keyspace: &'e mut Keyspace,
+    pub(in crate::engine) others: [&'e mut dyn Relocate; 13],
 }
 
 impl Relocate for Owners<'_> {
@@ -76,7 +76,7 @@ impl Relocate for Owners<'_> {
 
 /// How hard compaction tries.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effort {
+pub(in crate::engine) enum Effort {
     /// More eviction can follow, so for a small piece it tries only the windows that are likely to work.
     ClearWindows,
     /// It also merges holes, which copies much of the heap. A request may be repeated often, so an earlier failure is final.
@@ -91,7 +91,7 @@ fn addresses(buffer: &[u8]) -> Range<usize> {
 }
 
 /// Whether a need is that of a small write, for which the allocator's reserve is enough.
-pub(super) fn relies_on_reserve(need: &Need) -> bool {
+pub(in crate::engine) fn relies_on_reserve(need: &Need) -> bool {
     need.total() <= UNCHECKED && need.stored > 0
 }
 
@@ -151,7 +151,7 @@ impl Memory {
     }
 
     /// Frees the places of [`Memory::set_aside`], which compaction cannot move.
-    pub(super) fn release_aside(&self) {
+    pub(in crate::engine) fn release_aside(&self) {
         self.ground.into_iter().for_each(|ground| ground.release_aside());
     }
 
@@ -288,7 +288,12 @@ impl Memory {
 
     /// Whether the pieces of a need fit between the blocks that cannot move, once all evictable keys are gone. A large block
     /// that survives has no place to move to. `surviving` lists those of the remaining keys. O(all blocks).
-    pub(super) fn fits_between_fixed(&self, need: &Need, owners: &mut Owners, surviving: &[Range<usize>]) -> bool {
+    pub(in crate::engine) fn fits_between_fixed(
+        &self,
+        need: &Need,
+        owners: &mut Owners,
+        surviving: &[Range<usize>],
+    ) -> bool {
         let (Some(ground), Some(usage)) = (self.ground, self.usage()) else { return true };
         let Some(mut map) = Map::new(ground, usage.ungrown()) else { return true };
         map.exclude_immovable(ground, owners);
@@ -302,7 +307,7 @@ impl Memory {
 
     /// Makes places for an urgent need with every effort, including the space of the allocator's reserve. After a failure,
     /// it does nothing until an attempt has a better chance.
-    pub(super) fn compact_with_reserve(&mut self, need: &Need, owners: &mut Owners) {
+    pub(in crate::engine) fn compact_with_reserve(&mut self, need: &Need, owners: &mut Owners) {
         let has_copies = owners.keyspace.tracker.held() > 0;
         let attempt = UrgentAttempt { bytes: need.total(), free: self.free_bytes(), has_copies };
         let is_promising = self.failed_with_reserve.is_none_or(|failed| attempt.may_succeed_after(failed));
@@ -317,7 +322,7 @@ impl Memory {
     }
 
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
-    pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
+    pub(in crate::engine) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
         let (total, free) = (need.total(), self.free_bytes());
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
         let ground =

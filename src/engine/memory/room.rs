@@ -4,10 +4,10 @@
 //! the estimates of [`crate::commands::estimate`]. Handlers check for any other memory themselves.
 
 use crate::commands::estimate::{with_companion, ELEMENT};
-pub(super) use crate::commands::estimate::{LARGE, LISTED};
+pub(in crate::engine) use crate::commands::estimate::{LARGE, LISTED};
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::Size;
-use crate::engine::table::{Command, Run};
+use crate::engine::command::table::{Command, Run};
 use crate::engine::{Engine, Memory, Session, SessionId};
 use crate::keyspace::{EncodingLimits, Keyspace};
 use crate::memory::{promised, Need, Usage, NAME_COPIES, UNCHECKED};
@@ -24,7 +24,7 @@ const SHORT: usize = 1 << 20;
 
 /// Whether a request is checked even if it stores nothing.
 #[inline]
-pub(super) fn is_large(args: Args) -> bool {
+pub(in crate::engine) fn is_large(args: Args) -> bool {
     args.size() > LARGE || args.len() > WIDE
 }
 
@@ -50,12 +50,12 @@ fn are_short(limits: &EncodingLimits) -> bool {
 }
 
 /// Whether a command keeps memory that is not data, such as a subscription, a user or a cached script.
-pub(super) fn registers(command: Command) -> bool {
+pub(in crate::engine) fn registers(command: Command) -> bool {
     command.needs.keeps && !command.spec.has(flags::WRITE) && !command.spec.runs_script()
 }
 
 /// Whether a command adds function libraries.
-pub(super) fn loads_library(command: Command) -> bool {
+pub(in crate::engine) fn loads_library(command: Command) -> bool {
     command.spec.group == "scripting" && command.spec.has(flags::DENYOOM)
 }
 
@@ -91,7 +91,7 @@ impl Memory {
 
     /// The memory for the arguments of all commands of a transaction, so that it does not stop halfway, and the sizes of
     /// the writes that are logged with and without a copy. Returns `None` if there is nothing to check.
-    pub(super) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, [Size; 2])> {
+    pub(in crate::engine) fn need_to_execute(&self, session: Option<&Session>) -> Option<(Need, Usage, [Size; 2])> {
         // A transaction that is about to be discarded needs nothing.
         let queue =
             session.filter(|session| !session.watch_broken)?.transaction.as_ref().filter(|it| !it.is_aborted)?;
@@ -125,12 +125,12 @@ impl Memory {
 }
 
 impl Engine {
-    pub(super) fn database_of(&self, id: SessionId) -> usize {
+    pub(in crate::engine) fn database_of(&self, id: SessionId) -> usize {
         self.sessions.get(id).map_or(0, |session| session.db)
     }
 
     /// Adds the allocations that the values of a command's keys may make as they grow.
-    pub(super) fn add_growth_of_keys(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+    pub(in crate::engine) fn add_growth_of_keys(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
         spec.visit_keys(args, &mut |index, usage| {
             // A script's commands are checked one by one.
             let key = args.get(index).filter(|_| usage.starts_with("RW") && !spec.runs_script());
@@ -142,7 +142,14 @@ impl Engine {
         });
     }
 
-    pub(super) fn add_command(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args, is_tight: bool) {
+    pub(in crate::engine) fn add_command(
+        &mut self,
+        need: &mut Need,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        is_tight: bool,
+    ) {
         let (spec, keeps) = (command.spec, command.needs.keeps);
         // The handler checks for the copies of a message that only this engine's subscribers get.
         let is_passed_on = || self.cluster.is_enabled() || self.shared.is_enabled() || self.replication.writes();
@@ -182,7 +189,7 @@ impl Engine {
     }
 
     /// Adds the copies of a command's key names.
-    pub(super) fn add_names(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args, is_tight: bool) {
+    pub(in crate::engine) fn add_names(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args, is_tight: bool) {
         if args.size() > LARGE {
             let db = self.database_of(id);
             spec.visit_keys(args, &mut |index, _| {

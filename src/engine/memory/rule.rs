@@ -7,7 +7,7 @@
 use crate::keyspace::Victims;
 
 /// The slack, for sampling and rounding, is this fraction of the floor.
-pub(super) const SLACK_SHARE: usize = 10;
+pub(in crate::engine) const SLACK_SHARE: usize = 10;
 
 /// The reason for an eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub(in crate::engine) struct Levels {
 
 /// How much may be evicted now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Allowance {
+pub(in crate::engine) struct Allowance {
     /// Eviction stops once it has freed this much.
     pub bytes: usize,
     /// The size of the largest key that may be evicted.
@@ -49,7 +49,7 @@ pub(super) struct Allowance {
 }
 
 impl Levels {
-    pub(super) fn floor(&self) -> usize {
+    pub(in crate::engine) fn floor(&self) -> usize {
         let half = self.capacity.saturating_sub(self.fixed) / 2;
         match self.maxmemory {
             0 => half,
@@ -57,17 +57,17 @@ impl Levels {
         }
     }
 
-    pub(super) fn slack(&self) -> usize {
+    pub(in crate::engine) fn slack(&self) -> usize {
         self.floor() / SLACK_SHARE
     }
 
     /// The free memory while data is at the floor.
-    pub(super) fn free_at_floor(&self) -> usize {
+    pub(in crate::engine) fn free_at_floor(&self) -> usize {
         self.capacity.saturating_sub(self.fixed + self.floor() + self.working)
     }
 
     /// The most that one item and its copies can be expected to find in the working space, despite fragmentation.
-    pub(super) fn max_item(&self) -> usize {
+    pub(in crate::engine) fn max_item(&self) -> usize {
         self.capacity.saturating_sub(self.fixed + self.floor()) / 4 * 3
     }
 
@@ -75,7 +75,7 @@ impl Levels {
         self.data.saturating_add(self.fixed).saturating_sub(self.maxmemory)
     }
 
-    pub(super) fn allowance(&self, cause: Cause) -> Allowance {
+    pub(in crate::engine) fn allowance(&self, cause: Cause) -> Allowance {
         let bytes = match cause {
             Cause::Maxmemory => self.over_maxmemory(),
             // The slack covers the rounding of its allocations, and the gaps between them.
@@ -94,7 +94,7 @@ impl Levels {
     }
 
     /// How much eviction may free beyond a need, to make compaction fast.
-    pub(super) fn usual_extra(&self, cause: Cause) -> usize {
+    pub(in crate::engine) fn usual_extra(&self, cause: Cause) -> usize {
         match cause {
             Cause::Write(added) => self.slack().saturating_add(added),
             _ => self.slack(),

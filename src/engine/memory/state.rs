@@ -1,33 +1,33 @@
 //! The state that the parts of memory management share.
 
 use super::rule::Levels;
-use super::working_set::WorkingSet;
+use crate::engine::residency::WorkingSet;
 use crate::keyspace::{Handle, Keyspace};
 use crate::memory::{CompactableHeap, Usage, RESERVE};
 use crate::persist::{Persistence, Spill};
 use std::ops::Range;
 
 /// The maximum bytes of the log, or of paused clients' input, that wait outside the engine's memory.
-pub(super) const MAX_SPILL: usize = 8 << 20;
+pub(in crate::engine) const MAX_SPILL: usize = 8 << 20;
 
 /// The number of lazily freed items that are released between two readings of the free memory.
-pub(super) const GARBAGE_BATCH: usize = 64;
+pub(in crate::engine) const GARBAGE_BATCH: usize = 64;
 
 /// A bound on the size of a number or an error in a reply.
-pub(super) const SHORT_REPLY: usize = 256;
+pub(in crate::engine) const SHORT_REPLY: usize = 256;
 
 /// The circumstances of a call of [`Memory::compact_with_reserve`].
 #[derive(Clone, Copy, Debug)]
-pub(super) struct UrgentAttempt {
-    pub(super) bytes: usize,
-    pub(super) free: usize,
+pub(in crate::engine) struct UrgentAttempt {
+    pub(in crate::engine) bytes: usize,
+    pub(in crate::engine) free: usize,
     /// A snapshot holds copies, which cannot move.
-    pub(super) has_copies: bool,
+    pub(in crate::engine) has_copies: bool,
 }
 
 impl UrgentAttempt {
     /// Free memory alone cannot decide this, because it stays the same while all writes are refused.
-    pub(super) fn may_succeed_after(self, failed: Self) -> bool {
+    pub(in crate::engine) fn may_succeed_after(self, failed: Self) -> bool {
         self.bytes < failed.bytes || failed.has_copies && !self.has_copies || self.free.abs_diff(failed.free) > RESERVE
     }
 }
@@ -35,20 +35,20 @@ impl UrgentAttempt {
 /// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
 #[derive(Debug, Default)]
 pub struct Memory {
-    pub(super) source: Option<fn() -> Usage>,
+    pub(in crate::engine) source: Option<fn() -> Usage>,
     /// Bytes in use at startup.
-    pub(super) startup: usize,
+    pub(in crate::engine) startup: usize,
     /// `maxmemory` in bytes; 0 for none.
-    pub(super) limit: usize,
+    pub(in crate::engine) limit: usize,
     /// An estimate of the memory that the unloaded keys will take, which counts towards the limit. 0 if all are loaded.
     pub(in crate::engine) unloaded: usize,
     /// Steps of one slice of eviction, unless `maxmemory-eviction-tenacity` has its default.
-    pub(super) slice: Option<usize>,
+    pub(in crate::engine) slice: Option<usize>,
     /// The last slice was not enough, so ticks continue to evict.
-    pub(super) evicting: bool,
+    pub(in crate::engine) evicting: bool,
     /// The excess that is tolerated for now. Lowering the limit or a large write raises it, and each slice lowers it to
     /// the remaining excess.
-    pub(super) tolerated_excess: usize,
+    pub(in crate::engine) tolerated_excess: usize,
     /// The capacity of the buffers that are taken out of a session while its commands run.
     pub(crate) input_in_use: usize,
     pub(in crate::engine) output_in_use: usize,
@@ -60,10 +60,10 @@ pub struct Memory {
     /// The host's buffers for replies and for the positions of arguments.
     pub(crate) host_buffers: usize,
     /// The count of changes when memory was last found within its limit, or `None` while a write is admitted.
-    pub(super) settled_changes: Option<u64>,
+    pub(in crate::engine) settled_changes: Option<u64>,
     /// When memory went over the limit (microseconds since 1970), and the total microseconds of earlier such periods.
-    pub(super) over_since: Option<i64>,
-    pub(super) over_before: i64,
+    pub(in crate::engine) over_since: Option<i64>,
+    pub(in crate::engine) over_before: i64,
     /// Whether there is a store, from which the data must later be loaded within the same memory limit.
     pub(in crate::engine) has_store: bool,
     /// Whether there is an eviction policy.
@@ -73,7 +73,7 @@ pub struct Memory {
     /// With `maxstorage`, the memory in use above which the host wants data to be unloaded.
     pub target: Option<usize>,
     /// The settings have allowed long compact encodings at some time, so such values may exist.
-    pub(super) has_long_forms: bool,
+    pub(in crate::engine) has_long_forms: bool,
     /// The heap that holds the data, and the counters of its compaction.
     pub(in crate::engine) ground: Option<&'static dyn CompactableHeap>,
     pub(in crate::engine) moved_blocks: u64,
@@ -81,51 +81,51 @@ pub struct Memory {
     /// Holds the log outside the engine's memory during a long eviction.
     pub(crate) spill: Option<&'static dyn Spill>,
     /// The addresses of the host's request buffer.
-    pub(super) pinned: Range<usize>,
+    pub(in crate::engine) pinned: Range<usize>,
     /// The host's buffer for large requests, while none is running.
-    pub(super) idle_request: Vec<u8>,
+    pub(in crate::engine) idle_request: Vec<u8>,
     /// The free bytes and the requested bytes when compaction last failed.
-    pub(super) failed_compaction: Option<(usize, usize)>,
+    pub(in crate::engine) failed_compaction: Option<(usize, usize)>,
     /// The peak usage since the largest element was measured, and whether that element may be gone.
-    pub(super) most_used: usize,
-    pub(super) may_have_shrunk: bool,
+    pub(in crate::engine) most_used: usize,
+    pub(in crate::engine) may_have_shrunk: bool,
     /// The size of the largest element at that measurement.
-    pub(super) measured_element: usize,
+    pub(in crate::engine) measured_element: usize,
     /// The key whose value needed the most room for loading, at the last measurement.
-    pub(super) largest_value: Option<Handle>,
+    pub(in crate::engine) largest_value: Option<Handle>,
     /// While a command is admitted again, the memory of the stored values that were loaded for it.
     pub(in crate::engine) just_loaded: usize,
     /// When a search last found no cold value to move out.
-    pub(super) search_failed_at: Option<i64>,
+    pub(in crate::engine) search_failed_at: Option<i64>,
     /// The lowest size of the data since then.
-    pub(super) bytes_at_search: usize,
+    pub(in crate::engine) bytes_at_search: usize,
     /// The position of the running snapshot, if the last search for keys to merge into pages found none.
-    pub(super) merge_failed_at: Option<(u64, usize)>,
+    pub(in crate::engine) merge_failed_at: Option<(u64, usize)>,
     /// The size of the last need that the engine tried to provide, for error messages.
     pub(in crate::engine) last_missed: usize,
     /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
     /// compaction is slow.
-    pub(super) short_parts: u8,
+    pub(in crate::engine) short_parts: u8,
     /// The last call of [`Memory::compact_with_reserve`], if it has failed.
-    pub(super) failed_with_reserve: Option<UrgentAttempt>,
+    pub(in crate::engine) failed_with_reserve: Option<UrgentAttempt>,
     /// The sizes at the last shortage of the running write, if the engine may evict for it.
     pub(in crate::engine) measured: Option<Levels>,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
     /// When a value could last not be moved to the store.
-    pub(super) store_failed_at: Option<i64>,
+    pub(in crate::engine) store_failed_at: Option<i64>,
     /// That failure was for lack of space.
-    pub(super) is_store_full: bool,
+    pub(in crate::engine) is_store_full: bool,
     /// The growth that the running command has stated has passed [`Engine::check_growth`](crate::engine::Engine::check_growth).
-    pub(super) is_growth_checked: bool,
-    pub(super) working_set: WorkingSet,
+    pub(in crate::engine) is_growth_checked: bool,
+    pub(in crate::engine) working_set: WorkingSet,
     /// The keys of the chunks that were loaded in search of values to move out, and had none.
     pub(in crate::engine) searched_in_vain: u64,
 }
 
 impl Memory {
     /// The memory of the buffers that the running command's request and earlier replies are in.
-    pub(super) fn buffers_in_use(&self) -> usize {
+    pub(in crate::engine) fn buffers_in_use(&self) -> usize {
         let request = self.pinned.len() + self.input_in_use;
         request
             + self.idle_request.len()
@@ -136,7 +136,7 @@ impl Memory {
     }
 
     /// Whether the allocator has used up its reserve.
-    pub(super) fn is_exhausted(&self) -> bool {
+    pub(in crate::engine) fn is_exhausted(&self) -> bool {
         self.source.is_some_and(|source| source().exhausted)
     }
 
@@ -178,7 +178,7 @@ impl Memory {
     }
 
     /// The total free bytes, however fragmented, without the allocator's reserve.
-    pub(super) fn free_bytes(&self) -> usize {
+    pub(in crate::engine) fn free_bytes(&self) -> usize {
         self.usage().map_or(0, |usage| usage.free())
     }
 

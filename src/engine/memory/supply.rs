@@ -4,8 +4,8 @@
 use super::room::LARGE;
 use super::state::Memory;
 use crate::commands::{Room, Size};
-use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
+use crate::engine::storage::effects::EffectStream;
 use crate::keyspace::Keyspace;
 use crate::memory::{
     after_probe, held_list, is_margin_waived, largest_element, note_later_need, note_shortage, promise, promised,
@@ -61,7 +61,7 @@ impl Memory {
     }
 
     /// Gives up a value of the working set, unless the margin would only grow by as much. Returns whether it did.
-    pub(super) fn shrink_working_set(&mut self, need: &Need) -> bool {
+    pub(in crate::engine) fn shrink_working_set(&mut self, need: &Need) -> bool {
         let bytes = self.working_set.bytes();
         let is_within_margin = !need.halves_margin
             && (1..=LARGE).contains(&need.stored)
@@ -102,7 +102,7 @@ impl Memory {
     }
 
     /// Notes whether the largest element may be gone. Every write calls this, before new data can take its place.
-    pub(super) fn watch_largest_element(&mut self, usage: Usage) {
+    pub(in crate::engine) fn watch_largest_element(&mut self, usage: Usage) {
         let used = self.used_without_requests(usage);
         self.most_used = self.most_used.max(used);
         self.may_have_shrunk |=
@@ -110,12 +110,12 @@ impl Memory {
     }
 
     /// Whether eviction would remove every other key for the stored value, and then the value itself.
-    pub(super) fn exceeds_maxmemory(&self, need: &Need) -> bool {
+    pub(in crate::engine) fn exceeds_maxmemory(&self, need: &Need) -> bool {
         (1..need.stored).contains(&self.limit)
     }
 
     /// The error for a need that was not met, which names the limit that is in its way.
-    pub(super) fn refusal_of(&self, need: &Need) -> Fault {
+    pub(in crate::engine) fn refusal_of(&self, need: &Need) -> Fault {
         if self.has_policy && self.exceeds_maxmemory(need) {
             return Fault::OVER_MAXMEMORY;
         }
@@ -123,19 +123,19 @@ impl Memory {
     }
 
     /// Whether a need would not fit even if there were no data, so that nothing should be unloaded for it.
-    pub(super) fn exceeds_capacity(&self, need: &Need) -> bool {
+    pub(in crate::engine) fn exceeds_capacity(&self, need: &Need) -> bool {
         let Some(usage) = self.usage() else { return false };
         let lasting = self.startup + self.pinned.len() + self.input_in_use + self.queue_in_use;
         need.total().saturating_add(need.spare) > usage.free() + usage.used.saturating_sub(lasting)
     }
 
     /// The free memory beyond what a need requires.
-    pub(super) fn surplus(&self, need: &Need) -> usize {
+    pub(in crate::engine) fn surplus(&self, need: &Need) -> usize {
         self.usage().map_or(0, |usage| usage.free().saturating_sub(self.required(need, usage, largest_element())))
     }
 
     /// How many more bytes must be free for a need and `extra`.
-    pub(super) fn lacking(&mut self, keyspace: &Keyspace, need: &Need, extra: usize) -> usize {
+    pub(in crate::engine) fn lacking(&mut self, keyspace: &Keyspace, need: &Need, extra: usize) -> usize {
         let Some(usage) = self.usage() else { return 0 };
         let lacking = |memory: &Memory, largest| {
             memory.required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free())
@@ -174,7 +174,7 @@ impl Supply<'_> {
     }
 
     /// Adds effects, of which only some words are copied before they reach the log and the replication stream.
-    pub(super) fn add_logged(&self, need: &mut Need, [copied, uncopied]: [Size; 2]) {
+    pub(in crate::engine) fn add_logged(&self, need: &mut Need, [copied, uncopied]: [Size; 2]) {
         if copied.count > 0 {
             self.add_effects(need, copied);
         }
@@ -184,7 +184,7 @@ impl Supply<'_> {
     }
 
     /// A handler's need, with the memory that it must leave free.
-    pub(super) fn with_margins(&self, need: &Need) -> Need {
+    pub(in crate::engine) fn with_margins(&self, need: &Need) -> Need {
         let mut need = need.clone();
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
@@ -199,7 +199,7 @@ impl Supply<'_> {
     }
 
     /// Adds the growth of the log and of the replication stream, and the memory that a checkpoint is about to free.
-    pub(super) fn with_buffers(&mut self, need: &Need) -> Need {
+    pub(in crate::engine) fn with_buffers(&mut self, need: &Need) -> Need {
         let (mut all, bytes) = (need.clone(), need.effect_bytes);
         self.persist.begin_frame_for(bytes);
         let log = self.persist.log.buffer.as_ref().map_or(0, |log| log.growth(bytes));
@@ -221,12 +221,12 @@ impl Supply<'_> {
         buffers + state.map_or(0, |state| state.journal.heap_bytes())
     }
 
-    pub(super) fn grow_buffers(&mut self, bytes: usize) -> bool {
+    pub(in crate::engine) fn grow_buffers(&mut self, bytes: usize) -> bool {
         bytes == 0 || self.persist.is_room_in_log(bytes) && self.replication.is_room_in_stream(bytes)
     }
 
     /// Whether a need can be allocated now. If so, the log and the replication stream have room for its effects.
-    pub(super) fn has(&mut self, need: &Need) -> bool {
+    pub(in crate::engine) fn has(&mut self, need: &Need) -> bool {
         let Some(usage) = self.memory.usage() else { return need.fits() };
         let returning = self.returning_bytes();
         if returning > need.returning {

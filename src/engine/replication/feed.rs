@@ -5,7 +5,7 @@
 //! hibernate while the stream is idle, because the offset is the only state of the connection that it must save.
 
 use super::Replication;
-use crate::engine::session::{Link, Purpose};
+use crate::engine::clients::session::{Link, Purpose};
 use crate::engine::{Config, SessionId, Sessions};
 use crate::resp::Fault;
 

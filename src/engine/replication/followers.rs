@@ -5,7 +5,7 @@
 //! is disconnected if there is no memory for its copy.
 
 use super::{Backlog, Replication, IS_SUPPORTED};
-use crate::engine::session::FollowerStage as Stage;
+use crate::engine::clients::session::FollowerStage as Stage;
 use crate::engine::Engine;
 use crate::memory::{leaving, Need, RESERVE};
 

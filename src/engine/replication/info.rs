@@ -5,8 +5,8 @@ use super::HistoryId;
 use super::{Contents, Replication, IS_SUPPORTED};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
-use crate::engine::metrics::Section;
-use crate::engine::session::FollowerStage;
+use crate::engine::admin::metrics::Section;
+use crate::engine::clients::session::FollowerStage;
 use crate::engine::{Call, Engine, Sessions};
 
 fn text(id: &HistoryId) -> String {

@@ -6,7 +6,7 @@ use super::snapshot::confirm_snapshot;
 use super::{Replication, IS_SUPPORTED};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::session::{Follower, FollowerStage as Stage};
+use crate::engine::clients::session::{Follower, FollowerStage as Stage};
 use crate::engine::{Call, Config, Engine, SessionId, Sessions};
 use crate::resp::{Fault, Reply};
 

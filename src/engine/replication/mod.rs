@@ -34,12 +34,12 @@ mod turns;
 pub(super) use errors::ErrorBehavior;
 pub(super) use info::info;
 
-use super::may_write::RequestFlags;
-use super::session::{Purpose, Session};
 use super::{Call, Engine, EngineHandler, SessionId, Sessions};
 use crate::bytes::{hash_bytes, Rng};
 use crate::cluster::HostState;
 use crate::commands::{Handled, Outcome};
+use crate::engine::clients::session::{Purpose, Session};
+use crate::engine::command::may_write::RequestFlags;
 use crate::keyspace::Keyspace;
 use crate::resp::Fault;
 use backlog::Backlog;

@@ -13,7 +13,7 @@ use super::durability::DurableOffset;
 use super::errors::printable;
 use super::loading::Loading;
 use super::{Contents, HistoryId, Replication, StreamWriter, IS_SUPPORTED};
-use crate::engine::session::Purpose;
+use crate::engine::clients::session::Purpose;
 use crate::engine::{Config, Engine, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::grow_buffer;

@@ -1,7 +1,7 @@
 //! A replica's timing, on a simulated clock: retries, and the expiration of its own keys.
 
-use crate::engine::simulation::Net;
 use crate::engine::tests::engine;
+use crate::engine::tests::simulation::Net;
 
 /// The seconds at which a replica connects to a master that always sends `snapshot` and then closes the connection.
 fn attempts(snapshot: &str, seconds: i64) -> Vec<i64> {

@@ -9,7 +9,7 @@
 
 use super::Replication;
 use super::IS_SUPPORTED;
-use crate::engine::session::{End, Follower, FollowerStage as Stage, Sending};
+use crate::engine::clients::session::{End, Follower, FollowerStage as Stage, Sending};
 use crate::engine::{Config, Engine, SessionId, Sessions};
 use crate::keyspace::{Keyspace, Lost};
 use crate::memory::grow_buffer;

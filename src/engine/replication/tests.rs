@@ -1,6 +1,6 @@
 //! Replication between engines on the simulated network.
 
-use crate::engine::simulation::{Net, CLIENT};
+use crate::engine::tests::simulation::{Net, CLIENT};
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
 
@@ -347,7 +347,7 @@ fn a_snapshot_waits_for_a_running_script() {
     begin_long(&mut net, 0, "EVAL \"redis.call('INCR', 'a')");
     let follower = net.servers[0].replication.followers[0];
     net.servers[0].sessions.get_mut(follower).and_then(|session| session.follower.as_mut()).unwrap().stage =
-        crate::engine::session::FollowerStage::Waiting;
+        crate::engine::clients::session::FollowerStage::Waiting;
     net.servers[0].begin_snapshots();
     assert_eq!(net.servers[0].replication.syncs[0], 1);
     while net.servers[0].scripts.is_running() {

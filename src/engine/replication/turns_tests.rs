@@ -1,7 +1,7 @@
 //! Replicas without a permanent outgoing connection: those that poll their master, and those that the master connects
 //! to.
 
-use crate::engine::simulation::Net;
+use crate::engine::tests::simulation::Net;
 use crate::engine::tests::{ask, text};
 
 #[test]

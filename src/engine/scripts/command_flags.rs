@@ -6,7 +6,7 @@
 use super::cache::shebang;
 use super::{Script, Scripts};
 use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::may_write::{visit_request, RequestFlags};
+use crate::engine::command::may_write::{visit_request, RequestFlags};
 use crate::engine::{Command, SessionId, Sessions};
 use crate::resp::Args;
 

@@ -297,7 +297,7 @@ struct Run {
     /// The script has run a write command.
     has_written: bool,
     /// The readers of effects that the script has turned off with `redis.set_repl`. See
-    /// [`crate::engine::effects::EffectStream::mute`].
+    /// [`crate::engine::storage::effects::EffectStream::mute`].
     muted: u8,
     /// Memory was over its limit when the script began.
     lacks_memory: bool,

@@ -7,7 +7,7 @@
 use super::convert::error;
 use super::{Interpreter, Run, Script, Scripts};
 use crate::commands::{Outcome, TimeoutReply, Wait};
-use crate::engine::session::Blocked;
+use crate::engine::clients::session::Blocked;
 use crate::engine::{Engine, Metrics, SessionId, Sessions, Stopwatch};
 use crate::lua;
 use crate::resp::{join, lost, Fault};

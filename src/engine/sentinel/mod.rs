@@ -9,9 +9,9 @@ mod shown;
 
 pub use commands::TABLE;
 
-use super::session::Purpose;
 use super::{ClusterNode, Config, Engine, Host, HostError, Replication, SessionId, Table};
 use crate::bytes::constant::{compare, find};
+use crate::engine::clients::session::Purpose;
 use crate::resp::{Reply, ReplyScanner};
 use crate::sentinel::{Request, Sentinel};
 

@@ -7,7 +7,7 @@ pub mod files;
 pub mod groups;
 pub mod hyperloglogs;
 pub mod json;
-#[path = "../../../src/engine/simulation/network.rs"]
+#[path = "../../../src/engine/tests/simulation/network.rs"]
 #[allow(dead_code)]
 mod network;
 pub mod patterns;

@@ -5,8 +5,8 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::{sha1_hex, SlotSet};
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
+use crate::engine::clients::session::LINK_WAIT;
 use crate::engine::cluster::{read_slot, require, require_mut};
-use crate::engine::session::LINK_WAIT;
 use crate::engine::{Call, Engine};
 use crate::resp::{Fault, Reply};
 

@@ -1,0 +1,12 @@
+//! Configuration and diagnostics: [`config`], [`info`], [`metrics`], [`monitor`], [`debug`] with its [`digest`], [`shutdown`],
+//! [`modules`] and the other [`server`] commands.
+
+pub(super) mod config;
+pub(super) mod debug;
+pub(super) mod digest;
+pub(super) mod info;
+pub(super) mod metrics;
+pub(super) mod modules;
+pub(super) mod monitor;
+pub(super) mod server;
+pub(super) mod shutdown;

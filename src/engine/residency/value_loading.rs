@@ -1,0 +1,270 @@
+//! Loads the stored values that a command needs, as `loading` loads its keys, and keeps them in memory until it has run.
+//! `keyspace::stored` has the design. If a value cannot be loaded, the command returns the error and has changed nothing.
+
+use super::shortage::Eviction;
+use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::strings::reads_old_value;
+use crate::engine::command::table::Command;
+use crate::engine::{Engine, SessionId};
+use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
+use crate::memory::{push_sparing, Need, RESERVE};
+use crate::persist::Failure;
+use crate::rdb::pages::visit_all;
+use crate::rdb::{describe_unreadable, StoredError, ValueLoader};
+use crate::resp::{Args, Fault};
+
+/// Loading a value fails after this many shortages in a row without progress.
+const MAX_ATTEMPTS: usize = 3;
+
+/// A write to values above this fraction makes the next checkpoint rewrite their chunks.
+const PINNED_SHARE: usize = 32;
+
+const TOO_LARGE: &str =
+    "OOM not enough memory to load the stored values of this command. Use fewer keys, or raise memoryLimit";
+
+/// Why a value was not loaded.
+pub(in crate::engine) struct Unloadable {
+    error: StoredError,
+    message: String,
+}
+
+impl Unloadable {
+    fn new(space: &Keyspace, key: Handle, error: StoredError) -> Self {
+        let message = describe_unreadable(space.entry_of(key, Entry::is_unloaded).map_or(b"", Entry::key), &error);
+        Unloadable { error, message }
+    }
+
+    fn no_memory(bytes: usize) -> Self {
+        Unloadable { error: StoredError::NoMemory(bytes), message: String::new() }
+    }
+
+    /// What that means for the replay of an effect. One that changes only the key of a corrupt value is skipped, so that the
+    /// rest of the data loads and only that key keeps failing.
+    pub(in crate::engine) fn in_replay(self, spec: &Spec, args: Args) -> Result<(), Failure> {
+        let mut keys = 0;
+        spec.visit_keys(args, &mut |_, _| keys += 1);
+        match self.error {
+            StoredError::NoMemory(bytes) => Err(Failure::NoMemory(bytes)),
+            StoredError::Corrupt if keys == 1 => Ok(()),
+            StoredError::Corrupt => Err(Failure::Corrupt(self.message)),
+            StoredError::Store(_) => Err(Failure::Store(self.message)),
+        }
+    }
+}
+
+impl From<Unloadable> for Fault {
+    fn from(Unloadable { error, message }: Unloadable) -> Fault {
+        match error {
+            // Repeating the command would not help, and a `Fault::Text` would be repeated.
+            StoredError::NoMemory(_) => Fault::made(TOO_LARGE),
+            _ => Fault::made(format!("IOERR {message}")),
+        }
+    }
+}
+
+/// Protects the large values that a command can access, and returns the memory of those that must be loaded.
+fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result<usize, Unloadable> {
+    let (mut keys, mut is_complete) = (Vec::new(), true);
+    let sets_string = spec.is_marked(marks::SETS_STRING);
+    if !spec.is_marked(marks::IGNORES_VALUES) && !spec.runs_script() && (!sets_string || reads_old_value(spec, args)) {
+        spec.visit_keys(args, &mut |index, usage| {
+            let Some(key) = args.get(index).filter(|_| usage != "not_key" && !usage.starts_with("OW")) else { return };
+            let is_live = |entry: &&Entry| space.suspends_expiry || entry.expire_at().is_none_or(|at| at > space.now());
+            if space.find(db, key).filter(is_live).is_some_and(Entry::is_storable) {
+                is_complete &= push_sparing(&mut keys, space.handle(db, key)).is_some();
+            }
+        });
+    }
+    if !is_complete || !space.begin_use(keys) {
+        return Err(Unloadable::no_memory(32 * args.len()));
+    }
+    if spec.has(flags::WRITE) && !spec.is_marked(marks::SETS_STRING | marks::EFFECT_IGNORES_VALUE) {
+        space.note_read_by_log();
+    }
+    let unloaded = space.keys_in_use().iter().filter_map(|&key| unloaded_at(space, key));
+    Ok(unloaded.fold(0, |sum, reference| sum.saturating_add(reference.memory())))
+}
+
+/// Ends a command's use of its values, and records the large ones that it has written.
+pub(in crate::engine) fn end_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args, has_changed: bool) {
+    space.end_use(has_changed, spec.is_marked(marks::BULK));
+    if has_changed && spec.has(flags::WRITE) {
+        let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..space.databases() } else { db..db + 1 };
+        spec.visit_keys(args, &mut |index, _| {
+            databases.clone().for_each(|db| space.note_written(db, args.get(index).unwrap_or_default()));
+        });
+    }
+}
+
+fn unloaded_at(space: &Keyspace, key: Handle) -> Option<Reference> {
+    space.entry_of(key, Entry::is_unloaded)?.reference()
+}
+
+fn resume(space: &Keyspace, loader: &mut ValueLoader) -> Result<Value, StoredError> {
+    loader.resume(space.stored.disk().ok_or(StoredError::Corrupt)?, &space.limits)
+}
+
+/// Reads a value without caching it or making room for it.
+pub(in crate::engine) fn read_value(space: &Keyspace, entry: &Entry) -> Result<Option<Value>, Unloadable> {
+    let value = entry.reference().map(|reference| resume(space, &mut ValueLoader::new(reference)));
+    value.transpose().map_err(|error| Unloadable { message: describe_unreadable(entry.key(), &error), error })
+}
+
+/// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
+pub(in crate::engine) fn load_for_replay(
+    space: &mut Keyspace,
+    db: usize,
+    spec: &Spec,
+    args: Args,
+) -> Result<(), Unloadable> {
+    let total = begin_use(space, db, spec, args)?;
+    for index in 0..space.keys_in_use().len() {
+        let key = space.keys_in_use()[index];
+        while let Some(reference) = unloaded_at(space, key) {
+            // Earlier effects may have replaced a large value with its reference.
+            space.free_garbage();
+            match resume(space, &mut ValueLoader::new(reference)) {
+                Ok(value) => space.cache_value(key, reference, value, true),
+                Err(StoredError::NoMemory(bytes)) => return Err(Unloadable::no_memory(bytes.max(total))),
+                Err(error) => return Err(Unloadable::new(space, key, error)),
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Engine {
+    /// Frees memory for [`read_value`] to read the largest stored value, as far as that is possible without eviction. O(keys).
+    pub(in crate::engine) fn make_room_for_any_value(&mut self) {
+        let mut provided = 0;
+        // Making room can move an even larger value out.
+        loop {
+            let mut largest = self.keyspace.has_pages().then_some(RESERVE);
+            for db in 0..self.keyspace.databases() {
+                // The caller reports an unreadable page.
+                _ = visit_all(&self.keyspace, db, &mut |entry| {
+                    largest = largest.max(entry.reference().map(Reference::memory))
+                });
+            }
+            let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
+            self.memory.retry_store();
+            self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
+            provided = bytes;
+        }
+    }
+
+    /// Loads the values of a command that is about to run, and checks again that there is memory for it.
+    #[inline(never)]
+    pub(in crate::engine) fn load_and_admit(
+        &mut self,
+        (id, db): (SessionId, usize),
+        command: Command,
+        args: Args,
+        has_loaded_keys: bool,
+    ) -> Result<(), Fault> {
+        let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
+        let before = last_id(self);
+        // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
+        let mut loaded = self.load_values(db, command, args);
+        let lacks_memory = matches!(loaded, Err(Unloadable { error: StoredError::NoMemory(_), .. }));
+        if lacks_memory && command.needs.any && args.size() > RESERVE && !self.effects.is_in_unit() {
+            // The buffer for loading can use that room, which is reserved again below.
+            self.release_room_for_effects();
+            loaded = self.load_values(db, command, args);
+        }
+        let loaded = loaded?;
+        if command.needs.keeps {
+            self.check_growth(db, command.spec, args, 0)?;
+        }
+        if loaded == 0 && !has_loaded_keys && last_id(self) == before || !command.needs.any {
+            return Ok(());
+        }
+        // The values occupy the room that writes leave for them, so this write need not leave it a second time.
+        self.memory.just_loaded = loaded;
+        let admitted = if self.keyspace.replays { Err(Fault::NO_MEMORY) } else { self.admit(id, command, args) };
+        self.memory.just_loaded = 0;
+        let Err(fault) = admitted else { return Ok(()) };
+        // A command that was accepted before need not leave memory for other clients.
+        let effects = args.size() + 16 * args.len();
+        let fits = self.keyspace.is_repeated()
+            && self.persist.is_room_in_log(effects)
+            && self.replication.is_room_in_stream(effects)
+            && self.check_replay_memory(id, command, args).is_ok();
+        fits.then_some(()).ok_or(fault)
+    }
+
+    /// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
+    pub(in crate::engine) fn load_values(
+        &mut self,
+        db: usize,
+        command: Command,
+        args: Args,
+    ) -> Result<usize, Unloadable> {
+        let total = begin_use(&mut self.keyspace, db, command.spec, args)?;
+        if Reference::min_memory(total) > self.memory.hard_limit() {
+            return Err(Unloadable::no_memory(total));
+        }
+        // Freeing twice what a command may add keeps up with any series of them.
+        self.unload_for(total, &|| command.spec.stored_size(args).saturating_mul(2));
+        if total == 0 {
+            return Ok(0);
+        }
+        let eviction = Eviction::sparing(command, args);
+        // Nothing may be evicted for the first values if the last ones cannot fit.
+        let mut need = Need::default();
+        need.spare = Reference::min_memory(total);
+        if total > RESERVE && self.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
+            self.memory.retry_store();
+            if !self.provide_for_values(&need, eviction) {
+                return Err(Unloadable::no_memory(total));
+            }
+        }
+        for index in 0..self.keyspace.keys_in_use().len() {
+            self.load_value(self.keyspace.keys_in_use()[index], command.spec.is_marked(marks::BULK), eviction)?;
+        }
+        let is_large_write = command.spec.has(flags::WRITE) && total > self.memory.hard_limit() / PINNED_SHARE;
+        if let Some(state) = self.persist.on_demand.as_mut().filter(|_| is_large_write) {
+            // A patch with this command would need that memory whenever its chunk is loaded.
+            for index in 0..self.keyspace.keys_in_use().len() {
+                state.pin(self.keyspace.keys_in_use()[index].position(), &mut self.keyspace);
+            }
+        }
+        Ok(total)
+    }
+
+    /// Loads the value of a key, if it is unloaded.
+    pub(in crate::engine) fn load_value(
+        &mut self,
+        key: Handle,
+        is_bulk: bool,
+        eviction: Eviction,
+    ) -> Result<(), Unloadable> {
+        while let Some(reference) = unloaded_at(&self.keyspace, key) {
+            let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
+            let mut loaded = 0usize;
+            let value = loop {
+                let before = self.memory.data_bytes();
+                let needed = match resume(&self.keyspace, &mut loader) {
+                    Ok(value) => break value,
+                    Err(StoredError::NoMemory(needed)) => needed,
+                    Err(error) => return Err(Unloadable::new(&self.keyspace, key, error)),
+                };
+                attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
+                self.memory.retry_store();
+                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
+                loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
+                self.memory.partly_loaded = loaded;
+                let bytes = needed.saturating_add(attempts.1 * RESERVE / 2);
+                let has_room =
+                    attempts.1 <= MAX_ATTEMPTS && self.provide_for_values(Need::default().piece(bytes), eviction);
+                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
+                self.memory.partly_loaded = 0;
+                if !has_room {
+                    return Err(Unloadable::no_memory(reference.memory()));
+                }
+            };
+            self.keyspace.cache_value(key, reference, value, is_bulk);
+        }
+        Ok(())
+    }
+}
