@@ -157,6 +157,25 @@ fn the_modules_of_the_engine_import_each_other_without_cycles() {
     assert_no_cycle(graph.collect(), "import");
 }
 
+/// Residency also defines methods of `Memory`, which neither need an import nor count as calls of the engine.
+#[test]
+fn memory_uses_nothing_of_residency() {
+    for (module, used) in engine_imports().iter().filter(|(module, _)| module.starts_with("memory")) {
+        assert!(!used.iter().any(|used| used.starts_with("residency")), "{module} imports residency");
+    }
+    let [memory, residency] = ["memory", "residency"].map(|area| {
+        let mut files = Vec::new();
+        sources(&Path::new("src/engine").join(area), &mut files);
+        files.iter().filter(|(name, _)| !name.contains("tests")).map(|(_, text)| code_of(text)).collect::<String>()
+    });
+    let methods = names_after(&residency, ") fn ");
+    assert!(methods.contains(&"is_over_target"), "methods are recognized");
+    for method in methods {
+        let is_called = ["self", "memory"].iter().any(|receiver| memory.contains(&format!("{receiver}.{method}(")));
+        assert!(!is_called, "memory calls {method} of residency");
+    }
+}
+
 #[test]
 fn the_root_of_the_engine_names_every_area() {
     let root = fs::read_to_string("src/engine/mod.rs").expect("src/engine/mod.rs");
@@ -260,5 +279,13 @@ fn the_files_of_the_engine_call_each_other_without_cycles() {
         calls["src/engine/features/transactions.rs"].contains("src/engine/command/execute.rs"),
         "calls are recognized"
     );
+    // Residency passes its own changes on, but takes no part in admitting or running a command.
+    let above_residency = ["dispatch", "admission", "maxmemory", "reservation", "execute", "retry", "buffers"];
+    let upward = above_residency.map(|file| ("residency", format!("src/engine/command/{file}.rs")));
+    for (area, higher) in upward.into_iter().chain([("memory", "src/engine/residency/".into())]) {
+        for (name, used) in calls.iter().filter(|(name, _)| name.starts_with(&format!("src/engine/{area}/"))) {
+            assert!(!used.iter().any(|used| used.starts_with(&higher)), "{name} calls {higher}, which lies above it");
+        }
+    }
     assert_no_cycle(calls, "call");
 }

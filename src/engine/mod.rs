@@ -63,6 +63,7 @@ pub use features::blocking::Waits;
 pub use host::services::{Host, HostError, HostResult, PendingScript, Setting};
 pub use memory::Memory;
 pub use replication::Replication;
+pub use residency::Residency;
 pub use scripts::Scripts;
 pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
 pub use storage::effects::{EffectSink, EffectStream, Unit};
@@ -151,6 +152,8 @@ pub struct Engine {
     pub persist: Persistence,
     /// The import or recovery in progress.
     pub loading: Loading,
+    /// The progress of loading data and of moving it out.
+    pub residency: Residency,
     /// The replication stream, the replicas and the master.
     pub replication: Replication,
     /// Cluster membership and migrations.
@@ -194,6 +197,7 @@ impl Engine {
             effects: EffectStream::default(),
             persist: Persistence::default(),
             loading: Loading::default(),
+            residency: Residency::default(),
             replication: Replication::new(seed, now_us),
             cluster: ClusterNode::default(),
             scripts: Scripts::default(),

@@ -49,6 +49,8 @@ pub struct Need {
     pub halves_margin: bool,
     /// Memory that a running checkpoint frees when it ends. It counts towards the room for loading stored values.
     pub returning: usize,
+    /// The stored values that were loaded for the operation. They occupy the room that writes leave for them.
+    pub loaded: usize,
     /// The part of `stored` that exists already. If it has to move, `spare` covers what a replay needs for that.
     pub existing: usize,
     /// Bytes that the operation adds to the log and to the replication stream.

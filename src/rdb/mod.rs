@@ -49,7 +49,7 @@ pub use name::Name;
 pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
-pub use stored::{describe_unreadable, restore_reference, store_value, StoredError, ValueLoader};
+pub use stored::{describe_unreadable, restore_reference, store_value, StoredError, ValueLoader, VALUES_TOO_LARGE};
 pub use text::{Length, Text};
 pub use versions::NEWEST;
 pub use write::Writer;

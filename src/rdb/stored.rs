@@ -40,6 +40,10 @@ impl StoredError {
     }
 }
 
+/// The error if there is no memory to read stored values.
+pub const VALUES_TOO_LARGE: &str =
+    "OOM not enough memory to load the stored values of this command. Use fewer keys, or raise memoryLimit";
+
 /// The payload with which the log restores a reference. Only a replay accepts it.
 pub fn reference_payload(reference: Reference) -> Vec<u8> {
     let mut payload = [&[types::STORED][..], &reference.encode()].concat();

@@ -45,7 +45,7 @@ impl Inner {
         let engine = &mut self.engine;
         let mut reply = Reply::new(&mut self.reply, true);
         match number {
-            step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all().is_err() => {
+            step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all_chunks().is_err() => {
                 return Err(ExportError::NoMemory)
             }
             step::BEGIN | step::REPLACE => engine.loading.begin_import(

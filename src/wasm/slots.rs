@@ -64,7 +64,7 @@ impl Door {
 
     /// Starts an export of the keys in some slots, and returns its ID.
     pub fn begin_export(&mut self, slots: &str) -> Result<u32, JsError> {
-        self.inner.engine.load_all().map_err(to_js_error)?;
+        self.inner.engine.load_all_chunks().map_err(to_js_error)?;
         self.inner.engine.cluster.begin_export(&mut self.inner.engine.keyspace, read(slots)?).map_err(to_js_error)
     }
 

@@ -105,7 +105,7 @@ impl Door {
 
     /// Loads everything that is still in the store.
     pub fn load_all(&mut self) -> Result<(), JsError> {
-        self.inner.engine.load_all().map_err(|fault| JsError::new(&fault.text()))
+        self.inner.engine.load_all_chunks().map_err(|fault| JsError::new(&fault.text()))
     }
 
     /// Announces that a store will be attached, so that CONFIG accepts the persistence parameters.
@@ -181,7 +181,7 @@ impl Door {
             inner.engine.keyspace.stored.discard_staged();
             let advice = match damaged.cause {
                 Cause::Corrupt => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
-                Cause::Memory if inner.engine.memory.has_store_failed() => {
+                Cause::Memory if inner.engine.residency.has_store_failed() => {
                     ". The storage is full or failing, so maxstorage could not move enough values out of memory"
                 }
                 Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",

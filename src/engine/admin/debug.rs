@@ -4,7 +4,7 @@ use super::config::parse_memory;
 use super::digest;
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
-use crate::engine::residency::Eviction;
+use crate::engine::residency::KeyUse;
 use crate::engine::{Call, Engine, HostError};
 use crate::keyspace::{Class, EvictionLog, Keyspace, Order, Ranked, Value, ValueRef, STORES_VALUES};
 use crate::rdb::{self, file::FileReader, file::FileWriter};
@@ -128,24 +128,20 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"digest", 2) => {
-            let mut digest = digest::of_all(&engine.keyspace);
-            if STORES_VALUES && digest.is_err() {
-                engine.make_room_for_any_value();
-                digest = digest::of_all(&engine.keyspace);
-            }
-            call.reply().simple(&digest?.text());
+            let digest = engine.load_for_walk(digest::of_all)?;
+            call.reply().simple(&digest.text());
         }
         (b"digest-value", _) => {
             let db = engine.sessions.caller(call.session).db;
             let mut reply = call.reply();
             reply.array(args.len() - 2);
             for key in args.iter_from(2) {
-                engine.hold_key(db, key)?;
+                engine.load_for_key(db, key, KeyUse::Hold)?;
                 let digest_in = |space: &Keyspace| space.find(db, key).map(|entry| digest::of_value(space, entry));
                 let mut value = digest_in(&engine.keyspace);
                 if STORES_VALUES && matches!(value, Some(Err(_))) {
                     // Unlike the digest, loading makes room for a stored value.
-                    engine.load_value(engine.keyspace.handle(db, key), true, Eviction::NONE)?;
+                    engine.load_for_key(db, key, KeyUse::Value { is_bulk: true })?;
                     value = digest_in(&engine.keyspace);
                 }
                 reply.simple(&value.transpose()?.unwrap_or_default().text());
@@ -178,8 +174,7 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"listpack", 3) => {
             let db = engine.sessions.caller(call.session).db;
-            engine.hold_key(db, args.at(2))?;
-            engine.load_value(engine.keyspace.handle(db, args.at(2)), true, Eviction::NONE)?;
+            engine.load_for_key(db, args.at(2), KeyUse::Value { is_bulk: true })?;
             let entry = engine.keyspace.find(db, args.at(2)).ok_or(Fault::NoSuchKey)?;
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
@@ -276,8 +271,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
 
 fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let db = engine.sessions.caller(call.session).db;
-    engine.hold_key(db, call.args.at(2))?;
-    engine.load_value(engine.keyspace.handle(db, call.args.at(2)), true, Eviction::NONE)?;
+    engine.load_for_key(db, call.args.at(2), KeyUse::Value { is_bulk: true })?;
     let mut keys = engine.keyspace.keys(db);
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;

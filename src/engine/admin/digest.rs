@@ -5,9 +5,8 @@
 
 use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
 use crate::bytes::sha1::{hex, sha1};
-use crate::engine::residency::read_value;
-use crate::keyspace::{Entry, Keyspace, Value, ValueRef};
-use crate::rdb::pages::{to_fault, visit_all};
+use crate::keyspace::{Entry, Keyspace, ValueRef};
+use crate::rdb::pages::{to_fault, visit_all, with_value};
 use crate::resp::Fault;
 use crate::structures::listpack::Item;
 use crate::structures::stream::StreamId;
@@ -77,9 +76,16 @@ fn score_text(score: f64) -> Vec<u8> {
 }
 
 fn mix_value(digest: &mut Digest, space: &Keyspace, entry: &Entry) -> Result<(), Fault> {
+    with_value(space, entry, |value| mix_contents(digest, value))?;
+    if entry.expire_at().is_some() {
+        digest.join(b"!!expire!!");
+    }
+    Ok(())
+}
+
+fn mix_contents(digest: &mut Digest, value: ValueRef) {
     let kind = |digest: &mut Digest, number: u32| digest.mix(&number.to_be_bytes());
-    let stored = if entry.is_unloaded() { read_value(space, entry)? } else { None };
-    match stored.as_ref().map_or_else(|| entry.value(), Value::view) {
+    match value {
         ValueRef::Stored(_) => unreachable!("the value is not loaded"),
         ValueRef::Str(text) => {
             kind(digest, 0);
@@ -138,10 +144,6 @@ fn mix_value(digest: &mut Digest, space: &Keyspace, entry: &Entry) -> Result<(),
             }
         }
     }
-    if entry.expire_at().is_some() {
-        digest.join(b"!!expire!!");
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -37,12 +37,10 @@ use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::residency::Eviction;
+use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, Scripts, Sessions};
-use crate::keyspace::{Entry, ExportId, Keyspace, Next, SEGMENTS};
-use crate::memory::{copy_sparing, push_sparing};
+use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
-use crate::rdb::{pages, StoredError};
 use crate::resp::Fault;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
@@ -323,21 +321,12 @@ impl Engine {
                     Err(fault) => return Err(fault),
                 },
             };
-            match key.as_ref().map_or(Ok(()), |key| self.hold_key(0, key)) {
+            // A value that takes several batches must outlast the commands between them.
+            let usage = KeyUse::Value { is_bulk: self.cluster.handover.exports[index].cursor.is_none() };
+            match key.as_ref().map_or(Ok(()), |key| self.load_for_key(0, key, usage)) {
                 Ok(()) => {}
                 Err(_) if out.len() > start => break,
                 Err(fault) => return Err(fault),
-            }
-            let is_unloaded = |key: &[u8]| self.keyspace.find(0, key).is_some_and(Entry::is_unloaded);
-            if let Some(key) = key.as_ref().ok().filter(|key| self.keyspace.stored.is_active() && is_unloaded(key)) {
-                self.unload_excess();
-                // A value that takes several batches must outlast the commands between them.
-                let is_bulk = self.cluster.handover.exports[index].cursor.is_none();
-                match self.load_value(self.keyspace.handle(0, key), is_bulk, Eviction::NONE) {
-                    Ok(()) => {}
-                    Err(_) if out.len() > start => break,
-                    Err(unloadable) => return Err(unloadable.into()),
-                }
             }
             match key.and_then(|key| self.cluster.write_key(&self.keyspace, index, &key, out)) {
                 Ok(true) => {
@@ -352,21 +341,6 @@ impl Engine {
         }
         self.cluster.handover.exports[index].batches = arrived + 1;
         Ok(())
-    }
-
-    /// Finds the next keys of an export in a database with pages.
-    fn walk_for_export(&mut self, id: ExportId, segment: usize, from: u64) -> Result<(), Fault> {
-        self.drop_excess_copies();
-        self.read_pages(&mut |space| {
-            let mut keys = Vec::new();
-            let mut bytes = 0;
-            let mut is_complete = true;
-            let next = pages::walk(space, segment, from, &mut |entry| {
-                bytes += entry.key().len() + 4 * size_of::<Box<[u8]>>();
-                is_complete &= copy_sparing(entry.key()).and_then(|key| push_sparing(&mut keys, key.into())).is_some();
-            })?;
-            is_complete.then(|| space.walked_for_export(id, keys, next)).ok_or(StoredError::NoMemory(bytes))
-        })
     }
 
     /// Pauses or resumes commands on `slots`. Writes without keys, and scripts that may write, are paused as well.

@@ -12,6 +12,7 @@ use crate::commands::spec::flags;
 use crate::engine::command::call::OnWait;
 use crate::engine::command::replay::Replayed;
 use crate::engine::command::table::Run;
+use crate::engine::residency::KeyUse;
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::resp::{Args, Fault, Parsed, Parser};
@@ -110,8 +111,7 @@ impl Engine {
     /// Runs a command, which has no effect if it fails for lack of memory.
     fn run_import_command(&mut self, batch: &mut Batch, command: Command, args: Args, key: &[u8]) -> Result<(), Fault> {
         self.check_import_limits(batch, command, args)?;
-        self.load_segment(crate::keyspace::position_of(0, key))?;
-        self.hold_key(0, key)?;
+        self.load_for_key(0, key, KeyUse::Hold)?;
         // If a partly imported key was evicted, its remaining pieces must not recreate a fragment of it.
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
@@ -131,7 +131,7 @@ impl Engine {
         // The source's last write may have exceeded `maxmemory`, and used the memory that writes normally leave free.
         let has_only_imports = *batch.has_only_imports.get_or_insert_with(|| {
             let paged = self.keyspace.stored.paged().keys as usize;
-            self.load_all().is_ok()
+            self.load_all_chunks().is_ok()
                 && crate::rdb::pages::count_in_slots(&self.keyspace, batch.slots).is_ok_and(|count| count == paged)
                 && self.keyspace.database(0).iter().all(|entry| batch.slots.has(key_slot(entry.key())))
         });

@@ -29,21 +29,6 @@ pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
 const SHORTEST_PART: usize = 3 * UNIT / 2;
 
 impl Engine {
-    /// Makes `bytes` of contiguous memory available if possible, and returns whether it succeeded.
-    #[cold]
-    pub fn make_piece(&mut self, bytes: usize) -> bool {
-        self.provide_piece(bytes, true)
-    }
-
-    /// Like [`Engine::make_piece`], but the caller chooses whether keys may be evicted.
-    #[cold]
-    pub(in crate::engine) fn provide_piece(&mut self, bytes: usize, may_evict: bool) -> bool {
-        let eviction = if may_evict { Eviction::TEMPORARY } else { Eviction::NONE };
-        // Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
-        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
-            || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::NONE)
-    }
-
     /// Makes room for the store's copy of the log. It can use the allocator's reserve, unless a snapshot holds that.
     pub(in crate::engine) fn make_room_for_log_part(&mut self) {
         let part = if self.memory.is_exhausted() { self.persist.next_log_part() } else { 0 };

@@ -153,20 +153,8 @@ impl Engine {
         out: &mut Vec<u8>,
         (db, resp3, is_scoped): (usize, bool, bool),
     ) -> Handled {
-        if self.persist.on_demand.is_some() {
-            self.load_for(db, command, args)?;
-        }
-        let has_loaded_keys = self.keyspace.stored.is_active() && self.load_keys(db, command, args)?;
-        if self.persist.on_demand.is_some() {
-            self.loading.collect_reads(&mut self.keyspace, &mut self.persist, db, command, args);
-            self.record_pages();
-        }
-        if self.expiry.may_defer() {
-            self.remove_expired_for(db, command, args);
-        }
-        if self.keyspace.stored.is_active() {
-            self.load_and_admit((id, db), command, args, has_loaded_keys)?;
-            self.memory.note_start();
+        if self.persist.on_demand.is_some() || self.keyspace.stored.is_active() || self.expiry.may_defer() {
+            self.load_and_admit((id, db), command, args)?;
         }
         match command.run {
             Run::Data(handler) => {

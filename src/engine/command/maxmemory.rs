@@ -151,7 +151,7 @@ impl Engine {
             // A transaction that was refused has left its keys pinned.
             self.keyspace.unpin_keys(self.memory.queue_in_use > 0);
         }
-        self.load_for_session(id, command, args)?;
+        self.load_chunks_for_admission(id, command, args)?;
         self.memory.measured = None;
         let mut grows = command.spec.flags & flags::DENYOOM != 0;
         if self.keyspace.stored.is_full() && !self.make_room_in_storage(grows) && grows {
@@ -209,9 +209,9 @@ impl Engine {
             Some(()) if !grows => {}
             Some(()) => self.admit_transaction(id)?,
             None if is_queued => self.admit_to_queue(id, command, args)?,
-            None if is_large(args) || command.spec.has(flags::PUBSUB) => self.admit(id, command, args)?,
+            None if is_large(args) || command.spec.has(flags::PUBSUB) => self.admit(id, command, args, 0)?,
             None if command.needs.any && self.memory.usage().is_some_and(|usage| self.memory.may_run_out(usage)) => {
-                self.admit(id, command, args)?
+                self.admit(id, command, args, 0)?
             }
             None => {}
         }
@@ -272,11 +272,7 @@ impl Engine {
             } else if self.pending_effect_bytes() > pending + UNCHECKED && !self.can_record_evictions(true) {
                 // The rest follows once the log has been written.
                 break Room::Soon;
-            } else if self
-                .loading
-                .chunk_for_eviction(&mut self.keyspace, &self.memory, &self.persist, excess)
-                .is_none_or(|index| self.load_chunk(index).is_err())
-            {
+            } else if !self.load_eviction_candidates(excess) {
                 // Sampling chooses better, and suffices if the values are large. Bulk eviction is faster for small ones.
                 if steps >= slice.min(DEFAULT_SLICE) {
                     let (bytes, max_keys) = if bulk_keys > 0 { (excess, bulk_keys) } else { (urgent, usize::MAX) };

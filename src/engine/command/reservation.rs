@@ -45,15 +45,50 @@ impl Engine {
     /// Refuses a command for which there is no memory. `maxmemory` is not checked here.
     #[inline]
     pub(in crate::engine) fn check_room(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
-        self.load_for_session(id, command, args)?;
+        self.load_chunks_for_admission(id, command, args)?;
         if command.needs.any || is_large(args) {
-            self.admit(id, command, args)?;
+            self.admit(id, command, args, 0)?;
         }
         Ok(())
     }
 
-    /// Finds the memory for a command, by eviction and compaction if necessary.
-    pub(in crate::engine) fn admit(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
+    /// Loads the data of a command that is about to run, and checks again that there is memory for it.
+    #[inline(never)]
+    pub(super) fn load_and_admit(
+        &mut self,
+        (id, db): (SessionId, usize),
+        command: Command,
+        args: Args,
+    ) -> Result<(), Fault> {
+        let loaded = self.load_for_command(db, command, args)?;
+        if let Some(bytes) = loaded.filter(|_| command.needs.any) {
+            self.admit_after_loading(id, command, args, bytes)?;
+        }
+        self.memory.note_start();
+        Ok(())
+    }
+
+    fn admit_after_loading(&mut self, id: SessionId, command: Command, args: Args, loaded: usize) -> Result<(), Fault> {
+        let admitted =
+            if self.keyspace.replays { Err(Fault::NO_MEMORY) } else { self.admit(id, command, args, loaded) };
+        let Err(fault) = admitted else { return Ok(()) };
+        // A command that was accepted before need not leave memory for other clients.
+        let effects = args.size() + 16 * args.len();
+        let fits = self.keyspace.is_repeated()
+            && self.persist.is_room_in_log(effects)
+            && self.replication.is_room_in_stream(effects)
+            && self.check_replay_memory(id, command, args).is_ok();
+        fits.then_some(()).ok_or(fault)
+    }
+
+    /// Finds the memory for a command, by eviction and compaction if necessary. Its stored values take `loaded` bytes.
+    pub(in crate::engine) fn admit(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        loaded: usize,
+    ) -> Result<(), Fault> {
         let spec = command.spec;
         let mut eviction = Eviction::sparing(command, args);
         self.memory.is_measuring = false;
@@ -67,6 +102,7 @@ impl Engine {
         }
         let db = self.database_of(id);
         let mut need = Need::default();
+        need.loaded = loaded;
         self.add_command(&mut need, id, command, args, usage.is_tight());
         if loads_library(command) && need.largest_element > usage.limit / 5 {
             // Eviction cannot free libraries or the room for their copies, so they would use up the working space.

@@ -6,8 +6,9 @@
 use super::may_write::visit_request;
 use super::table::Command;
 use crate::commands::spec::{flags, marks, Spec};
+use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{position_of, Entry, SEGMENTS};
+use crate::keyspace::{Entry, SEGMENTS};
 use crate::persist::measure_snapshot;
 use crate::resp::{Args, Fault};
 
@@ -119,7 +120,7 @@ impl Engine {
         spec.visit_keys(args, &mut |index, _| {
             let Some(key) = args.get(index) else { return };
             // The command reports a failure when it loads the key again.
-            let loaded = self.load_segment(position_of(db, key)).and_then(|()| self.load_paged(db, key));
+            let loaded = self.load_for_key(db, key, KeyUse::Lookup);
             is_paged |= loaded.is_ok() && self.keyspace.find(db, key).is_some_and(Entry::is_copy);
         });
         is_paged
@@ -187,7 +188,7 @@ impl Engine {
         let part = |bytes: u64, some: u32, all: u32| bytes / u64::from(all.max(1)) * u64::from(some);
         let mut bytes = part(paged.bytes, paged.volatile, paged.keys);
         bytes += part(paged.value_bytes, paged.volatile_values, paged.values);
-        if bytes >= enough || !has_other_values || self.load_all().is_err() {
+        if bytes >= enough || !has_other_values || self.load_all_chunks().is_err() {
             return bytes;
         }
         let residents = self.keyspace.evictable().filter(|(_, entry)| !entry.is_copy());
@@ -202,7 +203,7 @@ impl Engine {
 
     /// The size of a new snapshot. Measuring it encodes all keys in memory, so a result lasts until they have changed much.
     fn snapshot_size(&mut self) -> Option<u64> {
-        self.load_all().ok()?;
+        self.load_all_chunks().ok()?;
         let resident = self.resident_bytes() as u64;
         let is_current = |last: &Measurement| resident.abs_diff(last.resident) <= last.resident / MIN_GAIN_SHARE;
         let last = match self.space_check.measured.filter(is_current) {

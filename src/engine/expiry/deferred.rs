@@ -78,7 +78,7 @@ impl Engine {
     pub(in crate::engine) fn sweep_deferred(&mut self) -> bool {
         let (Some(deferral), Some(first)) = (
             self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication),
-            self.loading.first_expiry(&self.keyspace, &self.persist),
+            self.residency.first_expiry(&self.keyspace, &self.persist),
         ) else {
             return false;
         };
@@ -152,7 +152,7 @@ impl Engine {
         self.remove_loaded_expired(is_needed);
         let now = self.keyspace.now();
         let mut has_unloaded = self.expiry.may_remove(&self.loading, &self.scripts, &self.pauses)
-            && self.loading.next_unloaded_expiry(&self.keyspace, &self.persist).is_some_and(|at| at <= now);
+            && self.residency.next_unloaded_expiry(&self.keyspace, &self.persist).is_some_and(|at| at <= now);
         while has_unloaded && is_needed(self) {
             has_unloaded = self.load_expired();
             self.remove_loaded_expired(is_needed);

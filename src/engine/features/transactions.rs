@@ -10,6 +10,7 @@ use crate::engine::clients::session::{registration_bytes, Session, Sessions, Tra
 use crate::engine::command::buffers::has_room_for_reply;
 use crate::engine::command::call::OnWait;
 use crate::engine::command::table::{Command, Run};
+use crate::engine::residency::KeyUse;
 use crate::engine::{Call, Engine, EngineHandler, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::{is_room_for, Mover, Relocate};
@@ -119,7 +120,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     // A watched key that has expired meanwhile counts as written.
     let watched = std::mem::take(&mut engine.sessions.caller(call.session).watched);
     let has_expired = watched.iter().any(|(db, key)| {
-        engine.load_paged(*db, key).is_err()
+        engine.load_for_key(*db, key, KeyUse::Lookup).is_err()
             || engine.keyspace.keys(*db).expire_or_hide(key) && !engine.watches.was_expired(call.session, *db, key)
     });
     let session = engine.sessions.caller(call.session);

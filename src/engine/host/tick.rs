@@ -82,7 +82,7 @@ impl Engine {
         let garbage =
             (self.keyspace.has_garbage() || self.memory.is_evicting() || self.cluster.is_dropping()).then_some(now + 1);
         // Active expiration need not be punctual, so `hz` bounds how often it runs.
-        let expiry = self.loading.first_expiry(&self.keyspace, &self.persist).and_then(|first| {
+        let expiry = self.residency.first_expiry(&self.keyspace, &self.persist).and_then(|first| {
             let deferral = self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication);
             deferral.map_or(Some(first), |deferral| deferral.next_sweep(&self.memory, &self.metrics, first, now))
         });

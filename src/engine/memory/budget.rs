@@ -1,5 +1,5 @@
 //! The sizes that `maxstorage` derives from the memory limits: how much data stays in memory, which values can move out,
-//! and the room for loading them again. `offload.rs` acts on them.
+//! and the room for loading them again. `residency` acts on them.
 
 use super::Memory;
 use crate::keyspace::{Entry, Handle, Keyspace, ValueRef, STORES_VALUES};
@@ -16,6 +16,11 @@ const TOLERATED_SHARE: usize = 32;
 
 /// The longest key whose value is moved out. Its name is copied several times without a check.
 pub(in crate::engine) const MAX_KEY: usize = UNCHECKED / 8;
+
+/// A segment's pages take one key for this many bytes of the memory limit, because each lookup reads their whole directory.
+/// Dead records do not count, so that a key that was written can return.
+/// Even for tiny keys, these make up for the memory that `residency/oversized.rs` keeps free.
+const MEMORY_PER_KEY: usize = 200;
 
 impl Memory {
     /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
@@ -162,6 +167,24 @@ impl Memory {
     pub(in crate::engine) fn max_storable(&self) -> usize {
         let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
         self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
+    }
+
+    /// Whether the pages of a segment take no more keys.
+    pub(in crate::engine) fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
+        space.page_table(position).is_some_and(|table| table.counts.keys as usize > self.capacity() / MEMORY_PER_KEY)
+    }
+
+    /// Whether keys cannot leave memory, because too many have the same hash tag.
+    pub(in crate::engine) fn has_full_directory(&self, space: &Keyspace) -> bool {
+        space.has_pages() && space.page_tables().any(|(position, _)| self.is_directory_full(space, position))
+    }
+
+    /// About the memory of the keys that could leave it but have not, for example because a transaction uses them.
+    pub(in crate::engine) fn unmoved_key_bytes(&self, space: &Keyspace) -> usize {
+        if self.is_store_full || self.has_full_directory(space) {
+            return 0;
+        }
+        space.bytes_worth_paging()
     }
 
     /// Whether values should be moved out of memory.

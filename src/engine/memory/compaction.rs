@@ -25,7 +25,7 @@ impl Engine {
 
     pub(in crate::engine) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 13] = [
+        let others: [&mut dyn Relocate; 14] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
@@ -36,6 +36,7 @@ impl Engine {
             &mut self.watches,
             &mut self.waits,
             &mut self.acl,
+            &mut self.residency,
             &mut self.loading,
             &mut self.shared,
             &mut self.cluster,

@@ -1,10 +1,11 @@
-//! The MEMORY commands, and the enforcement of the two memory limits.
+//! Measures memory, compacts it and evicts keys, and has the MEMORY commands. It never loads data or moves any out:
+//! `residency` lies above it and does that.
 //!
 //! [`rule`] states how much may be evicted, [`accounting`] measures its inputs, and [`eviction`] enforces it.
 //!
-//! `maxmemory` is Redis' soft limit on the data, which a command may briefly exceed: see [`limit`]. `memoryLimit` is
-//! the hard limit on the whole heap, so memory must be found before it is allocated. [`admission`] checks for it before
-//! a command, [`shortage`] provides it, and [`retry`] runs a command again that has run short.
+//! `maxmemory` is Redis' soft limit on the data, which a command may briefly exceed. `memoryLimit` is the hard limit on the
+//! whole heap, so memory must be found before it is allocated. [`room`] estimates a command's need, [`supply`] checks whether
+//! that fits, and [`piece`] compacts the heap for it. `command` applies both limits, and [`running`] has its state.
 //!
 //! Data structures report the size of a key. Only the allocator knows the total usage: see [`Memory::set_source`].
 
@@ -14,6 +15,7 @@ mod client_state;
 mod compaction;
 mod eviction;
 mod figures;
+mod loaded_values;
 mod piece;
 mod removals;
 mod room;
@@ -24,6 +26,7 @@ mod supply;
 pub(super) use budget::{CACHE_SHARE, MAX_KEY};
 pub(super) use eviction::{Choice, BULK_BYTES, MAX_BULK};
 pub(super) use figures::info;
+pub(super) use loaded_values::{Member, WorkingSet, MAX_MEMBERS};
 pub(super) use piece::{relies_on_reserve, Effort, UNWIELDY};
 pub(super) use room::{is_large, loads_library, registers, reply_bounds, LARGE, LISTED};
 pub(super) use rule::Cause;

@@ -60,7 +60,7 @@ const GROWTH_OVERHEAD: usize = 4096;
 /// The parts of the engine whose allocations can move.
 pub(in crate::engine) struct Owners<'e> {
     pub(in crate::engine) keyspace: &'e mut Keyspace,
-    pub(in crate::engine) others: [&'e mut dyn Relocate; 13],
+    pub(in crate::engine) others: [&'e mut dyn Relocate; 14],
 }
 
 impl Relocate for Owners<'_> {

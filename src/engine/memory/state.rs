@@ -1,7 +1,7 @@
 //! The state that the parts of memory management share.
 
+use super::loaded_values::WorkingSet;
 use super::rule::Levels;
-use crate::engine::residency::WorkingSet;
 use crate::keyspace::{Handle, Keyspace};
 use crate::memory::{CompactableHeap, Usage, RESERVE};
 use crate::persist::{Persistence, Spill};
@@ -93,14 +93,6 @@ pub struct Memory {
     pub(in crate::engine) measured_element: usize,
     /// The key whose value needed the most room for loading, at the last measurement.
     pub(in crate::engine) largest_value: Option<Handle>,
-    /// While a command is admitted again, the memory of the stored values that were loaded for it.
-    pub(in crate::engine) just_loaded: usize,
-    /// When a search last found no cold value to move out.
-    pub(in crate::engine) search_failed_at: Option<i64>,
-    /// The lowest size of the data since then.
-    pub(in crate::engine) bytes_at_search: usize,
-    /// The position of the running snapshot, if the last search for keys to merge into pages found none.
-    pub(in crate::engine) merge_failed_at: Option<(u64, usize)>,
     /// The size of the last need that the engine tried to provide, for error messages.
     pub(in crate::engine) last_missed: usize,
     /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
@@ -112,15 +104,11 @@ pub struct Memory {
     pub(in crate::engine) measured: Option<Levels>,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
-    /// When a value could last not be moved to the store.
-    pub(in crate::engine) store_failed_at: Option<i64>,
-    /// That failure was for lack of space.
+    /// The last attempt to move data out has failed for lack of space in the store.
     pub(in crate::engine) is_store_full: bool,
     /// The growth that the running command has stated has passed [`Engine::check_growth`](crate::engine::Engine::check_growth).
     pub(in crate::engine) is_growth_checked: bool,
     pub(in crate::engine) working_set: WorkingSet,
-    /// The keys of the chunks that were loaded in search of values to move out, and had none.
-    pub(in crate::engine) searched_in_vain: u64,
 }
 
 impl Memory {

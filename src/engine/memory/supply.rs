@@ -54,7 +54,7 @@ impl Memory {
             return margin;
         }
         // The room for loading values also holds the temporary memory of this write, and the values that are loaded.
-        let loaded = self.working_set.bytes().saturating_add(self.just_loaded);
+        let loaded = self.working_set.bytes().saturating_add(need.loaded);
         let temporary =
             if need.stored > LARGE { need.total().saturating_add(need.spare).saturating_add(released) } else { 0 };
         margin + self.room_for_values().saturating_sub(loaded).saturating_sub(temporary).saturating_sub(need.returning)

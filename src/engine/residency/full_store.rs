@@ -37,11 +37,11 @@ impl Engine {
             let max_snapshot = replaced.checked_sub(goal(bytes, ledger).max(replaced / MIN_GAIN_SHARE));
             self.may_sweep() && max_snapshot.is_some_and(|max_bytes| self.fit_snapshot(max_bytes))
         };
-        if !is_wanted || self.is_loading_keyspace() || self.load_all().is_err() {
+        if !is_wanted || self.is_loading_keyspace() || self.load_all_chunks().is_err() {
             return false;
         }
         self.replication.with_position(&mut self.persist, |persist| persist.rewrite_in_place(&mut self.keyspace));
-        self.memory.retry_store();
+        self.residency.retry_store();
         self.finish();
         true
     }
@@ -73,7 +73,7 @@ impl Engine {
             && self.keyspace.stored.ledger().is_some()
             && self.keyspace.stored.live_bytes() == 0;
         let excess = if is_stuck && self.may_evict_now() { self.excess_after(0) as u64 } else { 0 };
-        if (1..excess).contains(&surplus(self)) && self.load_all().is_ok() {
+        if (1..excess).contains(&surplus(self)) && self.load_all_chunks().is_ok() {
             self.keyspace.free_garbage();
             while surplus(self) > 0 {
                 if !self.can_record_evictions(false) || self.evict(Cause::Maxmemory, Choice::One) == 0 {
@@ -115,7 +115,7 @@ impl Engine {
         if freed == 0 && !has_evicted {
             return false;
         }
-        self.memory.retry_store();
+        self.residency.retry_store();
         self.persist.log.retry_now();
         true
     }

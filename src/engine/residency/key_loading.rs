@@ -114,14 +114,6 @@ impl Engine {
         self.read_pages(&mut |space| load_key(space, db, key))
     }
 
-    /// Loads and pins a single key, until the next call or the end of the next command.
-    pub(in crate::engine) fn hold_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
-        if self.keyspace.stored.is_active() {
-            self.read_pages(&mut |space| space.pin_keys(|pin| pin(key)).map_err(StoredError::NoMemory))?;
-        }
-        self.load_paged(db, key)
-    }
-
     /// Takes a key from its page if it has a copy, and logs that.
     pub(in crate::engine) fn make_resident(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         let Some(bytes) = self.keyspace.find(db, key).filter(|entry| entry.is_copy()).map(Entry::record_bytes) else {
@@ -149,7 +141,7 @@ impl Engine {
                 Err(StoredError::NoMemory(needed)) => needed,
                 result => return result.map_err(to_fault),
             };
-            self.memory.retry_store();
+            self.residency.retry_store();
             let mut need = Need::default();
             need.piece((needed + RESERVE / 4).saturating_mul(attempt));
             let may_fit =

@@ -1,5 +1,25 @@
-//! Brings data into memory, and moves it out.
+//! Brings data into memory, and moves it out. Any key may be in an unloaded *chunk* of the snapshot or in a *page*, and its
+//! value may be *stored* on its own. `Keyspace::find` sees only what has been loaded, and there are three ways to load:
+//!
+//! | For | Entry point |
+//! | --- | --- |
+//! | A command's declared keys | [`for_command`], which `command/execute.rs` calls before every handler |
+//! | Any other key | [`for_key`] |
+//! | A walk over many keys | [`for_walk`] |
+//!
+//! | Work | Modules |
+//! | --- | --- |
+//! | The steps of loading | [`on_demand`] for chunks, [`key_loading`] for pages, [`value_loading`] for values |
+//! | Moving data out | [`offload`] for values, [`paging`] for keys. The [`working_set`] and [`oversized`] values stay |
+//! | Finding memory | [`shortage`], which unloads before it has `memory` evict or compact |
+//! | Limits of the store | [`storage_eviction`], [`full_store`] |
+//! | Upkeep | [`stored_values`], [`page_upkeep`], [`value_sweep`] |
+//!
+//! `memory` lies below this module, and `command` above it. `tests/layers.rs` holds both boundaries.
 
+mod for_command;
+mod for_key;
+mod for_walk;
 mod full_store;
 mod key_loading;
 mod offload;
@@ -8,17 +28,18 @@ mod oversized;
 mod page_upkeep;
 mod paging;
 mod shortage;
+mod state;
 mod storage_eviction;
 mod stored_values;
 mod value_loading;
 mod value_sweep;
 mod working_set;
 
+pub(super) use for_command::NotLoaded;
+pub(super) use for_key::KeyUse;
 pub(super) use offload::{Goal, Search};
 pub(super) use oversized::refusal;
 pub(super) use paging::TAG_FULL;
 pub(super) use shortage::Eviction;
+pub use state::Residency;
 pub(super) use stored_values::delete_released;
-pub(super) use value_loading::read_value;
-pub(super) use value_sweep::SWEEP_INTERVAL_MS;
-pub(super) use working_set::WorkingSet;

@@ -11,7 +11,7 @@ use crate::engine::storage::effects::{restore_effect, LOG};
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, Moves, Reference, Words};
 use crate::memory::{can_allocate_block, copy_sparing, push_sparing, Need};
-use crate::persist::{Note, Persistence};
+use crate::persist::Note;
 use crate::rdb::{store_value, StoredError, UNIT};
 use crate::resp::Args;
 
@@ -53,13 +53,6 @@ fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
 }
 
 impl Memory {
-    /// Pauses moving data out, because the store has refused some.
-    pub(in crate::engine) fn note_store_failure(&mut self, space: &Keyspace, persist: &mut Persistence) {
-        self.store_failed_at = Some(space.now());
-        persist.awaits_space = space.stored.disk().is_some_and(|disk| disk.store.lacks_space());
-        self.is_store_full = persist.awaits_space;
-    }
-
     /// The database and name of a key for [`Keyspace::cold_resident`].
     fn coldest(
         &self,
@@ -72,34 +65,6 @@ impl Memory {
         })?;
         let entry = space.entry_of(key, |entry| entry.is_large_resident())?;
         Some((key.db(), copy_sparing(entry.key())?))
-    }
-
-    /// Records the memory in use before a command's handler runs.
-    pub(in crate::engine) fn note_start(&mut self) {
-        if self.working_set.bytes() > 0 {
-            self.working_set.used_at_start = self.data_bytes();
-        }
-    }
-
-    /// Updates the working set after a command that has `written` so many bytes, while its values are still in use.
-    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
-        self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
-        if self.working_set.is_admitting || self.working_set.bytes() > 0 {
-            // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
-            let allocated = self.data_bytes().abs_diff(self.working_set.used_at_start);
-            let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
-            self.working_set.update(space, changed, self.max_storable());
-        }
-    }
-
-    /// Ends the pause that follows a failure of the store, because a command would otherwise be refused.
-    pub(in crate::engine) fn retry_store(&mut self) {
-        self.store_failed_at = None;
-    }
-
-    /// Whether the store has refused a value since [`Memory::retry_store`].
-    pub fn has_store_failed(&self) -> bool {
-        self.store_failed_at.is_some()
     }
 
     /// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
@@ -160,7 +125,13 @@ impl Engine {
         }
         // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
         if self.may_move_out()
-            && self.persist.load_large_keys(&mut self.keyspace, &mut self.memory, &self.table, search)
+            && self.persist.load_large_keys(
+                &mut self.keyspace,
+                &mut self.memory,
+                &mut self.residency,
+                &self.table,
+                search,
+            )
         {
             return true;
         }
@@ -187,14 +158,14 @@ impl Engine {
     fn shed_excess_keys(&mut self, goal: Goal) -> bool {
         // While a snapshot holds all keys back, each command would search them in vain before it drops a copy.
         let position = self.persist.snapshots.position();
-        let is_held_back = position.is_some() && position == self.memory.merge_failed_at;
+        let is_held_back = position.is_some() && position == self.residency.merge_failed_at;
         let may_merge = self.may_move_out() && !is_held_back && !self.space_check.is_short;
         let moves = if may_merge { self.memory.moves_for(goal) } else { Moves::NoKeys };
         self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(moves)
     }
 
     fn may_tidy(&self) -> bool {
-        self.may_move_out() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.loading.pages_retry_at
+        self.may_move_out() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.residency.pages_retry_at
     }
 
     /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.
@@ -276,15 +247,16 @@ impl Engine {
             let is_burst = self.memory.data_bytes() > budget + budget / 8;
             let accepts = |entry: &Entry, idle| idle >= COLD_SECONDS || is_burst && entry.footprint(1) < budget / 8;
             let now = self.keyspace.now();
-            self.memory.bytes_at_search = self.memory.bytes_at_search.min(self.memory.data_bytes());
-            let has_grown = is_burst && self.memory.data_bytes() > self.memory.bytes_at_search + SEARCH_PAUSE_BYTES;
-            let is_paused = !has_grown && is_within(self.memory.search_failed_at, SEARCH_PAUSE_MS, now);
+            self.residency.bytes_at_search = self.residency.bytes_at_search.min(self.memory.data_bytes());
+            let has_grown = is_burst && self.memory.data_bytes() > self.residency.bytes_at_search + SEARCH_PAUSE_BYTES;
+            let is_paused = !has_grown && is_within(self.residency.search_failed_at, SEARCH_PAUSE_MS, now);
             // References would take the room that a transaction has reserved in the log.
             let is_paused = is_paused || self.memory.queue_in_use > 0;
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
             if !(!is_paused && self.shed_excess_keys(Goal::LessData) || self.shed_one(max_visits, &accepts)) {
                 if !is_paused {
-                    (self.memory.search_failed_at, self.memory.bytes_at_search) = (Some(now), self.memory.data_bytes());
+                    (self.residency.search_failed_at, self.residency.bytes_at_search) =
+                        (Some(now), self.memory.data_bytes());
                 }
                 self.memory.working_set.is_admitting |= incoming > 0;
                 return;
@@ -372,7 +344,7 @@ impl Engine {
         let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
         self.keyspace.stored.limit() > 0
             && (is_open || self.keyspace.stored.is_staging())
-            && !is_within(self.memory.store_failed_at, RETRY_MS, self.keyspace.now())
+            && !is_within(self.residency.store_failed_at, RETRY_MS, self.keyspace.now())
     }
 
     /// Stores the value of a key. If it `is_kept`, it stays cached. Returns whether that has worked.
@@ -387,7 +359,7 @@ impl Engine {
             Err(StoredError::NoMemory(_)) => {}
             Err(error) => {
                 self.config.log(3, format!("Cannot move a value to the store: {}", error.reason()).as_bytes());
-                self.memory.note_store_failure(&self.keyspace, &mut self.persist);
+                self.note_store_failure();
             }
         }
         false

@@ -7,12 +7,13 @@
 
 use super::offload::Search;
 use super::shortage::Eviction;
+use super::state::Residency;
 use super::value_loading::{end_use, load_for_replay};
 use crate::commands::keys::page_of_scan;
 use crate::commands::spec::marks;
 use crate::commands::{omitted_family, Context, Pass};
 use crate::engine::command::table::{Command, Run, Table};
-use crate::engine::{ClusterNode, Engine, Loading, Memory, Replication, SessionId};
+use crate::engine::{ClusterNode, Engine, Memory, Replication, SessionId};
 use crate::keyspace::{position_of, Entry, Keyspace, Summary, MIN_STORED};
 use crate::memory::{Need, Usage};
 use crate::persist::{Failure, LoadError, Mode, Note, OnDemand, Persistence, Reader, Store, Target};
@@ -118,7 +119,7 @@ fn describe(error: LoadError) -> Fault {
     })
 }
 
-impl Loading {
+impl Residency {
     /// When expiration needs to load a chunk.
     pub(in crate::engine) fn next_unloaded_expiry(&self, keyspace: &Keyspace, persist: &Persistence) -> Option<i64> {
         let at = persist.on_demand.as_ref().and_then(|_| keyspace.next_unloaded_expiry())?;
@@ -186,10 +187,11 @@ impl Persistence {
         &mut self,
         keyspace: &mut Keyspace,
         memory: &mut Memory,
+        residency: &mut Residency,
         table: &Table,
         search: Search,
     ) -> bool {
-        if memory.unloaded == 0 || search == Search::Sample && memory.searched_in_vain >= MIN_CANDIDATES {
+        if memory.unloaded == 0 || search == Search::Sample && residency.searched_in_vain >= MIN_CANDIDATES {
             return false;
         }
         let mean_size = |(_, chunk): &(usize, Summary)| chunk.memory / chunk.keys.max(1);
@@ -203,7 +205,7 @@ impl Persistence {
             // If large values with field TTLs have raised the mean, the small keys say nothing about other chunks.
             let timed =
                 entries().filter(|entry| entry.value().is_timed() && entry.value_bytes(1) >= MIN_STORED).count();
-            memory.searched_in_vain += if timed > 0 { timed as u64 } else { chunk.keys };
+            residency.searched_in_vain += if timed > 0 { timed as u64 } else { chunk.keys };
         }
         true
     }
@@ -280,18 +282,24 @@ fn pick_evictable(keyspace: &mut Keyspace, persist: &Persistence) -> Option<usiz
 }
 
 impl Engine {
+    /// Loads a chunk if the loaded keys are too few to evict `bytes` from. Returns whether it has.
+    pub(in crate::engine) fn load_eviction_candidates(&mut self, bytes: usize) -> bool {
+        let chunk = self.residency.chunk_for_eviction(&mut self.keyspace, &self.memory, &self.persist, bytes);
+        chunk.is_some_and(|index| self.load_chunk(index).is_ok())
+    }
+
     /// Loads enough keys with stored values that the policy has a choice when it evicts one more of them.
     pub(in crate::engine) fn load_stored_candidates(&mut self) {
-        while self.loading.stored_candidates < EVICTED_SHARE && self.load_stored_sample() {}
-        self.loading.stored_candidates = self.loading.stored_candidates.saturating_sub(EVICTED_SHARE);
+        while self.residency.stored_candidates < EVICTED_SHARE && self.load_stored_sample() {}
+        self.residency.stored_candidates = self.residency.stored_candidates.saturating_sub(EVICTED_SHARE);
     }
 
     /// Whether there are that many, after loading at most one chunk since the database opened.
     pub(in crate::engine) fn has_stored_candidates(&mut self) -> bool {
-        if !std::mem::replace(&mut self.loading.has_sample, true) {
+        if !std::mem::replace(&mut self.residency.has_sample, true) {
             self.load_stored_sample();
         }
-        self.memory.unloaded == 0 || self.loading.stored_candidates >= EVICTED_SHARE
+        self.memory.unloaded == 0 || self.residency.stored_candidates >= EVICTED_SHARE
     }
 
     /// Loads a random chunk in search of such keys. Returns whether it has loaded one.
@@ -299,7 +307,7 @@ impl Engine {
         let index = pick_evictable(&mut self.keyspace, &self.persist).filter(|&index| self.load_chunk(index).is_ok());
         let Some((index, state)) = index.zip(self.persist.on_demand.as_ref()) else { return false };
         let is_candidate = |entry: &&Entry| entry.reference().is_some() && self.keyspace.is_evictable(entry);
-        self.loading.stored_candidates += state.entries(index, &self.keyspace).filter(is_candidate).count() as u64;
+        self.residency.stored_candidates += state.entries(index, &self.keyspace).filter(is_candidate).count() as u64;
         true
     }
 
@@ -330,13 +338,13 @@ impl Engine {
         state.and_then(|state| state.chunk_at(position)).map_or(Ok(()), |index| self.load_chunk(index))
     }
 
-    /// Loads everything that is still in the store.
-    pub fn load_all(&mut self) -> Result<(), Fault> {
+    /// Loads every chunk. Paged keys and stored values stay in the store: see `for_walk.rs`.
+    pub fn load_all_chunks(&mut self) -> Result<(), Fault> {
         while self.load_next_chunk()? {}
         Ok(())
     }
 
-    /// One step of [`Engine::load_all`]. Returns false if there was nothing to load.
+    /// One step of [`Engine::load_all_chunks`]. Returns false if there was nothing to load.
     pub(in crate::engine) fn load_next_chunk(&mut self) -> Result<bool, Fault> {
         // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
         let state = self.persist.on_demand.as_ref();
@@ -351,7 +359,7 @@ impl Engine {
 
     /// Loads the chunks that a session's command can access.
     #[inline]
-    pub(in crate::engine) fn load_for_session(
+    pub(in crate::engine) fn load_chunks_for_admission(
         &mut self,
         id: SessionId,
         command: Command,
@@ -359,12 +367,12 @@ impl Engine {
     ) -> Result<(), Fault> {
         match self.memory.unloaded {
             0 => Ok(()),
-            _ => self.load_for(self.sessions.get(id).map_or(0, |session| session.db), command, args),
+            _ => self.load_chunks_for(self.sessions.get(id).map_or(0, |session| session.db), command, args),
         }
     }
 
     /// Loads the chunks that a command can access.
-    pub(in crate::engine) fn load_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
+    pub(in crate::engine) fn load_chunks_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
         if !self.persist.on_demand.is_some() || unloaded == 0 {
             return Ok(());
@@ -377,10 +385,10 @@ impl Engine {
             return Ok(());
         }
         if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE) {
-            return self.load_all();
+            return self.load_all_chunks();
         }
         if command.needs.keeps && self.memory.would_near_limit(&self.persist, args) {
-            _ = self.load_all();
+            _ = self.load_all_chunks();
         }
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..self.keyspace.databases() } else { db..db + 1 };
         let mut result = Ok(());
@@ -388,7 +396,7 @@ impl Engine {
             for (db, key) in databases.clone().filter_map(|db| Some((db, args.get(index)?))) {
                 if result.is_ok() && flags != "not_key" {
                     let position = position_of(db, key);
-                    self.loading.requested_keys += u64::from(self.keyspace.tracker.is_unloaded(position));
+                    self.residency.requested_keys += u64::from(self.keyspace.tracker.is_unloaded(position));
                     result = self.load_segment(position);
                 }
             }
@@ -400,14 +408,14 @@ impl Engine {
     pub(in crate::engine) fn load_expired(&mut self) -> bool {
         let now = self.keyspace.now();
         let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now);
-        if is_due(self.loading.next_unloaded_expiry(&self.keyspace, &self.persist)) {
+        if is_due(self.residency.next_unloaded_expiry(&self.keyspace, &self.persist)) {
             let chunk = pick_unloaded(&mut self.keyspace, &self.persist, &|chunk| is_due(chunk.next_expiry) as u64);
             if let Some(Err(fault)) = chunk.map(|index| self.load_chunk(index)) {
                 self.config.log(3, &fault.bytes());
-                self.loading.expiry_retry_at = now + EXPIRY_RETRY_MS;
+                self.residency.expiry_retry_at = now + EXPIRY_RETRY_MS;
             }
         }
-        is_due(self.loading.next_unloaded_expiry(&self.keyspace, &self.persist))
+        is_due(self.residency.next_unloaded_expiry(&self.keyspace, &self.persist))
     }
 
     /// Loads and pins the chunks that a checkpoint should rewrite, if one is about to begin.

@@ -26,16 +26,17 @@ impl Engine {
     pub(in crate::engine) fn expire_paged(&mut self) -> bool {
         let space = &self.keyspace;
         let is_on_hold = space.suspends_expiry || space.retains_expired() || self.pauses.is_active();
-        if !space.has_pages() || is_on_hold || !self.expiry.is_enabled() || space.now() < self.loading.pages_retry_at {
+        if !space.has_pages() || is_on_hold || !self.expiry.is_enabled() || space.now() < self.residency.pages_retry_at
+        {
             return false;
         }
         let mut reads = 0..EXPIRY_READS;
-        while let Some(position) = due_table(&self.keyspace, self.loading.next_due_table) {
+        while let Some(position) = due_table(&self.keyspace, self.residency.next_due_table) {
             if reads.is_empty() {
                 return true;
             }
             // A table that keeps failing must not hold up the others.
-            self.loading.next_due_table = position + 1;
+            self.residency.next_due_table = position + 1;
             if let Err(fault) = self.expire_table(position, &mut reads) {
                 self.pause_upkeep(&fault);
                 break;
@@ -46,7 +47,7 @@ impl Engine {
 
     fn pause_upkeep(&mut self, fault: &Fault) {
         self.config.log(3, &fault.bytes());
-        self.loading.pause_page_upkeep(self.keyspace.now());
+        self.residency.pause_page_upkeep(self.keyspace.now());
     }
 
     fn expire_table(&mut self, position: usize, reads: &mut std::ops::Range<usize>) -> Result<(), Fault> {
@@ -81,18 +82,18 @@ impl Engine {
         if self.keyspace.stored.limit() == 0 {
             return self.keyspace.page_tables().next().map(|(position, _)| position);
         }
-        self.keyspace.untidy_page_table().filter(|_| self.may_move_out() || self.memory.has_store_failed())
+        self.keyspace.untidy_page_table().filter(|_| self.may_move_out() || self.residency.has_store_failed())
     }
 
     /// When [`Engine::keep_up_pages`] has work to do.
     pub(in crate::engine) fn next_page_upkeep(&self) -> Option<i64> {
-        self.table_for_upkeep().map(|_| self.loading.pages_retry_at.max(self.keyspace.now() + 1))
+        self.table_for_upkeep().map(|_| self.residency.pages_retry_at.max(self.keyspace.now() + 1))
     }
 
     /// Tidies a few page tables, or without `maxstorage` empties them.
     pub(in crate::engine) fn keep_up_pages(&mut self) {
         for _ in 0..TABLES_PER_TICK {
-            let is_due = self.keyspace.now() >= self.loading.pages_retry_at;
+            let is_due = self.keyspace.now() >= self.residency.pages_retry_at;
             let Some(position) = self.table_for_upkeep().filter(|_| is_due) else { return };
             if self.keyspace.stored.limit() == 0 {
                 if let Err(fault) = self.load_table(position, true) {

@@ -10,36 +10,14 @@ use crate::memory::{Need, RESERVE};
 use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
 
-/// A segment's pages take one key for this many bytes of the memory limit, because each lookup reads their whole directory.
-/// Dead records do not count, so that a key that was written can return.
-/// Even for tiny keys, these make up for the memory that `oversized.rs` keeps free.
-const MEMORY_PER_KEY: usize = 200;
-
 /// The error once the further keys of such a segment have filled their share of memory.
 pub(in crate::engine) const TAG_FULL: &str =
     "OOM too many keys have the same hash tag to move to storage, and memory is full";
 
 impl Memory {
-    pub(in crate::engine) fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
-        space.page_table(position).is_some_and(|table| table.counts.keys as usize > self.capacity() / MEMORY_PER_KEY)
-    }
-
     /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
     pub(in crate::engine) fn is_over_target(&self) -> bool {
         self.storage_limit > 0 && self.target.is_some_and(|target| self.data_bytes() - self.unloaded > target)
-    }
-
-    /// Whether keys cannot leave memory, because too many have the same hash tag.
-    pub(in crate::engine) fn has_full_directory(&self, space: &Keyspace) -> bool {
-        space.has_pages() && space.page_tables().any(|(position, _)| self.is_directory_full(space, position))
-    }
-
-    /// About the memory of the keys that could leave it but have not, for example because a transaction uses them.
-    pub(in crate::engine) fn unmoved_key_bytes(&self, space: &Keyspace) -> usize {
-        if self.is_store_full || self.has_full_directory(space) {
-            return 0;
-        }
-        space.bytes_worth_paging()
     }
 
     /// The keys that a merge for this goal may move. Waiting for a snapshot would leave only short batches, each of which
@@ -109,7 +87,7 @@ impl Engine {
                 .then_some(true)
         });
         let merged = merged.or_else(|| self.merge_next(1, moves));
-        self.memory.merge_failed_at = self.persist.snapshots.position().filter(|_| merged.is_none());
+        self.residency.merge_failed_at = self.persist.snapshots.position().filter(|_| merged.is_none());
         merged.unwrap_or(false)
     }
 
@@ -132,7 +110,7 @@ impl Engine {
         let is_transient = matches!(merged, Err(StoredError::NoMemory(_)))
             || matches!(merged, Err(StoredError::Store(_))) && !self.memory.is_store_full;
         if is_transient {
-            return self.loading.pause_page_upkeep(self.keyspace.now());
+            return self.residency.pause_page_upkeep(self.keyspace.now());
         }
         if merged.is_err() && release_dead_pages(&mut self.keyspace, position).is_ok() {
             self.settle_changes();
@@ -156,7 +134,7 @@ impl Engine {
             Err(error @ StoredError::Corrupt) => self.config.log(3, describe(error).as_bytes()),
             Err(StoredError::Store(reason)) => {
                 self.config.log(3, format!("Cannot move keys to the store: {reason}").as_bytes());
-                self.memory.note_store_failure(&self.keyspace, &mut self.persist);
+                self.note_store_failure();
             }
         }
         result

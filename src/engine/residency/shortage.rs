@@ -121,6 +121,21 @@ impl Engine {
         fits
     }
 
+    /// Makes `bytes` of contiguous memory available if possible, and returns whether it succeeded.
+    #[cold]
+    pub fn make_piece(&mut self, bytes: usize) -> bool {
+        self.provide_piece(bytes, true)
+    }
+
+    /// Like [`Engine::make_piece`], but the caller chooses whether keys may be evicted.
+    #[cold]
+    pub(in crate::engine) fn provide_piece(&mut self, bytes: usize, may_evict: bool) -> bool {
+        let eviction = if may_evict { Eviction::TEMPORARY } else { Eviction::NONE };
+        // Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
+            || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::NONE)
+    }
+
     /// Provides the memory for loading stored values. Growth has left room for them, but the buffers of a checkpoint that
     /// waits for the store can occupy it. An oversized value then gives way, if that frees enough.
     pub(in crate::engine) fn provide_for_values(&mut self, need: &Need, eviction: Eviction) -> bool {

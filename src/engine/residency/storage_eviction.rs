@@ -25,7 +25,7 @@ impl Engine {
         if !self.may_evict_now() {
             return !self.keyspace.stored.is_full() || self.evicts() || self.replication.leaves_eviction();
         }
-        let tolerated = self.loading.storage_excess.take().unwrap_or(u64::MAX).min(self.keyspace.stored.excess());
+        let tolerated = self.residency.storage_excess.take().unwrap_or(u64::MAX).min(self.keyspace.stored.excess());
         for evicted in 0..MAX_BULK {
             let stored = &self.keyspace.stored;
             let keys_count = stored.counted_key_bytes() > 0;
@@ -42,7 +42,7 @@ impl Engine {
             }
         }
         let stored = &self.keyspace.stored;
-        self.loading.storage_excess = stored.is_full().then(|| stored.excess().min(tolerated));
+        self.residency.storage_excess = stored.is_full().then(|| stored.excess().min(tolerated));
         true
     }
 
@@ -57,8 +57,8 @@ impl Engine {
         // A page is a random sample, which lasts for several evictions. With one draw less than in memory, the hit ratio
         // of a loop over too many keys matches that of keys in memory (`npm run bench -- paged-hits`).
         let wanted = self.keyspace.samples_per_eviction().saturating_sub(1).max(1);
-        while self.loading.paged_candidates < wanted && self.sample_page(&mut Victim::Best(victims)).is_some() {}
-        self.loading.paged_candidates = self.loading.paged_candidates.saturating_sub(wanted);
+        while self.residency.paged_candidates < wanted && self.sample_page(&mut Victim::Best(victims)).is_some() {}
+        self.residency.paged_candidates = self.residency.paged_candidates.saturating_sub(wanted);
         let mut samples = 0..MAX_FUTILE_SAMPLES;
         while self.evict(Cause::Storage(victims), Choice::One) == 0 {
             if !samples.any(|_| self.sample_page(&mut Victim::Best(victims)).is_some()) && !self.load_stored_sample() {
@@ -95,7 +95,7 @@ impl Engine {
         self.load_segment(position).ok()?;
         let mut count = 0;
         self.read_pages(&mut |space| load_victims(space, position, wanted).map(|seen| count = seen)).ok()?;
-        self.loading.paged_candidates += match wanted {
+        self.residency.paged_candidates += match wanted {
             // A sample in memory also spends draws on the recent keys, which are resident here. More accuracy than that
             // would cost reads, and hits in loops.
             Victim::Best(Victims::StoredOrPaged) => {

@@ -46,7 +46,7 @@ impl Engine {
     }
 
     fn take_values_back(&mut self) -> Result<(), Fault> {
-        self.load_all()?;
+        self.load_all_chunks()?;
         // Paged keys get only copies, which shows that they fit. Ticks then make them resident.
         (0..self.keyspace.databases() * SEGMENTS).try_for_each(|position| self.load_table(position, false))?;
         if self.keyspace.has_pages() && (1..self.memory.data_bytes()).contains(&self.memory.limit()) {

@@ -5,12 +5,11 @@ use super::shortage::Eviction;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::strings::reads_old_value;
 use crate::engine::command::table::Command;
-use crate::engine::{Engine, SessionId};
+use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
 use crate::memory::{push_sparing, Need, RESERVE};
 use crate::persist::Failure;
-use crate::rdb::pages::visit_all;
-use crate::rdb::{describe_unreadable, StoredError, ValueLoader};
+use crate::rdb::{describe_unreadable, StoredError, ValueLoader, VALUES_TOO_LARGE};
 use crate::resp::{Args, Fault};
 
 /// Loading a value fails after this many shortages in a row without progress.
@@ -18,9 +17,6 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// A write to values above this fraction makes the next checkpoint rewrite their chunks.
 const PINNED_SHARE: usize = 32;
-
-const TOO_LARGE: &str =
-    "OOM not enough memory to load the stored values of this command. Use fewer keys, or raise memoryLimit";
 
 /// Why a value was not loaded.
 pub(in crate::engine) struct Unloadable {
@@ -32,6 +28,10 @@ impl Unloadable {
     fn new(space: &Keyspace, key: Handle, error: StoredError) -> Self {
         let message = describe_unreadable(space.entry_of(key, Entry::is_unloaded).map_or(b"", Entry::key), &error);
         Unloadable { error, message }
+    }
+
+    pub(super) fn lacks_memory(&self) -> bool {
+        matches!(self.error, StoredError::NoMemory(_))
     }
 
     fn no_memory(bytes: usize) -> Self {
@@ -56,7 +56,7 @@ impl From<Unloadable> for Fault {
     fn from(Unloadable { error, message }: Unloadable) -> Fault {
         match error {
             // Repeating the command would not help, and a `Fault::Text` would be repeated.
-            StoredError::NoMemory(_) => Fault::made(TOO_LARGE),
+            StoredError::NoMemory(_) => Fault::made(VALUES_TOO_LARGE),
             _ => Fault::made(format!("IOERR {message}")),
         }
     }
@@ -104,12 +104,6 @@ fn resume(space: &Keyspace, loader: &mut ValueLoader) -> Result<Value, StoredErr
     loader.resume(space.stored.disk().ok_or(StoredError::Corrupt)?, &space.limits)
 }
 
-/// Reads a value without caching it or making room for it.
-pub(in crate::engine) fn read_value(space: &Keyspace, entry: &Entry) -> Result<Option<Value>, Unloadable> {
-    let value = entry.reference().map(|reference| resume(space, &mut ValueLoader::new(reference)));
-    value.transpose().map_err(|error| Unloadable { message: describe_unreadable(entry.key(), &error), error })
-}
-
 /// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
 pub(in crate::engine) fn load_for_replay(
     space: &mut Keyspace,
@@ -134,65 +128,6 @@ pub(in crate::engine) fn load_for_replay(
 }
 
 impl Engine {
-    /// Frees memory for [`read_value`] to read the largest stored value, as far as that is possible without eviction. O(keys).
-    pub(in crate::engine) fn make_room_for_any_value(&mut self) {
-        let mut provided = 0;
-        // Making room can move an even larger value out.
-        loop {
-            let mut largest = self.keyspace.has_pages().then_some(RESERVE);
-            for db in 0..self.keyspace.databases() {
-                // The caller reports an unreadable page.
-                _ = visit_all(&self.keyspace, db, &mut |entry| {
-                    largest = largest.max(entry.reference().map(Reference::memory))
-                });
-            }
-            let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
-            self.memory.retry_store();
-            self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
-            provided = bytes;
-        }
-    }
-
-    /// Loads the values of a command that is about to run, and checks again that there is memory for it.
-    #[inline(never)]
-    pub(in crate::engine) fn load_and_admit(
-        &mut self,
-        (id, db): (SessionId, usize),
-        command: Command,
-        args: Args,
-        has_loaded_keys: bool,
-    ) -> Result<(), Fault> {
-        let last_id = |engine: &Engine| engine.keyspace.stored.ledger().map(|ledger| ledger.last_id);
-        let before = last_id(self);
-        // Admission did not know the loaded values. Moving others out has used the room that it reserved in the log.
-        let mut loaded = self.load_values(db, command, args);
-        let lacks_memory = matches!(loaded, Err(Unloadable { error: StoredError::NoMemory(_), .. }));
-        if lacks_memory && command.needs.any && args.size() > RESERVE && !self.effects.is_in_unit() {
-            // The buffer for loading can use that room, which is reserved again below.
-            self.release_room_for_effects();
-            loaded = self.load_values(db, command, args);
-        }
-        let loaded = loaded?;
-        if command.needs.keeps {
-            self.check_growth(db, command.spec, args, 0)?;
-        }
-        if loaded == 0 && !has_loaded_keys && last_id(self) == before || !command.needs.any {
-            return Ok(());
-        }
-        // The values occupy the room that writes leave for them, so this write need not leave it a second time.
-        self.memory.just_loaded = loaded;
-        let admitted = if self.keyspace.replays { Err(Fault::NO_MEMORY) } else { self.admit(id, command, args) };
-        self.memory.just_loaded = 0;
-        let Err(fault) = admitted else { return Ok(()) };
-        // A command that was accepted before need not leave memory for other clients.
-        let effects = args.size() + 16 * args.len();
-        let fits = self.keyspace.is_repeated()
-            && self.persist.is_room_in_log(effects)
-            && self.replication.is_room_in_stream(effects)
-            && self.check_replay_memory(id, command, args).is_ok();
-        fits.then_some(()).ok_or(fault)
-    }
-
     /// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
     pub(in crate::engine) fn load_values(
         &mut self,
@@ -214,7 +149,7 @@ impl Engine {
         let mut need = Need::default();
         need.spare = Reference::min_memory(total);
         if total > RESERVE && self.memory.usage().is_some_and(|usage| usage.free() < need.spare) {
-            self.memory.retry_store();
+            self.residency.retry_store();
             if !self.provide_for_values(&need, eviction) {
                 return Err(Unloadable::no_memory(total));
             }
@@ -250,14 +185,14 @@ impl Engine {
                     Err(error) => return Err(Unloadable::new(&self.keyspace, key, error)),
                 };
                 attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
-                self.memory.retry_store();
-                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
+                self.residency.retry_store();
+                loader.swap_buffers(&mut self.residency.decoder, &mut self.residency.input);
                 loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
                 self.memory.partly_loaded = loaded;
                 let bytes = needed.saturating_add(attempts.1 * RESERVE / 2);
                 let has_room =
                     attempts.1 <= MAX_ATTEMPTS && self.provide_for_values(Need::default().piece(bytes), eviction);
-                loader.swap_buffers(&mut self.loading.decoder, &mut self.loading.input);
+                loader.swap_buffers(&mut self.residency.decoder, &mut self.residency.input);
                 self.memory.partly_loaded = 0;
                 if !has_room {
                     return Err(Unloadable::no_memory(reference.memory()));

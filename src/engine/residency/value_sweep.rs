@@ -4,7 +4,7 @@ use crate::engine::Engine;
 use crate::persist::Reason;
 
 /// Milliseconds from the start of one sweep to the next. A Durable Object uses a timer for less than a second.
-pub(in crate::engine) const SWEEP_INTERVAL_MS: i64 = 900;
+const SWEEP_INTERVAL_MS: i64 = 900;
 
 /// Milliseconds until a sweep that has failed is tried again.
 const SWEEP_RETRY_MS: i64 = 60_000;
@@ -12,7 +12,7 @@ const SWEEP_RETRY_MS: i64 = 60_000;
 impl Engine {
     /// When a sweep has work to do.
     pub(in crate::engine) fn next_value_sweep(&self) -> Option<i64> {
-        let Engine { keyspace, persist, loading, .. } = self;
+        let Engine { keyspace, persist, residency, .. } = self;
         if !keyspace.stored.is_active() || !self.may_sweep() {
             return None;
         }
@@ -22,7 +22,12 @@ impl Engine {
         }
         let is_due = persist.is_attached() && keyspace.stored.is_sweep_due(persist.sizes().1);
         // The clock may have been set back.
-        persist.after_postponement(loading.next_sweep.clamp(now, now + SWEEP_RETRY_MS)).filter(|_| is_due)
+        persist.after_postponement(residency.next_sweep.clamp(now, now + SWEEP_RETRY_MS)).filter(|_| is_due)
+    }
+
+    /// Keeps a sweep from beginning within the next interval.
+    pub(in crate::engine) fn postpone_sweep(&mut self) {
+        self.residency.next_sweep = self.keyspace.now() + SWEEP_INTERVAL_MS;
     }
 
     /// Begins a sweep that is due, or runs its next step.
@@ -42,9 +47,9 @@ impl Engine {
     #[inline(never)]
     pub(in crate::engine) fn catch_up_sweep(&mut self) {
         let may_sweep = self.may_sweep();
-        let Engine { keyspace, persist, loading, .. } = self;
+        let Engine { keyspace, persist, residency, .. } = self;
         let now = keyspace.now();
-        let has_failed = loading.next_sweep > now + SWEEP_INTERVAL_MS || persist.after_postponement(now) != Some(now);
+        let has_failed = residency.next_sweep > now + SWEEP_INTERVAL_MS || persist.after_postponement(now) != Some(now);
         if !keyspace.stored.is_sweep_overdue(persist.sizes().1) || has_failed {
             return;
         }
@@ -57,7 +62,7 @@ impl Engine {
         let last_id = keyspace.stored.ledger().map_or(0, |ledger| ledger.last_id);
         if keyspace.stored.is_sweeping() {
             self.sweep_step();
-        } else if std::mem::replace(&mut loading.overdue_at_id, last_id) != last_id {
+        } else if std::mem::replace(&mut residency.overdue_at_id, last_id) != last_id {
             self.sweep_step();
             if let Some(reason) = self.persist.snapshots.queued.take() {
                 self.advance_snapshot(|persist, space| _ = persist.begin_snapshot(space, reason));
@@ -81,12 +86,14 @@ impl Engine {
                 }
             })
         } else {
-            self.loading.next_sweep = now + SWEEP_INTERVAL_MS;
-            self.load_all().map(|()| self.persist.snapshots.queued = Some(reason)).map_err(|fault| fault.text().into())
+            self.postpone_sweep();
+            self.load_all_chunks()
+                .map(|()| self.persist.snapshots.queued = Some(reason))
+                .map_err(|fault| fault.text().into())
         };
         if let Err(reason) = result {
             self.config.log(3, format!("Cannot delete unused stored values: {reason}").as_bytes());
-            self.loading.next_sweep = now + SWEEP_RETRY_MS;
+            self.residency.next_sweep = now + SWEEP_RETRY_MS;
         }
     }
 

@@ -3,25 +3,16 @@
 //! Otherwise each command on a busy queue would read all of it from the store, and write all of it back. These values do
 //! not count towards `maxmemory`, so they displace no key. They are given up when `memoryLimit` requires it.
 
-use crate::keyspace::{Entry, Handle, Keyspace, ValueRef, STORES_VALUES};
-
-const MAX_MEMBERS: usize = 16;
+use crate::commands::spec::{flags, marks, Spec};
+use crate::engine::memory::{Member, WorkingSet, MAX_MEMBERS};
+use crate::engine::Memory;
+use crate::keyspace::{Entry, Keyspace, ValueRef};
 
 /// Smaller values are cheap to load and store again.
 const MIN_BYTES: usize = 32 << 10;
 
 /// Measuring takes time in proportion to a value's size, so it is repeated only after a change of this fraction.
 const DRIFT_SHARE: usize = 32;
-
-#[derive(Clone, Copy, Debug)]
-struct Member {
-    key: Handle,
-    /// The memory and the length of the value when it was last measured.
-    bytes: usize,
-    length: usize,
-    /// About how many of its bytes have changed since.
-    written: usize,
-}
 
 fn length_of(entry: &Entry) -> usize {
     match entry.value() {
@@ -43,40 +34,7 @@ impl Member {
     }
 }
 
-#[derive(Debug, Default)]
-pub(in crate::engine) struct WorkingSet {
-    /// The most recently used comes first. There can be gaps.
-    members: [Option<Member>; MAX_MEMBERS],
-    bytes: usize,
-    /// The running command has loaded values for which there was no room.
-    pub(in crate::engine) is_admitting: bool,
-    /// The memory in use when the running command began.
-    pub(in crate::engine) used_at_start: usize,
-}
-
 impl WorkingSet {
-    /// The memory of the values.
-    pub(in crate::engine) fn bytes(&self) -> usize {
-        if STORES_VALUES {
-            self.bytes
-        } else {
-            0
-        }
-    }
-
-    pub(in crate::engine) fn contains(&self, key: Handle) -> bool {
-        self.position(key).is_some()
-    }
-
-    /// The memory of a member's value.
-    pub(in crate::engine) fn bytes_of(&self, key: Handle) -> Option<usize> {
-        self.members[self.position(key)?].map(|member| member.bytes)
-    }
-
-    fn position(&self, key: Handle) -> Option<usize> {
-        self.members.iter().position(|member| member.is_some_and(|member| member.key == key))
-    }
-
     /// Follows a command that has `written` so many bytes to the keys in use. All values may take `max_bytes`.
     pub(in crate::engine) fn update(&mut self, space: &Keyspace, written: usize, max_bytes: usize) {
         let is_admitting = std::mem::take(&mut self.is_admitting);
@@ -102,15 +60,24 @@ impl WorkingSet {
         }
         self.shrink_to(max_bytes);
     }
+}
 
-    /// Lets the least recently used value leave memory. Returns whether there was one.
-    pub(in crate::engine) fn release_one(&mut self) -> bool {
-        let member = self.members.iter_mut().rev().find_map(Option::take);
-        member.inspect(|member| self.bytes -= member.bytes).is_some()
+impl Memory {
+    /// Records the memory in use before a command's handler runs.
+    pub(in crate::engine) fn note_start(&mut self) {
+        if self.working_set.bytes() > 0 {
+            self.working_set.used_at_start = self.data_bytes();
+        }
     }
 
-    /// Keeps the most recently used values that fit in `max_bytes`.
-    pub(in crate::engine) fn shrink_to(&mut self, max_bytes: usize) {
-        while self.bytes > max_bytes && self.release_one() {}
+    /// Updates the working set after a command that has `written` so many bytes, while its values are still in use.
+    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
+        self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
+        if self.working_set.is_admitting || self.working_set.bytes() > 0 {
+            // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
+            let allocated = self.data_bytes().abs_diff(self.working_set.used_at_start);
+            let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
+            self.working_set.update(space, changed, self.max_storable());
+        }
     }
 }

@@ -3,8 +3,11 @@
 use super::directory::{Directory, PageInfo};
 use super::Outcome;
 use crate::bytes::SlotSet;
+use crate::keyspace::ValueRef;
 use crate::keyspace::{Entry, Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
 use crate::rdb::StoredError;
+use crate::rdb::{describe_unreadable, ValueLoader, VALUES_TOO_LARGE};
+use crate::resp::Fault;
 use crate::structures::cursor;
 use crate::structures::dict::CURSOR_BITS;
 use std::ops::Range;
@@ -40,7 +43,8 @@ fn visit_paged(space: &Keyspace, directory: &Directory, orders: Range<u64>, visi
     Ok(())
 }
 
-/// Visits every key of a database whose chunks are loaded.
+/// Visits every key of a database whose chunks are loaded, also the expired ones. A value may be only a reference: see
+/// [`with_value`].
 pub fn visit_all(space: &Keyspace, db: usize, visit: Visit) -> Outcome<()> {
     visit_while(space, db, &|| true, visit)
 }
@@ -53,6 +57,17 @@ pub fn visit_while(space: &Keyspace, db: usize, needs_more: &dyn Fn() -> bool, v
         visit_paged(space, &Directory::at(space, db * SEGMENTS + segment)?, 0..ORDER_END, visit)?;
     }
     Ok(())
+}
+
+/// Runs `work` on an entry's value. One that is in the store is read for that, and not cached.
+pub fn with_value<T>(space: &Keyspace, entry: &Entry, work: impl FnOnce(ValueRef) -> T) -> Result<T, Fault> {
+    let Some(reference) = entry.reference().filter(|_| entry.is_unloaded()) else { return Ok(work(entry.value())) };
+    let disk = space.stored.disk().ok_or(StoredError::Corrupt);
+    match disk.and_then(|disk| ValueLoader::new(reference).resume(disk, &space.limits)) {
+        Ok(value) => Ok(work(value.view())),
+        Err(StoredError::NoMemory(_)) => Err(Fault::made(VALUES_TOO_LARGE)),
+        Err(error) => Err(Fault::made(format!("IOERR {}", describe_unreadable(entry.key(), &error)))),
+    }
 }
 
 /// Visits the next keys of a loaded segment from the order `from` on, and returns the order that follows them, if there is

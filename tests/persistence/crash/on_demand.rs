@@ -104,7 +104,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         let earliest = probe.keyspace.next_expiry().into_iter().chain(promised.1.next_expiry).min();
         coverage.partial_opens += (promised.1.keys > 0) as usize;
         coverage.opens_with_patches += disk.borrow().names().iter().any(|name| name.contains(".patch")) as usize;
-        probe.load_all().unwrap();
+        probe.load_all_chunks().unwrap();
         assert_eq!(digest(&state(&probe), now), digest(&state(&model), now), "{context}");
         assert_eq!(promised.0, counts(&probe), "{context}");
         let first_expiry = state(&probe).iter().map(|&(_, at)| at).min().unwrap_or(i64::MAX);

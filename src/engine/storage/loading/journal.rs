@@ -14,6 +14,7 @@ use crate::engine::command::call::OnWait;
 use crate::engine::command::replay::Replayed;
 use crate::engine::command::table::Run;
 use crate::engine::replication::ErrorBehavior;
+use crate::engine::residency::NotLoaded;
 use crate::engine::storage::effects::note_logged_reference;
 use crate::engine::{Engine, Loading, Table};
 use crate::keyspace::{position_of, Effect, Keyspace, Words};
@@ -193,7 +194,7 @@ impl Engine {
         self.persist.count_filed_effect(args.size(), time);
         note_logged_reference(args);
         if self.memory.would_near_limit(&self.persist, args) {
-            _ = self.load_all();
+            _ = self.load_all_chunks();
         }
         let may_defer = has_notes && self.memory.unloaded > 0;
         let pieces = may_defer.then(|| self.persist.file_effect(&self.keyspace, &self.table, time, db, args)).flatten();
@@ -242,12 +243,10 @@ impl Engine {
                 Some(family) => Failure::Lacks(family),
                 None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
             })?;
-        self.load_for(db, command, args).map_err(|fault| self.failure_to_load(&fault))?;
-        if self.keyspace.stored.is_staging() {
-            self.load_keys(db, command, args).map_err(|fault| self.failure_to_load(&fault))?;
-        }
-        if let Some(Err(unloadable)) = self.keyspace.stored.is_active().then(|| self.load_values(db, command, args)) {
-            return unloadable.in_replay(command.spec, args);
+        match self.load_for_logged_command(db, command, args) {
+            Ok(()) => {}
+            Err(NotLoaded::Keys(fault)) => return Err(self.failure_to_load(&fault)),
+            Err(NotLoaded::Value(unloadable)) => return unloadable.in_replay(command.spec, args),
         }
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
         crate::memory::waive_margin(true);

@@ -2,7 +2,7 @@
 //! ([`recovery`]). Other clients normally get a LOADING error meanwhile.
 //!
 //! Two modes serve clients before all keys are in memory. With [`early`] reads, a read runs as soon as its keys have
-//! arrived, and other commands wait. With loading [`on_demand`], each part of the snapshot stays in the store until it
+//! arrived, and other commands wait. With loading on demand (`residency`), each part of the snapshot stays in the store until it
 //! is needed. Both modes use a [`journal`] for the logged commands whose keys are not loaded yet.
 
 mod early;
@@ -15,10 +15,6 @@ use crate::engine::clients::session::SessionId;
 use crate::memory::{Mover, Relocate};
 use crate::persist::EarlyReads;
 use crate::rdb::file::FileReader;
-use crate::rdb::{Decoder, Input};
-
-/// Milliseconds until the background work on pages continues after a failure.
-const PAGES_RETRY_MS: i64 = 10_000;
 
 /// An import in progress.
 struct Import {
@@ -45,46 +41,16 @@ pub struct Loading {
     early: Option<Box<EarlyReads>>,
     /// Reads that have not been logged.
     pub(in crate::engine) history: history::History,
-    /// Whether eviction has already loaded a random chunk, as a sample of the keyspace.
-    pub(in crate::engine) has_sample: bool,
-    /// The keys for which commands have loaded a chunk. They are in use, so they are no sample of the keyspace.
-    pub(in crate::engine) requested_keys: u64,
-    /// The keys with stored values that eviction has loaded as candidates, and has not used up.
-    pub(in crate::engine) stored_candidates: u64,
-    /// Expiration loads no chunk before this time, because one failed to load.
-    pub(in crate::engine) expiry_retry_at: i64,
-    /// The same for the background work on pages.
-    pub(in crate::engine) pages_retry_at: i64,
-    /// The position at which the expiration of paged keys continues.
-    pub(in crate::engine) next_due_table: usize,
-    /// The paged keys that eviction has sampled, and has not used up.
-    pub(in crate::engine) paged_candidates: usize,
-    /// The excess over `maxstorage` that the last eviction has left to later commands.
-    pub(in crate::engine) storage_excess: Option<u64>,
-    /// No sweep of the stored values begins before this time.
-    pub(in crate::engine) next_sweep: i64,
-    /// The last value's ID when an overdue sweep began. One that fails is not repeated before another value is stored.
-    pub(in crate::engine) overdue_at_id: u64,
-    /// The value that is being read from the store, while the heap is compacted for it.
-    pub(in crate::engine) decoder: Decoder,
-    /// The bytes of a stored value that wait for that decoder.
-    pub(in crate::engine) input: Input,
 }
 
 impl Relocate for Loading {
     fn relocate(&mut self, mover: &mut Mover) {
-        self.decoder.relocate(mover);
-        self.input.relocate(mover);
         self.history.relocate(mover);
         self.import.iter_mut().for_each(|import| import.reader.relocate(mover));
     }
 }
 
 impl Loading {
-    pub(in crate::engine) fn pause_page_upkeep(&mut self, now: i64) {
-        self.pages_retry_at = now + PAGES_RETRY_MS;
-    }
-
     /// The reader of the RDB file that is being imported.
     pub fn reader(&self) -> Option<&FileReader> {
         self.import.as_ref().map(|import| &import.reader)

@@ -5,7 +5,6 @@
 //! loads on demand, its keys may not be in memory yet. It is then put aside in a journal, and runs when they arrive.
 //! Logs for loading on demand also contain [`Note`]s, which are bookkeeping rather than commands.
 
-use crate::engine::residency::SWEEP_INTERVAL_MS;
 use crate::engine::storage::effects::{LOG, PAGE_TABLES, REPLICAS};
 use crate::engine::{Engine, Loading, Metrics, SessionId, Sessions};
 use crate::keyspace::{Keyspace, Moves};
@@ -48,7 +47,7 @@ impl Engine {
         self.memory.count_unloaded(&self.persist);
         if self.memory.unloaded > 0 {
             // A sweep loads all keys, and the request that has opened the database must not wait for that.
-            self.loading.next_sweep = self.keyspace.now() + SWEEP_INTERVAL_MS;
+            self.postpone_sweep();
         }
         self.effects.continue_from(self.persist.log.last());
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
@@ -208,7 +207,7 @@ impl Target for Engine {
     }
 
     fn swap_decoder(&mut self, decoder: &mut Decoder) {
-        std::mem::swap(&mut self.loading.decoder, decoder);
+        self.residency.swap_decoder(decoder);
     }
 
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {

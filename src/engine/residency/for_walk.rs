@@ -1,0 +1,61 @@
+//! Walks many keys, which together need not fit in memory. Only chunks are loaded. Pages and values pass through one at a
+//! time, and displace nothing from the cache.
+//!
+//! A command that walks is marked `ALL_KEYS` or `WHOLE_KEYSPACE`, which loads every chunk before it runs. Other callers
+//! start with [`Engine::load_all_chunks`]. `crate::rdb::pages::walk` has the walks, which data commands use too. Iterating
+//! over a `Database` would miss the paged keys.
+
+use super::shortage::Eviction;
+use crate::engine::Engine;
+use crate::keyspace::{ExportId, Keyspace, Reference};
+use crate::memory::{copy_sparing, push_sparing, Need, RESERVE};
+use crate::rdb::pages::{visit_all, walk};
+use crate::rdb::StoredError;
+use crate::resp::Fault;
+
+impl Engine {
+    /// Runs a walk that reads values, and repeats it after making room if it fails. `work` must have no effects.
+    pub(in crate::engine) fn load_for_walk<T>(&mut self, work: fn(&Keyspace) -> Result<T, Fault>) -> Result<T, Fault> {
+        self.load_all_chunks()?;
+        let result = work(&self.keyspace);
+        if result.is_ok() || !self.keyspace.stored.is_active() {
+            return result;
+        }
+        self.make_room_for_any_value();
+        work(&self.keyspace)
+    }
+
+    /// Frees memory to read the largest stored value, as far as that is possible without eviction. O(keys).
+    fn make_room_for_any_value(&mut self) {
+        let mut provided = 0;
+        // Making room can move an even larger value out.
+        loop {
+            let mut largest = self.keyspace.has_pages().then_some(RESERVE);
+            for db in 0..self.keyspace.databases() {
+                // The caller reports an unreadable page.
+                _ = visit_all(&self.keyspace, db, &mut |entry| {
+                    largest = largest.max(entry.reference().map(Reference::memory))
+                });
+            }
+            let Some(bytes) = largest.filter(|&bytes| bytes > provided) else { return };
+            self.residency.retry_store();
+            self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
+            provided = bytes;
+        }
+    }
+
+    /// Finds the next keys of an export in a database with pages.
+    pub(in crate::engine) fn walk_for_export(&mut self, id: ExportId, segment: usize, from: u64) -> Result<(), Fault> {
+        self.drop_excess_copies();
+        self.read_pages(&mut |space| {
+            let mut keys = Vec::new();
+            let mut bytes = 0;
+            let mut is_complete = true;
+            let next = walk(space, segment, from, &mut |entry| {
+                bytes += entry.key().len() + 4 * size_of::<Box<[u8]>>();
+                is_complete &= copy_sparing(entry.key()).and_then(|key| push_sparing(&mut keys, key.into())).is_some();
+            })?;
+            is_complete.then(|| space.walked_for_export(id, keys, next)).ok_or(StoredError::NoMemory(bytes))
+        })
+    }
+}
