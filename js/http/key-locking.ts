@@ -19,14 +19,19 @@ const FILTER =
 
 const UNDERSCORE = 0x5f;
 
+/** Matches long brackets, comments and strings too, so that their contents are skipped. An unterminated one takes the rest. */
+const REGISTER_OR_TEXT =
+  /redis\.register_function|(?:--)?\[(=*)\[[^]*?(?:\]\1\]|$)|--[^\n]*|(["'])(?:\\[^]|(?!\2)[^\\])*\2?/g;
+
 /** Returns the code unchanged if it does not name the flag, or has been converted. */
 export function withoutKeyLocking(code: Uint8Array): Uint8Array {
   // One character for each byte, because Lua source need not be UTF-8.
   const text = new TextDecoder("latin1").decode(code);
   if (!/["'[]allow-key-locking/.test(text) || text.includes(FILTER)) return code;
   const renamed = new Uint8Array(code);
-  for (const { index } of text.matchAll(/\bredis\.register_function/g)) renamed[index + "redis".length] = UNDERSCORE;
   const start = text.indexOf("\n") + 1;
+  for (const { 0: match, index } of text.slice(start).matchAll(REGISTER_OR_TEXT))
+    if (match.startsWith("redis")) renamed[start + index + "redis".length] = UNDERSCORE;
   return concat([renamed.subarray(0, start), encode(FILTER), renamed.subarray(start)]);
 }
 

@@ -20,8 +20,35 @@ pub(super) fn without_key_locking(code: &[u8]) -> Option<Vec<u8>> {
     converted.extend_from_slice(FILTER);
     let start = converted.len();
     converted.extend_from_slice(program);
-    for at in (0..program.len()).filter(|&at| program[at..].starts_with(REGISTER)) {
-        converted[start + at + "redis".len()] = b'_';
+    let mut at = 0;
+    while at < program.len() {
+        if program[at..].starts_with(REGISTER) {
+            converted[start + at + "redis".len()] = b'_';
+        }
+        at += skipped_length(&program[at..]);
     }
     Some(converted)
+}
+
+/// The length of the string or comment with which `code` begins, or 1 if there is none.
+fn skipped_length(code: &[u8]) -> usize {
+    let comment = code.strip_prefix(b"--");
+    let body = comment.unwrap_or(code);
+    let level = |rest: &[u8]| rest.iter().skip(1).take_while(|&&byte| byte == b'=').count();
+    let is_bracket =
+        |rest: &[u8], bracket| rest.first() == Some(&bracket) && rest.get(level(rest) + 1) == Some(&bracket);
+    if is_bracket(body, b'[') {
+        let end = (0..code.len()).find(|&at| is_bracket(&code[at..], b']') && level(&code[at..]) == level(body));
+        return end.map_or(code.len(), |at| at + level(body) + 2);
+    }
+    let last = match code[0] {
+        quote @ (b'"' | b'\'') => quote,
+        _ if comment.is_some() => b'\n',
+        _ => return 1,
+    };
+    let mut at = 1;
+    while at < code.len() && code[at] != last {
+        at += if code[at] == b'\\' && comment.is_none() { 2 } else { 1 };
+    }
+    at + 1
 }

@@ -26,7 +26,10 @@ register{function_name='read', callback=read, description='größe', flags={
   LOCKING, -- before another flag
   'no-writes',
 }}
-redis.register_function('fail', function() error('on line 9') end)`;
+redis.register_function('fail', function() error('on line 9') end)
+-- It's a comment, and --[[ doesn't begin a longer one
+--[=[ ]] nor does it's ]=] redis.register_function{function_name='texts', flags={LOCKING}, callback=function()
+  return {'redis.register_function', "\\" redis.register_function", [==[]] redis.register_function]==]} end}`;
 
 const listing = (code) => [["library_name", "quotas", "library_code", code].map((text) => Buffer.from(text))];
 const codeIn = (db) => db.call("FUNCTION", "LIST", "WITHCODE")[0].library_code;
@@ -47,6 +50,8 @@ function assertWorks(db) {
   const count = db.call("FCALL", "add", 1, "count");
   assert.equal(db.call("FCALL_RO", "read", 1, "count"), String(count));
   assert.throws(() => db.call("FCALL_RO", "add", 1, "count"), /write flag/);
+  const texts = ["", '" ', "]] "].map((prefix) => `${prefix}redis.register_function`);
+  assert.deepEqual(db.call("FCALL", "texts", 0), texts);
   assert.throws(() => db.call("FCALL", "fail", 0), /user_function:9: on line 9/);
 }
 
