@@ -354,7 +354,7 @@ test("a full database can still renew and destroy sessions", async (t) => {
     await client.expire(keyOf(cookie), 60);
     await client.call("CONFIG", "SET", "maxmemory", "1");
     t.after(() => client.call("CONFIG", "SET", "maxmemory", "0"));
-    assert.equal((await site.run(cookie, rotate)).status, 500);
+    assert.match((await site.run(cookie, rotate)).text, /^ReplyError: OOM/);
     assert.equal((await site.run(cookie, () => {})).cookie, cookie);
     assert.equal((await site.run(cookie, signOut)).cookie, "session=");
     assert.deepEqual(await site.values(cookie), {});

@@ -274,6 +274,8 @@ export class SessionStore {
       return await this.#breaker[mode](request);
     } catch (error) {
       const { name, message } = error as Error;
+      // An aborted transaction says nothing about a full database, except in its cause.
+      if (message.startsWith("EXECABORT") && (error as Error).cause) throw (error as Error).cause;
       if (name !== "TimeoutError") throw error;
       throw Object.assign(timeoutException(`cannot ${action} the session: ${message}`), { cause: error });
     }
