@@ -251,7 +251,7 @@ impl Keyspace {
             is_large && self.is_evictable(entry) && entry.is_within(max_key) && copier.admits(entry.key())
         };
         let victim = match only {
-            Some((db, key)) => self.find(db, key).filter(|entry| qualifies(entry)).map(|entry| (db, entry)),
+            Some((db, key)) => self.find_in_memory(db, key).filter(|entry| qualifies(entry)).map(|entry| (db, entry)),
             None => {
                 let candidates = self.evictable().filter(|(_, entry)| qualifies(entry));
                 candidates.max_by_key(|(_, entry)| score(&self.access, entry, order, self.now, 0))
@@ -286,7 +286,7 @@ impl Keyspace {
     #[cold]
     fn record_eviction(&mut self, db: usize, key: &[u8]) {
         let sampled = self.eviction.log.take_samples();
-        let victim = self.find(db, key).filter(|entry| entry.deadline() > self.now);
+        let victim = self.find_in_memory(db, key).filter(|entry| entry.deadline() > self.now);
         let Some((victim, order)) = victim.zip(self.eviction.policy.order) else { return };
         let rank = |entry| Ranked::of(entry, &self.access, order, self.now);
         let candidates = self.eviction.pool.iter().rev().filter(|_| !sampled.is_empty());

@@ -148,6 +148,7 @@ impl Keys<'_> {
     }
 
     pub(super) fn read_entry(&mut self, key: &[u8]) -> Option<&Entry> {
+        self.space.assert_loaded(self.db, key);
         let place = self.place(key);
         let hidden = self.settle(place, key);
         let space = &mut *self.space;
@@ -190,6 +191,7 @@ impl Keys<'_> {
     /// Returns the entry of `key`, without counting a hit or a miss, or marking it as used.
     #[inline]
     pub fn peek(&mut self, key: &[u8]) -> Option<&Entry> {
+        self.space.assert_loaded(self.db, key);
         let place = self.place(key);
         let hidden = self.settle(place, key);
         self.space.databases[self.db].find(place, key).filter(|_| !hidden)
@@ -203,6 +205,7 @@ impl Keys<'_> {
 
     /// Returns the entry of `key` and counts a hit or a miss, but does not mark it as used.
     pub fn look(&mut self, key: &[u8]) -> Option<&Entry> {
+        self.space.assert_loaded(self.db, key);
         let place = self.place(key);
         let hidden = self.settle(place, key);
         let space = &mut *self.space;
@@ -220,6 +223,7 @@ impl Keys<'_> {
 
     /// The value of a key that this command has read already: for commands that work on several keys at once.
     pub fn held(&self, key: &[u8]) -> Option<ValueRef<'_>> {
+        self.space.assert_loaded(self.db, key);
         let entry = self.space.databases[self.db].find(self.place(key), key)?;
         let is_hidden = self.space.retains_expired() && self.is_past(entry.deadline());
         (!is_hidden).then(|| entry.value())

@@ -79,7 +79,8 @@ impl Keyspace {
         for db in 0..self.databases.len() {
             while let Some(key) = self.databases[db].local_expiry.take_due(self.now, &mut copier) {
                 budget = budget.saturating_sub(1 + self.keys(db).expire_due(&key, budget));
-                let next = self.find(db, &key).map_or(NEVER, |entry| entry.deadline().min(entry.value().soonest()));
+                let next =
+                    self.find_in_memory(db, &key).map_or(NEVER, |entry| entry.deadline().min(entry.value().soonest()));
                 if next != NEVER {
                     self.databases[db].local_expiry.add(&key, next, self.seed);
                 }

@@ -335,8 +335,14 @@ impl Keyspace {
         &self.databases[index]
     }
 
-    /// The entry of `key`, even if it has expired.
+    /// The entry of `key`, even if it has expired. The key must have been loaded, or a paged one would count as missing.
     pub fn find(&self, db: usize, key: &[u8]) -> Option<&Entry> {
+        self.assert_loaded(db, key);
+        self.find_in_memory(db, key)
+    }
+
+    /// The entry of `key`, if it is in memory. `None` does not show that the key is missing.
+    pub fn find_in_memory(&self, db: usize, key: &[u8]) -> Option<&Entry> {
         self.databases[db].find(database::place(self.seed, key), key)
     }
 

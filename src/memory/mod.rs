@@ -6,6 +6,7 @@
 //! can be in a static. With one thread, an update costs a load and a store.
 
 pub mod audit;
+mod command;
 mod compaction;
 mod forwarding;
 mod large_blocks;
@@ -14,6 +15,11 @@ mod need;
 mod probe;
 mod recent_log;
 
+pub use command::{
+    exclude_from_miss, held_list, is_command_reset, is_margin_waived, missed, note_later_need, note_list,
+    note_progress, note_shortage, note_validated, promise, promised, reset_command, take_shortage, take_validated,
+    waive_margin,
+};
 pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
 pub use large_blocks::bytes_in_blocks_from;
@@ -21,10 +27,7 @@ pub use largest::{
     largest_element, largest_stored, longest_name, lower_largest_stored, note_element, note_name, note_stored,
     reset_largest_element, NAME_COPIES,
 };
-pub use need::{
-    exclude_from_miss, held_list, is_margin_waived, missed, note_later_need, note_list, note_progress, note_shortage,
-    note_validated, take_shortage, take_validated, waive_margin, Need, UNCHECKED,
-};
+pub use need::{Need, UNCHECKED};
 pub use probe::Probe;
 pub(crate) use recent_log::RecentLog;
 
@@ -105,7 +108,6 @@ thread_local! {
     static IS_RESERVE_LENT: Cell<bool> = const { Cell::new(false) };
     /// Whether a failed allocation must leave the reserve alone.
     static SPARING: Cell<bool> = const { Cell::new(false) };
-    static PROMISED: Cell<usize> = const { Cell::new(0) };
     static IS_PROBED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -148,18 +150,6 @@ pub fn sparing<R>(work: impl FnOnce() -> R) -> R {
     // `LocalKey::set` is not inlined in a build for size, and each value of a JSON document gets here.
     SPARING.replace(before);
     result
-}
-
-/// Records how many bytes were found to be available for the running command.
-#[inline(always)]
-pub fn promise(bytes: usize) {
-    // `LocalKey::set` is not inlined in a build for size, and every command gets here.
-    PROMISED.replace(bytes);
-}
-
-/// The value set by [`promise`]. Other work that allocates during the command must leave this much free.
-pub fn promised() -> usize {
-    PROMISED.get()
 }
 
 /// The capacity that [`grow_buffer`] would allocate for `more` bytes, or 0 if the buffer has room.
@@ -448,7 +438,7 @@ impl<H: Heap> Counted<H> {
             }
         }
         if size > RESERVE || SPARING.get() || !self.release() {
-            need::note_miss(size, self.used.load(Relaxed));
+            command::note_miss(size, self.used.load(Relaxed));
             return null_mut();
         }
         self.exhausted.store(true, Relaxed);

@@ -55,11 +55,10 @@ impl Door {
     ) -> Result<Vec<u32>, JsError> {
         let channel = self.copy_in(channel)?;
         let message = self.copy_in(message).ok();
-        let engine = &mut self.inner.engine;
-        engine.memory.input_in_use = channel.len() + message.as_ref().map_or(0, Vec::len);
-        let receivers = engine.deliver_forwarded(&channel, message.as_deref(), first, limit);
-        engine.memory.input_in_use = 0;
-        Ok(receivers)
+        Ok(self.inner.engine.holding(|engine| {
+            engine.memory.running.held.input = channel.len() + message.as_ref().map_or(0, Vec::len);
+            engine.deliver_forwarded(&channel, message.as_deref(), first, limit)
+        }))
     }
 
     /// Starts an export of the keys in some slots, and returns its ID.
@@ -128,10 +127,10 @@ impl Door {
     pub fn import_keys(&mut self, id: u32, batch: &Uint8Array, now: f64) -> Result<(), JsError> {
         self.inner.engine.set_clock(super::micros(now));
         let bytes = self.copy_in(batch)?;
-        let engine = &mut self.inner.engine;
-        engine.memory.input_in_use = bytes.len();
-        let imported = engine.import_keys(id, &bytes);
-        engine.memory.input_in_use = 0;
+        let imported = self.inner.engine.holding(|engine| {
+            engine.memory.running.held.input = bytes.len();
+            engine.import_keys(id, &bytes)
+        });
         imported.map_err(to_js_error)
     }
 

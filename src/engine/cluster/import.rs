@@ -10,7 +10,7 @@ use super::ClusterNode;
 use crate::bytes::{key_slot, SlotSet};
 use crate::commands::spec::flags;
 use crate::engine::command::call::OnWait;
-use crate::engine::command::replay::Replayed;
+use crate::engine::command::replay::{Margin, Replayed};
 use crate::engine::command::table::Run;
 use crate::engine::residency::KeyUse;
 use crate::engine::{Command, Engine, SessionId};
@@ -116,8 +116,7 @@ impl Engine {
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
         }
-        crate::memory::waive_margin(true);
-        match self.replay_effect(batch.session, command, args, &mut Vec::new(), OnWait::Refuse) {
+        match self.replay_effect(batch.session, command, args, &mut Vec::new(), OnWait::Refuse, Margin::Waived) {
             Replayed::NoMemory => Err(Fault::NO_MEMORY),
             Replayed::Failed(error) => Err(Fault::made(error)),
             Replayed::Applied | Replayed::Blocked => Ok(()),

@@ -42,13 +42,19 @@ impl Engine {
     /// Runs a client's command and appends its reply. Returns false if the command was postponed and must be run again.
     #[inline]
     pub(in crate::engine) fn run(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
+        debug_assert!(self.memory.running.is_clean(), "an earlier command has left {:?}", self.memory.running);
+        self.assert_residency();
         match self.table.look_up(args.at_once(0)) {
             Some(command) if self.sessions.get(id).is_some_and(|session| self.is_exempt(session, command, args)) => {
                 let command = *command;
                 self.run_plain(id, command, args, out);
                 true
             }
-            _ => self.run_with_admission(id, args, out),
+            _ => {
+                let has_run = self.run_with_admission(id, args, out);
+                self.memory.running.end_command();
+                has_run
+            }
         }
     }
 

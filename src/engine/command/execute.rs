@@ -16,7 +16,7 @@ use crate::engine::memory::{reply_bounds, Supply};
 use crate::engine::residency::TAG_FULL;
 use crate::engine::{Engine, Metrics, SessionId, Table};
 use crate::keyspace::Words;
-use crate::memory::{audit, promise, waive_margin};
+use crate::memory::audit;
 use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
@@ -60,7 +60,6 @@ impl Engine {
         self.keyspace.defers_expiry = is_frozen && !RequestFlags::declared(command.spec).writes();
         let outcome = self.perform(id, command, args, out);
         self.keyspace.defers_expiry = self.pauses.is_active();
-        waive_margin(false);
         self.settle_changes();
         // Monitors saw a retried command when it first blocked.
         if on_wait != OnWait::Leave
@@ -114,12 +113,13 @@ impl Engine {
         if let Some(begun) = begun.filter(|_| outcome == Outcome::Done) {
             self.metrics.end_timing(self.sessions.get(id), command, args, begun, self.keyspace.now());
         }
-        promise(0);
-        self.memory.measured = None;
-        crate::memory::note_list(0, 0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         let is_storing = self.keyspace.stored.is_active();
+        if is_storing {
+            self.memory.note_use(&self.keyspace, command.spec, args);
+        }
+        self.memory.running.end_command();
         let muted = if is_storing { self.end_use_of_values(id, db, command, args) } else { None };
         if let Some(set) = self.keyspace.changes.set_effect.take() {
             set.with_words(args, |words| self.record(db, Some(words), false));
@@ -161,7 +161,7 @@ impl Engine {
                 audit::begin(|| self.memory.usage());
                 let databases = self.keyspace.databases();
                 let is_repeated = self.keyspace.is_repeated();
-                let is_measuring = std::mem::take(&mut self.memory.is_measuring);
+                let is_measuring = std::mem::take(&mut self.memory.running.findings.is_measuring);
                 let room = &mut Supply {
                     memory: &self.memory,
                     persist: &mut self.persist,

@@ -169,9 +169,11 @@ impl Engine {
         }
         let mut pending = std::mem::take(&mut session.pending);
         let start = std::mem::take(&mut session.processed);
-        self.memory.input_in_use += pending.capacity();
-        let done = start + self.process(id, &pending[start..], TURN_BYTES);
-        self.memory.input_in_use -= pending.capacity();
+        let processed = self.holding(|engine| {
+            engine.memory.running.held.input += pending.capacity();
+            engine.process(id, &pending[start..], TURN_BYTES)
+        });
+        let done = start + processed;
         let max_idle = self.memory.max_idle_buffer(&self.sessions);
         if let Some(session) = self.sessions.get_mut(id) {
             if done == pending.len() {
@@ -256,8 +258,11 @@ impl Engine {
                     if !has_room_for_reply(&mut out) {
                         self.grow_output(&mut out);
                     }
-                    self.memory.output_in_use = out.capacity() + args.len() * size_of::<Span>();
-                    if !self.run(id, args, &mut out) {
+                    let has_run = self.holding(|engine| {
+                        engine.memory.running.held.output = out.capacity() + args.len() * size_of::<Span>();
+                        engine.run(id, args, &mut out)
+                    });
+                    if !has_run {
                         break;
                     }
                     at += taken;
@@ -278,7 +283,6 @@ impl Engine {
         #[cfg(feature = "fast-paths")]
         self.keyspace.end_prefetch();
         self.metrics.carry(false);
-        self.memory.output_in_use = 0;
         let max_idle = self.memory.max_idle_buffer(&self.sessions);
         let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
         if session.killed {

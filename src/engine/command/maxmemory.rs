@@ -149,10 +149,9 @@ impl Engine {
         }
         if self.keyspace.has_pages() {
             // A transaction that was refused has left its keys pinned.
-            self.keyspace.unpin_keys(self.memory.queue_in_use > 0);
+            self.keyspace.unpin_keys(self.memory.running.is_in_transaction());
         }
         self.load_chunks_for_admission(id, command, args)?;
-        self.memory.measured = None;
         let mut grows = command.spec.flags & flags::DENYOOM != 0;
         if self.keyspace.stored.is_full() && !self.make_room_in_storage(grows) && grows {
             return Err(Fault::lacking_room(true));

@@ -25,6 +25,13 @@ pub(in crate::engine) enum Replayed<'a> {
     Blocked,
 }
 
+/// Whether an effect must leave the memory free that the writes of clients do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum Margin {
+    Kept,
+    Waived,
+}
+
 impl Engine {
     /// Replays an effect whose memory has been checked. `out` is a buffer for the reply.
     pub(in crate::engine) fn replay_effect<'a>(
@@ -34,7 +41,11 @@ impl Engine {
         args: Args,
         out: &'a mut Vec<u8>,
         on_wait: OnWait,
+        margin: Margin,
     ) -> Replayed<'a> {
+        if margin == Margin::Waived {
+            crate::memory::waive_margin();
+        }
         out.clear();
         out.reserve(ERROR_BYTES);
         lost();

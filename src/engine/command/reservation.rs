@@ -47,7 +47,7 @@ impl Engine {
     pub(in crate::engine) fn check_room(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         self.load_chunks_for_admission(id, command, args)?;
         if command.needs.any || is_large(args) {
-            self.admit(id, command, args, 0)?;
+            self.admit(id, command, args, 0).inspect_err(|_| self.memory.running.end_command())?;
         }
         Ok(())
     }
@@ -91,7 +91,7 @@ impl Engine {
     ) -> Result<(), Fault> {
         let spec = command.spec;
         let mut eviction = Eviction::sparing(command, args);
-        self.memory.is_measuring = false;
+        self.memory.running.findings.is_measuring = false;
         if self.replication.writes() && spec.has(flags::WRITE) {
             self.make_room_for_replica_output(eviction);
         }
@@ -112,7 +112,7 @@ impl Engine {
         let returns_old_value = matches!(old_value, Some(OldValue::Returned));
         if returns_old_value {
             // Keys must not be evicted for the new value if the old one then has no room in the reply.
-            let reply = self.keyspace.find(db, args.at(1)).map_or(0, string_length);
+            let reply = self.keyspace.find_in_memory(db, args.at(1)).map_or(0, string_length);
             // A retry asks for a little more than the reply.
             need.piece(reply + reply / 32).piece(RESERVE / 2);
         }
@@ -124,7 +124,7 @@ impl Engine {
                 is_valid = spec.is_marked(marks::VALIDATES) && self.is_valid(db, command, args);
                 if !is_valid {
                     // The handler will refuse the command, find that it changes nothing, or state its whole need.
-                    self.memory.is_measuring = true;
+                    self.memory.running.findings.is_measuring = true;
                     return Ok(());
                 }
             }
@@ -160,7 +160,7 @@ impl Engine {
         let mut can_run = spec.is_marked(marks::VALIDATES | marks::BUILDS) && self.memory.unloaded == 0;
         if can_run && (!spec.is_marked(marks::SETS_STRING) || crate::commands::strings::reads_old_value(spec, args)) {
             spec.visit_keys(args, &mut |index, usage| {
-                let entry = args.get(index).and_then(|key| self.keyspace.find(db, key));
+                let entry = args.get(index).and_then(|key| self.keyspace.find_in_memory(db, key));
                 can_run &= usage.starts_with("OW") || !entry.is_some_and(Entry::is_unloaded);
             });
         }
@@ -350,7 +350,7 @@ impl Engine {
         if adds_data {
             self.check_growth(db, spec, args, stated)?;
         }
-        self.memory.is_growth_checked = is_valid;
+        self.memory.running.findings.is_growth_checked = is_valid;
         if adds_data && self.grows_oversized(db, spec, args, stated) {
             // A consumer of a full stream still needs room for its reply.
             if spec.has(flags::DENYOOM) {

@@ -120,11 +120,12 @@ impl Engine {
             futile_retries += usize::from(total - total / 32 <= provided);
             provided = provided.max(total);
             let padding = (futile_retries * futile_retries).saturating_mul((total / 8).max(RESERVE));
-            // A transaction's earlier replies are in this buffer.
-            let outer = self.memory.output_in_use;
-            self.memory.output_in_use = outer.max(out.capacity());
-            let admitted = self.admit_again((id, command, args), need, padding, is_valid);
-            self.memory.output_in_use = outer;
+            let admitted = self.holding(|engine| {
+                // A transaction's earlier replies are in this buffer.
+                let held = &mut engine.memory.running.held;
+                held.output = held.output.max(out.capacity());
+                engine.admit_again((id, command, args), need, padding, is_valid)
+            });
             if let Err(fault) = admitted {
                 handled = if fault.is_out_of_memory() { handled } else { Err(fault) };
                 break;
@@ -133,7 +134,6 @@ impl Engine {
             missed();
             handled = run(self, out);
         }
-        self.memory.is_growth_checked = false;
         if lost() {
             handled = Err(Fault::REPLY_LOST);
         }

@@ -140,25 +140,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     call.reply().array(running);
     engine.sessions.caller(call.session).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
-    engine.memory.queue_in_use = transaction.heap_bytes();
-    engine.sessions.note_buffers(call.session);
-    let output = engine.memory.output_in_use;
-    let mut reads = ReadReplies::default();
-    let mut is_incomplete = false;
-    // Each command is freed once it has run, which makes up for values that exceed their estimates.
-    for (command, args) in transaction.queue {
-        engine.run_queued(call.session, command, args.args(), call.out, &mut reads);
-        // If not even an error has fitted, the later replies would be taken for those of other commands.
-        is_incomplete |= lost();
-        if is_incomplete {
-            reads = ReadReplies::default();
-            call.out.truncate(start);
-            call.out.shrink_to(start + REPLY_SLACK);
-        }
-        engine.memory.queue_in_use -= args.size() + args.args().len() * size_of::<Span>();
-    }
-    engine.memory.queue_in_use = 0;
-    engine.memory.output_in_use = output;
+    let is_incomplete = engine.holding(|engine| !engine.run_queue(call.session, transaction, call.out, start));
     engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     if let Some(session) = engine.sessions.get_mut(call.session) {
         session.transaction = None;
@@ -170,11 +152,32 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl Engine {
+    /// Runs the commands of a transaction, whose reply begins at `start`. Returns false if that reply is incomplete.
+    fn run_queue(&mut self, id: SessionId, transaction: Transaction, out: &mut Vec<u8>, start: usize) -> bool {
+        self.memory.running.held.queue = transaction.heap_bytes();
+        self.sessions.note_buffers(id);
+        let mut reads = ReadReplies::default();
+        let mut is_incomplete = false;
+        // Each command is freed once it has run, which makes up for values that exceed their estimates.
+        for (command, args) in transaction.queue {
+            self.run_queued(id, command, args.args(), out, &mut reads);
+            // If not even an error has fitted, the later replies would be taken for those of other commands.
+            is_incomplete |= lost();
+            if is_incomplete {
+                reads = ReadReplies::default();
+                out.truncate(start);
+                out.shrink_to(start + REPLY_SLACK);
+            }
+            self.memory.running.held.queue -= args.size() + args.args().len() * size_of::<Span>();
+        }
+        !is_incomplete
+    }
+
     /// Runs one command of a transaction. If a write lacks the memory that earlier replies hold, they give way.
     fn run_queued(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>, reads: &mut ReadReplies) {
         let mut has_trimmed = false;
         loop {
-            self.memory.output_in_use = out.capacity();
+            self.memory.running.held.output = out.capacity();
             if !has_room_for_reply(out) && !self.grow_output(out) && !reads.is_empty() {
                 reads.give_up_some(out);
                 continue;
@@ -336,7 +339,7 @@ impl Watches {
         sessions: &mut Sessions,
     ) {
         let Some(watchers) = self.watchers(db, key).cloned() else { return };
-        let is_gone = keyspace.find(db, key).is_none();
+        let is_gone = keyspace.find_in_memory(db, key).is_none();
         // In reverse, each removal takes the last watcher and moves no other.
         for (&id, &was_expired) in watchers.iter().rev() {
             // Deleting a key that had already expired at WATCH changes nothing for that client.

@@ -65,7 +65,7 @@ impl Memory {
 
     /// The memory of the working set, and of the stored values that the running command has loaded.
     pub(in crate::engine) fn loaded_bytes(&self, space: &Keyspace) -> usize {
-        let mut bytes = self.working_set.bytes() + self.partly_loaded;
+        let mut bytes = self.working_set.bytes() + self.running.held.partial_value;
         for &key in space.keys_in_use().iter().filter(|&&key| STORES_VALUES && !self.working_set.contains(key)) {
             let entry = space.entry_of(key, |entry| entry.reference().is_some() && !entry.is_unloaded());
             bytes += entry.map_or(0, |entry| entry.value_bytes(64));
@@ -76,14 +76,14 @@ impl Memory {
     /// An upper bound on the memory of a key's value. It is exact if `added` bytes may make it too large to move out.
     pub(in crate::engine) fn value_bound(&self, space: &Keyspace, db: usize, key: &[u8], added: usize) -> usize {
         let known = self.working_set.bytes_of(space.handle(db, key)).map(|bytes| bytes + bytes / 8);
-        let measure = || space.find(db, key).map_or(0, |entry| entry.value_bytes(64));
+        let measure = || space.find_in_memory(db, key).map_or(0, |entry| entry.value_bytes(64));
         known.filter(|&bytes| bytes.saturating_add(added) < self.max_storable()).unwrap_or_else(measure)
     }
 
     /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
     pub(in crate::engine) fn may_be_oversized(&self, need: &Need) -> bool {
         let added = need.added();
-        let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.is_growth_checked;
+        let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.running.findings.is_growth_checked;
         is_unchecked
             && added > self.room_for_keys() / 2
             && (1..self.data_bytes().saturating_add(added)).contains(&self.limit)

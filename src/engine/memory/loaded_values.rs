@@ -22,10 +22,6 @@ pub(in crate::engine) struct WorkingSet {
     /// The most recently used comes first. There can be gaps.
     pub(in crate::engine) members: [Option<Member>; MAX_MEMBERS],
     pub(in crate::engine) bytes: usize,
-    /// The running command has loaded values for which there was no room.
-    pub(in crate::engine) is_admitting: bool,
-    /// The memory in use when the running command began.
-    pub(in crate::engine) used_at_start: usize,
 }
 
 impl WorkingSet {

@@ -20,6 +20,7 @@ mod piece;
 mod removals;
 mod room;
 mod rule;
+mod running;
 mod state;
 mod supply;
 

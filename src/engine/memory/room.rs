@@ -78,7 +78,7 @@ fn add_records(space: &Keyspace, db: usize, need: &mut Need, spec: &Spec, args: 
     }
     spec.visit_keys(args, &mut |index, _| {
         let key = args.get(index).unwrap_or_default();
-        records.add_key(key, may_be_due.then(|| space.find(db, key)).flatten(), space.now());
+        records.add_key(key, may_be_due.then(|| space.find_in_memory(db, key)).flatten(), space.now());
     });
     records.add_to(need);
 }
@@ -159,7 +159,7 @@ impl Engine {
             need.stored = args.size().max(1);
             let is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
             // EXEC has checked the whole margin.
-            let is_queued = self.memory.queue_in_use > 0 && !self.scripts.is_executing();
+            let is_queued = self.memory.running.is_in_transaction() && !self.scripts.is_executing();
             need.halves_margin = is_for_client || is_queued || self.keyspace.is_repeated();
             if is_tight {
                 self.add_growth_of_keys(need, id, command.spec, args);
@@ -195,7 +195,7 @@ impl Engine {
             spec.visit_keys(args, &mut |index, _| {
                 if let Some(key) = args.get(index).filter(|key| key.len() > LARGE) {
                     // A read can find that a key or its fields have expired.
-                    let may_change = spec.has(flags::WRITE) || self.keyspace.find(db, key).is_some();
+                    let may_change = spec.has(flags::WRITE) || self.keyspace.find_in_memory(db, key).is_some();
                     self.keyspace.changes.add_key_copies(need, key.len(), may_change);
                     need.largest_element = need.largest_element.max(key.len().saturating_mul(NAME_COPIES));
                     // A waiting command is filed under each key, and listed again when that is written.

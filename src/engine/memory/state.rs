@@ -1,7 +1,7 @@
 //! The state that the parts of memory management share.
 
 use super::loaded_values::WorkingSet;
-use super::rule::Levels;
+use super::running::Running;
 use crate::keyspace::{Handle, Keyspace};
 use crate::memory::{CompactableHeap, Usage, RESERVE};
 use crate::persist::{Persistence, Spill};
@@ -49,14 +49,8 @@ pub struct Memory {
     /// The excess that is tolerated for now. Lowering the limit or a large write raises it, and each slice lowers it to
     /// the remaining excess.
     pub(in crate::engine) tolerated_excess: usize,
-    /// The capacity of the buffers that are taken out of a session while its commands run.
-    pub(crate) input_in_use: usize,
-    pub(in crate::engine) output_in_use: usize,
-    /// The memory of the running transaction's commands.
-    pub(in crate::engine) queue_in_use: usize,
-    /// The buffers of a script's call, and the part of a stored value that has been loaded so far.
-    pub(in crate::engine) call_in_use: usize,
-    pub(in crate::engine) partly_loaded: usize,
+    /// The state of the running command.
+    pub(crate) running: Running,
     /// The host's buffers for replies and for the positions of arguments.
     pub(crate) host_buffers: usize,
     /// The count of changes when memory was last found within its limit, or `None` while a write is admitted.
@@ -100,26 +94,20 @@ pub struct Memory {
     pub(in crate::engine) short_parts: u8,
     /// The last call of [`Memory::compact_with_reserve`], if it has failed.
     pub(in crate::engine) failed_with_reserve: Option<UrgentAttempt>,
-    /// The sizes at the last shortage of the running write, if the engine may evict for it.
-    pub(in crate::engine) measured: Option<Levels>,
-    /// The next command lacks memory, and only runs to find out how much.
-    pub(in crate::engine) is_measuring: bool,
     /// The last attempt to move data out has failed for lack of space in the store.
     pub(in crate::engine) is_store_full: bool,
-    /// The growth that the running command has stated has passed [`Engine::check_growth`](crate::engine::Engine::check_growth).
-    pub(in crate::engine) is_growth_checked: bool,
     pub(in crate::engine) working_set: WorkingSet,
 }
 
 impl Memory {
     /// The memory of the buffers that the running command's request and earlier replies are in.
     pub(in crate::engine) fn buffers_in_use(&self) -> usize {
-        let request = self.pinned.len() + self.input_in_use;
+        let request = self.pinned.len() + self.running.held.input;
         request
             + self.idle_request.len()
-            + self.output_in_use
-            + self.queue_in_use
-            + self.call_in_use
+            + self.running.held.output
+            + self.running.held.queue
+            + self.running.held.call
             + self.host_buffers
     }
 

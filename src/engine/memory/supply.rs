@@ -47,7 +47,7 @@ impl Memory {
         let for_element = if largest > base / 4 { largest + largest / 8 } else { 0 };
         let base = if need.halves_margin { base / 2 } else { base };
         // The element is copied only after the request has been freed, so both can use the same memory.
-        let released = self.pinned.len() + self.input_in_use + self.queue_in_use + need.released;
+        let released = self.pinned.len() + self.running.held.input + self.running.held.queue + need.released;
         let margin =
             base + for_element.saturating_sub(if need.stored > 0 && released > RESERVE { released } else { 0 });
         if need.halves_margin || self.room_for_values() == 0 {
@@ -79,7 +79,9 @@ impl Memory {
         let largest = largest.max(need.largest_element);
         let required = bare.saturating_add(self.margin(need, usage, largest));
         // A write that leaves the data at the floor needs no more, because the whole working space is free afterwards.
-        let Some(levels) = self.measured.filter(|levels| largest <= levels.max_item()) else { return required };
+        let Some(levels) = self.running.findings.levels.filter(|levels| largest <= levels.max_item()) else {
+            return required;
+        };
         let at_floor = levels.free_at_floor().saturating_add(need.added()).saturating_sub(levels.slack());
         required.min(at_floor.max(bare.saturating_add(self.base_margin(usage) / 2)))
     }
@@ -98,7 +100,7 @@ impl Memory {
     }
 
     fn used_without_requests(&self, usage: Usage) -> usize {
-        usage.used.saturating_sub(self.pinned.len() + self.input_in_use + self.idle_request.len())
+        usage.used.saturating_sub(self.pinned.len() + self.running.held.input + self.idle_request.len())
     }
 
     /// Notes whether the largest element may be gone. Every write calls this, before new data can take its place.
@@ -125,7 +127,7 @@ impl Memory {
     /// Whether a need would not fit even if there were no data, so that nothing should be unloaded for it.
     pub(in crate::engine) fn exceeds_capacity(&self, need: &Need) -> bool {
         let Some(usage) = self.usage() else { return false };
-        let lasting = self.startup + self.pinned.len() + self.input_in_use + self.queue_in_use;
+        let lasting = self.startup + self.pinned.len() + self.running.held.input + self.running.held.queue;
         need.total().saturating_add(need.spare) > usage.free() + usage.used.saturating_sub(lasting)
     }
 

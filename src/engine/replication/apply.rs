@@ -13,7 +13,7 @@ use super::slots::parse_slot_command;
 use super::{Backlog, HistoryId, Replication, IS_SUPPORTED};
 use crate::bytes::number::parse_i64;
 use crate::engine::command::call::OnWait;
-use crate::engine::command::replay::Replayed;
+use crate::engine::command::replay::{Margin, Replayed};
 use crate::engine::{Command, Config, Engine, Metrics, SessionId};
 use crate::memory::grow_buffer;
 use crate::persist::Persistence;
@@ -336,21 +336,28 @@ impl Engine {
             }
         };
         let changes = self.persist.changes;
-        let is_done = self.check_room(id, command, args).is_ok() && self.run_replicated(id, command, args, out)
+        let is_done = self.check_room(id, command, args).is_ok()
+            && self.run_replicated(id, command, args, out, Margin::Kept)
             || must_finish && self.persist.changes == changes && {
                 // Giving up snapshots, and the memory that writes normally leave free, costs less than discarding the data.
                 self.keyspace.give_up_cuts();
-                crate::memory::waive_margin(true);
                 self.persist.is_room_in_log(args.size() + 16 * args.len())
                     && self.check_replay_memory(id, command, args).is_ok()
-                    && self.run_replicated(id, command, args, out)
+                    && self.run_replicated(id, command, args, out, Margin::Waived)
             };
         is_done.then_some(()).ok_or_else(|| no_memory_for(command.spec.name.as_bytes()))
     }
 
     /// Runs a command from the master. Returns false if memory ran out.
-    fn run_replicated(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> bool {
-        let replayed = self.replay_effect(id, command, args, out, OnWait::Leave);
+    fn run_replicated(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &mut Vec<u8>,
+        margin: Margin,
+    ) -> bool {
+        let replayed = self.replay_effect(id, command, args, out, OnWait::Leave, margin);
         if let Replayed::Failed(error) = replayed {
             self.replication.fail_command(
                 &self.config,

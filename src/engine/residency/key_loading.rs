@@ -13,9 +13,6 @@ use crate::rdb::pages::{load_key, to_fault};
 use crate::rdb::StoredError;
 use crate::resp::{Args, Fault};
 
-/// Reading pages fails after this many shortages.
-const MAX_ATTEMPTS: usize = 3;
-
 /// A `Fault::Text` would be retried.
 fn too_many() -> Fault {
     Fault::made("OOM not enough memory to load the stored keys of this command. Use fewer keys, or raise memoryLimit")
@@ -136,20 +133,12 @@ impl Engine {
         &mut self,
         work: &mut dyn FnMut(&mut Keyspace) -> Result<(), StoredError>,
     ) -> Result<(), Fault> {
-        for attempt in 1..=MAX_ATTEMPTS {
-            let needed = match work(&mut self.keyspace) {
-                Err(StoredError::NoMemory(needed)) => needed,
-                result => return result.map_err(to_fault),
-            };
-            self.residency.retry_store();
-            let mut need = Need::default();
-            need.piece((needed + RESERVE / 4).saturating_mul(attempt));
-            let may_fit =
-                self.provide(&need, Eviction::NONE) || self.keyspace.tracker.held() > 0 && self.restart_snapshots();
-            if !may_fit {
-                break;
+        let result = self.read_with_room(Eviction::NONE, &mut |engine, shortages| match work(&mut engine.keyspace) {
+            Err(StoredError::NoMemory(needed)) => {
+                Err(StoredError::NoMemory((needed + RESERVE / 4).saturating_mul(*shortages + 1)))
             }
-        }
-        Err(too_many())
+            result => result,
+        });
+        result.map_err(|error| if matches!(error, StoredError::NoMemory(_)) { too_many() } else { to_fault(error) })
     }
 }

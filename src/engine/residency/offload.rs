@@ -165,7 +165,9 @@ impl Engine {
     }
 
     fn may_tidy(&self) -> bool {
-        self.may_move_out() && self.memory.queue_in_use == 0 && self.keyspace.now() >= self.residency.pages_retry_at
+        self.may_move_out()
+            && !self.memory.running.is_in_transaction()
+            && self.keyspace.now() >= self.residency.pages_retry_at
     }
 
     /// Drops copies until memory is within its budget. Unlike [`Engine::unload_for`], this writes nothing.
@@ -240,7 +242,7 @@ impl Engine {
                 break;
             }
             if freed > *quota.get_or_insert_with(|| incoming.saturating_add(share())) {
-                self.memory.working_set.is_admitting |= incoming > 0;
+                self.memory.running.findings.joins_working_set |= incoming > 0;
                 return;
             }
             // In a burst of writes, no value has had the time to go cold.
@@ -251,14 +253,14 @@ impl Engine {
             let has_grown = is_burst && self.memory.data_bytes() > self.residency.bytes_at_search + SEARCH_PAUSE_BYTES;
             let is_paused = !has_grown && is_within(self.residency.search_failed_at, SEARCH_PAUSE_MS, now);
             // References would take the room that a transaction has reserved in the log.
-            let is_paused = is_paused || self.memory.queue_in_use > 0;
+            let is_paused = is_paused || self.memory.running.is_in_transaction();
             let max_visits = if is_paused { 0 } else { SHORT_SEARCH };
             if !(!is_paused && self.shed_excess_keys(Goal::LessData) || self.shed_one(max_visits, &accepts)) {
                 if !is_paused {
                     (self.residency.search_failed_at, self.residency.bytes_at_search) =
                         (Some(now), self.memory.data_bytes());
                 }
-                self.memory.working_set.is_admitting |= incoming > 0;
+                self.memory.running.findings.joins_working_set |= incoming > 0;
                 return;
             }
             // A step can also take memory, as when the journal grows. Later commands make up for that.
@@ -324,6 +326,7 @@ impl Engine {
 
     /// Moves a resident value to the store, and drops it from memory.
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
+        debug_assert!(self.keyspace.changes.is_recorded(), "a replay would apply an effect to its own result");
         if !can_allocate_block(2 * UNIT) {
             // Without a buffer for the encoder, full memory could not be freed.
             self.with_owners(|memory, owners| memory.compact_with_reserve(Need::default().piece(2 * UNIT), owners));

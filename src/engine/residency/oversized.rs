@@ -127,7 +127,7 @@ impl Engine {
         stated: usize,
     ) -> Result<(), Fault> {
         // Some memory stays free for new keys. A transaction was checked as a whole, so its commands may use half of that.
-        let parts = if self.memory.queue_in_use > 0 { 2 } else { 1 };
+        let parts = if self.memory.running.is_in_transaction() { 2 } else { 1 };
         let reserved = self.memory.room_for_keys() / parts;
         let mut incoming = args.size().max(stated).saturating_add(reserved);
         let min_free = self.memory.room_beside_immovable() / parts;
@@ -165,7 +165,10 @@ impl Engine {
     /// keeps that much free, so those to other keys would fail too.
     fn check_growth_beside_oversized(&mut self, db: usize, spec: &Spec, args: Args) -> Result<(), Fault> {
         // A transaction must not stop halfway.
-        if !spec.has(flags::DENYOOM) || self.keyspace.keys_in_use().is_empty() || self.memory.queue_in_use > 0 {
+        if !spec.has(flags::DENYOOM)
+            || self.keyspace.keys_in_use().is_empty()
+            || self.memory.running.is_in_transaction()
+        {
             return Ok(());
         }
         let size = self.grown_size(db, spec, args, 0);
@@ -182,7 +185,8 @@ impl Engine {
     pub(in crate::engine) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         let Engine { memory, keyspace, .. } = self;
         // A transaction was admitted as a whole.
-        let is_exempt = memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.queue_in_use > 0;
+        let is_exempt =
+            memory.has_policy || keyspace.is_repeated() || is_margin_waived() || memory.running.is_in_transaction();
         if is_exempt || !memory.is_directory_full(keyspace, position_of(db, key)) || keyspace.find(db, key).is_some() {
             return Ok(());
         }

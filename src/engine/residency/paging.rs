@@ -142,6 +142,10 @@ impl Engine {
 
     fn try_merge(&mut self, position: usize, moves: Moves) -> Result<usize, StoredError> {
         let Engine { keyspace, persist, table, effects, .. } = self;
+        debug_assert!(
+            !keyspace.tracker.is_unloaded(position) || moves == Moves::NoKeys,
+            "a merge needs the segment's keys"
+        );
         let logged = unlogged_page_bytes(keyspace) + MAX_NAME_BYTES + MAX_NAME_BYTES / 8;
         if !persist.is_room_in_log(logged) {
             // With their notes, the effects take several times their size.

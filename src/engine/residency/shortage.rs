@@ -12,11 +12,17 @@ use crate::engine::memory::{GARBAGE_BATCH, MAX_SPILL};
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::memory::{push_sparing, Mover, Need, RESERVE, UNCHECKED};
+use crate::rdb::StoredError;
 use crate::resp::Args;
 use std::ops::Range;
 
 /// Eviction gives up if its log records and events leave less than this fraction of the evicted memory free.
 const MIN_YIELD_SHARE: usize = 4;
+
+/// A read of the store fails after this many shortages in a row.
+const MAX_SHORTAGES: usize = 3;
+
+type StoredRead<'a> = &'a mut dyn FnMut(&mut Engine, &mut usize) -> Result<(), StoredError>;
 
 /// The purpose of a need, which decides the keys that may be evicted for it.
 #[derive(Clone, Copy)]
@@ -136,6 +142,30 @@ impl Engine {
             || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::NONE)
     }
 
+    /// Runs a read of pages or of a value, and repeats it after providing the memory that it has lacked. The read gets the
+    /// number of its shortages so far, which it resets when it makes progress.
+    pub(super) fn read_with_room(&mut self, eviction: Eviction, read: StoredRead) -> Result<(), StoredError> {
+        let mut shortages = 0;
+        loop {
+            let needed = match read(self, &mut shortages) {
+                Err(StoredError::NoMemory(needed)) => needed,
+                result => return result,
+            };
+            shortages += 1;
+            self.residency.retry_store();
+            if shortages > MAX_SHORTAGES || !self.provide_for_read(needed, eviction) {
+                return Err(StoredError::NoMemory(needed));
+            }
+        }
+    }
+
+    fn provide_for_read(&mut self, bytes: usize, eviction: Eviction) -> bool {
+        if self.provide_for_values(Need::default().piece(bytes), eviction) {
+            return true;
+        }
+        self.keyspace.tracker.held() > 0 && self.restart_snapshots()
+    }
+
     /// Provides the memory for loading stored values. Growth has left room for them, but the buffers of a checkpoint that
     /// waits for the store can occupy it. An oversized value then gives way, if that frees enough.
     pub(in crate::engine) fn provide_for_values(&mut self, need: &Need, eviction: Eviction) -> bool {
@@ -193,7 +223,8 @@ impl Engine {
     /// With `maxstorage`, full memory is no reason to refuse a write or to load no value, so a checkpoint gives way. After two
     /// such attempts, the checkpoint is written in one step. Returns whether any memory was freed.
     fn discard_snapshot_for(&mut self, need: &Need) -> bool {
-        let is_for_data = need.stored > 0 || self.memory.partly_loaded > 0 || !self.keyspace.keys_in_use().is_empty();
+        let is_for_data =
+            need.stored > 0 || self.memory.running.held.partial_value > 0 || !self.keyspace.keys_in_use().is_empty();
         if !STORES_VALUES || self.memory.storage_limit == 0 || !is_for_data {
             return false;
         }
@@ -347,7 +378,8 @@ impl Engine {
                 || self.shed(Goal::FreeMemory, if self.evicts() { Search::Sample } else { Search::All })
                 || self.memory.shrink_working_set(need);
             if !has_released {
-                self.memory.measured = (need.stored > 0 && self.evicts()).then(|| self.levels_for(Cause::Temporary));
+                self.memory.running.findings.levels =
+                    (need.stored > 0 && self.evicts()).then(|| self.levels_for(Cause::Temporary));
                 return self.memory.lacking(&self.keyspace, need, extra) == 0;
             }
             self.record_removals(precedes_unit);

@@ -75,6 +75,20 @@ impl Residency {
 }
 
 impl Engine {
+    /// Asserts, in test builds, what holds between any two commands.
+    #[inline(always)]
+    pub(in crate::engine) fn assert_residency(&self) {
+        let Engine { keyspace, memory, persist, .. } = self;
+        debug_assert!(keyspace.keys_in_use().is_empty(), "only a running command keeps values from moving out");
+        debug_assert!(keyspace.paging.wanted.is_empty(), "a command's undeclared keys end with it");
+        debug_assert!(keyspace.paging.taken.is_empty(), "a key that has left its page is logged with that change");
+        debug_assert_eq!(
+            memory.unloaded,
+            persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size()),
+            "unloaded chunks count towards maxmemory"
+        );
+    }
+
     /// Pauses moving data out, because the store has refused some.
     pub(super) fn note_store_failure(&mut self) {
         self.residency.store_failed_at = Some(self.keyspace.now());

@@ -86,13 +86,12 @@ impl Engine {
     ) -> Option<u8> {
         let changes = &self.keyspace.changes;
         let has_changed = changes.dirty > 0 || !changes.effects.is_empty();
-        self.memory.note_use(&self.keyspace, command.spec, if has_changed { args.size() } else { 0 });
         let reads = self.keyspace.reads_of_replay().filter(|_| has_changed);
         if let Some((state, (position, bytes))) = self.persist.on_demand.as_mut().zip(reads) {
             state.count_value_reads(position, bytes, &mut self.keyspace);
         }
         end_use(&mut self.keyspace, db, command.spec, args, has_changed);
-        self.keyspace.unpin_keys(self.memory.queue_in_use > 0);
+        self.keyspace.unpin_keys(self.memory.running.is_in_transaction());
         if self.effects.mutes(LOG) || !self.persist.log.is_on() {
             self.keyspace.stored.orphan_released();
         }

@@ -7,13 +7,10 @@ use crate::commands::strings::reads_old_value;
 use crate::engine::command::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
-use crate::memory::{push_sparing, Need, RESERVE};
+use crate::memory::{largest_stored, push_sparing, Need, RESERVE};
 use crate::persist::Failure;
 use crate::rdb::{describe_unreadable, StoredError, ValueLoader, VALUES_TOO_LARGE};
 use crate::resp::{Args, Fault};
-
-/// Loading a value fails after this many shortages in a row without progress.
-const MAX_ATTEMPTS: usize = 3;
 
 /// A write to values above this fraction makes the next checkpoint rewrite their chunks.
 const PINNED_SHARE: usize = 32;
@@ -167,6 +164,37 @@ impl Engine {
         Ok(total)
     }
 
+    /// Reads a value in pieces. While room is made for the next, the engine has the loader's buffers, so that they can move.
+    fn read_value(&mut self, reference: Reference, eviction: Eviction) -> Result<Value, StoredError> {
+        let mut loader = ValueLoader::new(reference);
+        let mut value = None;
+        let mut is_paused = false;
+        let result = self.read_with_room(eviction, &mut |engine, shortages| {
+            let Engine { keyspace, memory, residency, .. } = engine;
+            if std::mem::take(&mut is_paused) {
+                loader.swap_buffers(&mut residency.decoder, &mut residency.input);
+            }
+            let position = loader.position();
+            let before = memory.data_bytes();
+            let needed = match resume(keyspace, &mut loader) {
+                Err(StoredError::NoMemory(needed)) => needed,
+                result => return result.map(|read| value = Some(read)),
+            };
+            if loader.position() != position {
+                *shortages = 0;
+            }
+            let loaded = memory.running.held.partial_value.saturating_add(memory.data_bytes());
+            memory.running.held.partial_value = loaded.saturating_sub(before);
+            loader.swap_buffers(&mut residency.decoder, &mut residency.input);
+            is_paused = true;
+            Err(StoredError::NoMemory(needed.saturating_add((*shortages + 1) * RESERVE / 2)))
+        });
+        if is_paused {
+            loader.swap_buffers(&mut self.residency.decoder, &mut self.residency.input);
+        }
+        result.and_then(|()| value.ok_or(StoredError::Corrupt))
+    }
+
     /// Loads the value of a key, if it is unloaded.
     pub(in crate::engine) fn load_value(
         &mut self,
@@ -175,29 +203,11 @@ impl Engine {
         eviction: Eviction,
     ) -> Result<(), Unloadable> {
         while let Some(reference) = unloaded_at(&self.keyspace, key) {
-            let (mut loader, mut attempts) = (ValueLoader::new(reference), (0, 0));
-            let mut loaded = 0usize;
-            let value = loop {
-                let before = self.memory.data_bytes();
-                let needed = match resume(&self.keyspace, &mut loader) {
-                    Ok(value) => break value,
-                    Err(StoredError::NoMemory(needed)) => needed,
-                    Err(error) => return Err(Unloadable::new(&self.keyspace, key, error)),
-                };
-                attempts = (loader.position(), if attempts.0 == loader.position() { attempts.1 + 1 } else { 1 });
-                self.residency.retry_store();
-                loader.swap_buffers(&mut self.residency.decoder, &mut self.residency.input);
-                loaded = loaded.saturating_add(self.memory.data_bytes()).saturating_sub(before);
-                self.memory.partly_loaded = loaded;
-                let bytes = needed.saturating_add(attempts.1 * RESERVE / 2);
-                let has_room =
-                    attempts.1 <= MAX_ATTEMPTS && self.provide_for_values(Need::default().piece(bytes), eviction);
-                loader.swap_buffers(&mut self.residency.decoder, &mut self.residency.input);
-                self.memory.partly_loaded = 0;
-                if !has_room {
-                    return Err(Unloadable::no_memory(reference.memory()));
-                }
-            };
+            debug_assert!(reference.memory_to_read() <= largest_stored(), "writes leave room for every stored value");
+            let value = self.holding(|engine| engine.read_value(reference, eviction)).map_err(|error| match error {
+                StoredError::NoMemory(_) => Unloadable::no_memory(reference.memory()),
+                error => Unloadable::new(&self.keyspace, key, error),
+            })?;
             self.keyspace.cache_value(key, reference, value, is_bulk);
         }
         Ok(())

@@ -7,6 +7,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::memory::{Member, WorkingSet, MAX_MEMBERS};
 use crate::engine::Memory;
 use crate::keyspace::{Entry, Keyspace, ValueRef};
+use crate::resp::Args;
 
 /// Smaller values are cheap to load and store again.
 const MIN_BYTES: usize = 32 << 10;
@@ -36,8 +37,7 @@ impl Member {
 
 impl WorkingSet {
     /// Follows a command that has `written` so many bytes to the keys in use. All values may take `max_bytes`.
-    pub(in crate::engine) fn update(&mut self, space: &Keyspace, written: usize, max_bytes: usize) {
-        let is_admitting = std::mem::take(&mut self.is_admitting);
+    pub(in crate::engine) fn update(&mut self, space: &Keyspace, written: usize, is_admitting: bool, max_bytes: usize) {
         for &key in space.keys_in_use() {
             let (at, member) = match self.position(key) {
                 Some(at) => (at, self.members[at].map(|member| Member { written: member.written + written, ..member })),
@@ -59,6 +59,7 @@ impl WorkingSet {
             self.bytes += slot.map_or(0, |member| member.bytes);
         }
         self.shrink_to(max_bytes);
+        debug_assert_eq!(self.bytes, self.members.iter().flatten().map(|member| member.bytes).sum::<usize>());
     }
 }
 
@@ -66,18 +67,20 @@ impl Memory {
     /// Records the memory in use before a command's handler runs.
     pub(in crate::engine) fn note_start(&mut self) {
         if self.working_set.bytes() > 0 {
-            self.working_set.used_at_start = self.data_bytes();
+            self.running.findings.used_at_start = self.data_bytes();
         }
     }
 
-    /// Updates the working set after a command that has `written` so many bytes, while its values are still in use.
-    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, written: usize) {
-        self.working_set.is_admitting &= !spec.is_marked(marks::BULK);
-        if self.working_set.is_admitting || self.working_set.bytes() > 0 {
+    /// Updates the working set after a command, while its values are still in use.
+    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, args: Args) {
+        let has_changed = space.changes.dirty > 0 || !space.changes.effects.is_empty();
+        let written = if has_changed { args.size() } else { 0 };
+        let is_admitting = self.running.findings.joins_working_set && !spec.is_marked(marks::BULK);
+        if is_admitting || self.working_set.bytes() > 0 {
             // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
-            let allocated = self.data_bytes().abs_diff(self.working_set.used_at_start);
+            let allocated = self.data_bytes().abs_diff(self.running.findings.used_at_start);
             let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
-            self.working_set.update(space, changed, self.max_storable());
+            self.working_set.update(space, changed, is_admitting, self.max_storable());
         }
     }
 }

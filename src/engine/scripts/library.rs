@@ -252,7 +252,7 @@ impl Engine {
             if let Ok(command) = find_command(&self.table, words.args()) {
                 self.scripts.spare_keys(&self.keyspace, command.spec, words.args());
             }
-            self.memory.call_in_use = words.heap_bytes();
+            self.memory.running.held.call = words.heap_bytes();
             self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, longest));
         }
         let (value, failed) = match answer {
@@ -273,7 +273,7 @@ impl Engine {
     #[inline(always)]
     fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
-        self.memory.call_in_use = words.heap_bytes();
+        self.memory.running.held.call = words.heap_bytes();
         if words.bytes.len() <= crate::memory::RESERVE || words.spans.len() > MAX_STACK_SPANS {
             return self.run_for_script(run, Args::new(&words.bytes, &words.spans), &mut words.reply);
         }

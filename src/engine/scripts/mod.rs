@@ -558,11 +558,10 @@ impl Engine {
             match scripts.machine.run(steps as u64) {
                 lua::Outcome::Call(number) => {
                     match number {
-                        CALL | PCALL => self.serve_call(scripts, run, number == CALL),
+                        CALL | PCALL => self.holding(|engine| engine.serve_call(scripts, run, number == CALL)),
                         _ => serve_utility(&self.sessions, &self.config, &self.acl, &self.table, scripts, run, number),
                     }
                     scripts.words.trim();
-                    self.memory.call_in_use = 0;
                     scripts.machine.charge(COMMAND);
                 }
                 lua::Outcome::OutOfSteps if steps < left => {}

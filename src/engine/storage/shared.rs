@@ -20,7 +20,7 @@ use crate::commands::spec::{flags, marks};
 use crate::commands::Size;
 use crate::engine::clients::session::{Blocked, Session, Transaction};
 use crate::engine::command::call::OnWait;
-use crate::engine::command::replay::Replayed;
+use crate::engine::command::replay::{Margin, Replayed};
 use crate::engine::{Command, Engine, Memory, SessionId, Sessions, Unit};
 use crate::keyspace::{Cut, Keyspace};
 use crate::memory::{Mover, Need, Relocate};
@@ -294,8 +294,7 @@ impl Engine {
         // If memory runs out, the copies held by savepoints and snapshots are freed for a second attempt.
         for _ in 0..2 {
             if self.check_replay_memory(id, command, args).is_ok() {
-                crate::memory::waive_margin(true);
-                match self.replay_effect(id, command, args, &mut out, OnWait::Refuse) {
+                match self.replay_effect(id, command, args, &mut out, OnWait::Refuse, Margin::Waived) {
                     Replayed::NoMemory => {}
                     // A command that failed halfway on a corrupt HyperLogLog fails there again. Any other error means that
                     // this engine lacks a change which its writer has, for example because of a newer option.

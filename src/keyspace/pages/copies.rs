@@ -101,7 +101,7 @@ impl Keyspace {
 
     /// Makes a key with a copy resident, without changing it.
     pub fn take_key(&mut self, db: usize, key: &[u8]) {
-        if self.find(db, key).is_some_and(Entry::is_copy) {
+        if self.find_in_memory(db, key).is_some_and(Entry::is_copy) {
             self.will_write(db, place(self.seed, key), key);
         }
     }
@@ -152,6 +152,26 @@ impl Keyspace {
         if self.paging.pinned.capacity() > USUAL_KEYS || !self.paging.wanted.is_empty() {
             self.paging.pinned = Vec::new();
             self.paging.wanted = Vec::new();
+        }
+    }
+
+    /// Records, in test builds, that the page of a key has been read, or need not be.
+    pub fn note_consulted(&mut self, key: &[u8]) {
+        if cfg!(debug_assertions) {
+            self.paging.consulted = crate::bytes::hash_bytes(self.seed, key);
+        }
+    }
+
+    /// Asserts, in test builds, that a key which is not in memory is not in a page either. Pinned keys have been loaded.
+    #[inline(always)]
+    pub(in crate::keyspace) fn assert_loaded(&self, db: usize, key: &[u8]) {
+        let has_pages =
+            || self.page_table(crate::keyspace::position_of(db, key)).is_some_and(|table| table.counts.keys > 0);
+        if cfg!(debug_assertions) && !self.ignores_pages() && has_pages() && self.find_in_memory(db, key).is_none() {
+            let super::Paging { pinned, pinned_for_queue, consulted, .. } = &self.paging;
+            let hash = crate::bytes::hash_bytes(self.seed, key);
+            let is_pinned = [pinned, pinned_for_queue].iter().any(|hashes| hashes.binary_search(&hash).is_ok());
+            assert!(is_pinned || *consulted == hash, "the key may be in a page: load it with Engine::load_for_key");
         }
     }
 

@@ -73,6 +73,8 @@ pub struct Paging {
     pinned: Vec<u64>,
     /// The same for all keys that its transaction writes.
     pinned_for_queue: Vec<u64>,
+    /// In test builds, the hash of the last key that was looked for in the pages.
+    consulted: u64,
     /// The keys that its handler has asked for, beyond the declared ones.
     pub wanted: Vec<Vec<u8>>,
     /// It stores a result that depends on those.

@@ -13,7 +13,7 @@ type Names = Vec<Vec<u8>>;
 
 fn load(space: &mut Keyspace, db: usize, &Live { record, index, access }: &Live) -> Outcome<()> {
     let key = record.key();
-    if space.find(db, key).is_some() {
+    if space.find_in_memory(db, key).is_some() {
         return Ok(());
     }
     let is_in_place = order_of(key) == record.order() && space.page_table(position_of(db, key)).is_some();
@@ -33,7 +33,8 @@ fn load(space: &mut Keyspace, db: usize, &Live { record, index, access }: &Live)
 /// Loads a key, if it is paged.
 #[inline]
 pub fn load_key(space: &mut Keyspace, db: usize, key: &[u8]) -> Outcome<()> {
-    if !space.has_pages() || space.find(db, key).is_some() {
+    space.note_consulted(key);
+    if !space.has_pages() || space.find_in_memory(db, key).is_some() {
         return Ok(());
     }
     load_missing(space, db, key)

@@ -78,7 +78,7 @@ impl Loading {
         for name in keys.iter().flat_map(Dict::iter) {
             let (db, key) = name.split_first_chunk().expect("a database and a key");
             let db = u32::from_le_bytes(*db) as usize;
-            match keyspace.find(db, key).map(|entry| (entry.is_copy(), entry.access())) {
+            match keyspace.find_in_memory(db, key).map(|entry| (entry.is_copy(), entry.access())) {
                 Some((true, access)) => keyspace.save_access(db, key, access),
                 Some((false, access)) => persist.add_note(&Note::Used { key, access }, db, keyspace),
                 None => {}
@@ -120,7 +120,7 @@ impl Loading {
         let into_period = (space.now() / 1000) as u32 % history.period;
         command.spec.visit_keys(args, &mut |index, _| {
             let Some(key) = args.get(index).filter(|key| key.len() <= MAX_KEY_LENGTH) else { return };
-            let is_news = space.find(db, key).map_or(!is_read, |entry| match space.is_auto() {
+            let is_news = space.find_in_memory(db, key).map_or(!is_read, |entry| match space.is_auto() {
                 true => space.would_count_use(entry, is_read),
                 false => space.used(entry).idle.is_none_or(|idle| idle > into_period),
             });

@@ -72,7 +72,7 @@ impl Engine {
         }
         // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.
         let current = self.loading.reader().and_then(FileReader::key);
-        let is_replacing = current.is_some_and(|(db, key)| self.keyspace.find(db, key).is_some());
+        let is_replacing = current.is_some_and(|(db, key)| self.keyspace.find_in_memory(db, key).is_some());
         if read.is_ok() && !is_replacing && !self.has_room() {
             return Err(Damage::new(offset, Kind::NoMemory));
         }

@@ -11,7 +11,7 @@
 use crate::commands::omitted_family;
 use crate::commands::spec::marks;
 use crate::engine::command::call::OnWait;
-use crate::engine::command::replay::Replayed;
+use crate::engine::command::replay::{Margin, Replayed};
 use crate::engine::command::table::Run;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::residency::NotLoaded;
@@ -249,8 +249,7 @@ impl Engine {
             Err(NotLoaded::Value(unloadable)) => return unloadable.in_replay(command.spec, args),
         }
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
-        crate::memory::waive_margin(true);
-        match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
+        match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave, Margin::Waived) {
             Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed))),
             Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),
             // MOVE, COPY and SWAPDB name a second database.
