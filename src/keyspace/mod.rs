@@ -336,6 +336,7 @@ impl Keyspace {
     }
 
     /// The entry of `key`, even if it has expired. The key must have been loaded, or a paged one would count as missing.
+    #[cfg_attr(debug_assertions, track_caller)]
     pub fn find(&self, db: usize, key: &[u8]) -> Option<&Entry> {
         self.assert_loaded(db, key);
         self.find_in_memory(db, key)

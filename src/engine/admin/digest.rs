@@ -38,7 +38,7 @@ impl Digest {
 }
 
 /// The digest of all databases. O(bytes).
-pub(in crate::engine) fn of_all(space: &Keyspace) -> Result<Digest, Fault> {
+pub(super) fn of_all(space: &Keyspace) -> Result<Digest, Fault> {
     let mut all = Digest::default();
     for (number, database) in (0..space.databases()).map(|db| (db, space.database(db))) {
         if database.is_empty() {

@@ -36,7 +36,7 @@ fn monitor(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 /// The replacement for a secret argument.
-pub(in crate::engine) const REDACTED: &[u8] = b"(redacted)";
+pub(super) const REDACTED: &[u8] = b"(redacted)";
 
 /// Appends an argument as MONITOR shows it: quoted, with unprintable bytes escaped.
 pub(in crate::engine) fn push_quoted(line: &mut String, arg: &[u8]) {

@@ -52,7 +52,7 @@ impl Shutdown {
     }
 
     /// Milliseconds until the wait for replicas times out, while there is one.
-    pub(in crate::engine) fn remaining_ms(&self, now: i64) -> Option<i64> {
+    pub(super) fn remaining_ms(&self, now: i64) -> Option<i64> {
         self.request.and(self.deadline).map(|deadline| (deadline - now).max(0))
     }
 

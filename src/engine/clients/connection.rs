@@ -112,11 +112,11 @@ fn echo(_: &mut Engine, mut call: Call) -> Handled {
 
 /// Whether a name is valid in a line of CLIENT LIST. Only the part before the first zero byte is shown there, and
 /// checked.
-pub(in crate::engine) fn is_printable(name: &[u8]) -> bool {
+pub(super) fn is_printable(name: &[u8]) -> bool {
     c_text(name).iter().all(|byte| (b'!'..=b'~').contains(byte))
 }
 
-pub(in crate::engine) const BAD_CLIENT_NAME: Fault =
+pub(super) const BAD_CLIENT_NAME: Fault =
     Fault::Text("ERR Client names cannot contain spaces, newlines or special characters.");
 
 fn hello(engine: &mut Engine, call: Call) -> Handled {

@@ -48,7 +48,7 @@ impl Engine {
     }
 
     /// Makes room for another session, and returns whether it fits.
-    pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
+    pub(super) fn make_room_for_session(&mut self, internal: bool) -> bool {
         if self.sessions.open_count() < MIN_CLIENTS {
             return true;
         }

@@ -33,7 +33,7 @@ macro_rules! rules {
 
             /// Checks the rules that apply in order, and then asks them whether the command must wait.
             #[inline(always)]
-            pub(in crate::engine) fn evaluate(
+            pub(super) fn evaluate(
                 engine: &mut Engine,
                 id: SessionId,
                 command: Command,

@@ -84,7 +84,7 @@ impl Engine {
 
     /// Keeps room for the next writes in the output of each replica, which would otherwise be disconnected by a burst in a
     /// full cache.
-    pub(in crate::engine) fn make_room_for_replica_output(&mut self, eviction: Eviction) {
+    pub(super) fn make_room_for_replica_output(&mut self, eviction: Eviction) {
         if self.effects.is_in_unit() || !self.memory.usage().is_some_and(|usage| usage.is_tight()) {
             return;
         }

@@ -31,7 +31,7 @@ impl Table {
 
     /// Like [`Table::find_checked`], for a command that goes by `name`.
     #[inline]
-    pub(in crate::engine) fn find_as(&self, metrics: &mut Metrics, name: &[u8], args: Args) -> Result<Command, Fault> {
+    pub(super) fn find_as(&self, metrics: &mut Metrics, name: &[u8], args: Args) -> Result<Command, Fault> {
         let command = self.resolve(name, args)?;
         if !command.spec.takes(args.len()) || matches!(command.run, Run::Container) {
             metrics.count_rejected(command);

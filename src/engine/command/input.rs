@@ -119,7 +119,7 @@ impl Engine {
     }
 
     /// Closes a session whose input cannot be buffered.
-    pub(in crate::engine) fn close_for_input(&mut self, id: SessionId) {
+    pub(super) fn close_for_input(&mut self, id: SessionId) {
         self.metrics.stats.input_limit_closed += 1;
         self.kill(id);
     }
@@ -127,7 +127,7 @@ impl Engine {
     /// Discards a request that does not fit in memory, including the part that has yet to arrive, and replies with an
     /// OOM error. Closes the session instead if other input would be lost too. Always returns false.
     #[cold]
-    pub(in crate::engine) fn discard_request(&mut self, id: SessionId, rest: &[u8]) -> bool {
+    pub(super) fn discard_request(&mut self, id: SessionId, rest: &[u8]) -> bool {
         let Some(session) = self.sessions.get_mut(id) else { return false };
         // A link gets no error reply. It is closed, and the other server has to send everything again.
         let waits = session.link.is_some() || session.holds_input() || session.stalled;
@@ -371,7 +371,7 @@ impl Engine {
     /// Refuses the requests of the sessions that hold the most unprocessed input, while all together hold too much. Closes those
     /// that hold more than one request. It visits all sessions, so it is called only when one of them holds a lot.
     #[cold]
-    pub(in crate::engine) fn bound_sessions(&mut self) {
+    pub(super) fn bound_sessions(&mut self) {
         let input = self.sessions.limits.all_input;
         // `discard_request` can call this function again. Lifting the limit prevents a recursion for each session.
         self.sessions.limits.all_input = usize::MAX;
@@ -383,7 +383,7 @@ impl Engine {
 
     /// Processes spilled input for as long as the session can run it.
     #[cold]
-    pub(in crate::engine) fn resume_spilled_input(&mut self, id: SessionId) {
+    pub(super) fn resume_spilled_input(&mut self, id: SessionId) {
         let Some(mut waiting) = self.sessions.get_mut(id).map(|session| std::mem::take(&mut session.overflow)) else {
             return;
         };

@@ -226,7 +226,7 @@ impl Engine {
     /// Follows a client's command. A write that has exceeded `maxmemory` unloads the excess itself, or the next command would
     /// have to, however small that is.
     #[inline(always)]
-    pub(in crate::engine) fn unload_after(&mut self, spec: &Spec) {
+    pub(super) fn unload_after(&mut self, spec: &Spec) {
         if self.keyspace.stored.is_active() && spec.has(flags::WRITE) {
             self.release_for(0, Some(Search::Sample));
         }

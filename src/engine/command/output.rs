@@ -52,7 +52,7 @@ impl Engine {
     /// Closes a session if part of its output was dropped for lack of memory. Its client would otherwise misread the
     /// following replies.
     #[inline]
-    pub(in crate::engine) fn check_lost(&mut self, id: SessionId) {
+    pub(super) fn check_lost(&mut self, id: SessionId) {
         if lost() {
             self.close_for_output(id);
         }

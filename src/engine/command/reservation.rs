@@ -214,12 +214,7 @@ impl Engine {
     }
 
     /// Finds the memory for adding a command to a session's transaction.
-    pub(in crate::engine) fn admit_to_queue(
-        &mut self,
-        id: SessionId,
-        command: Command,
-        args: Args,
-    ) -> Result<(), Fault> {
+    pub(super) fn admit_to_queue(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         let queue = self.sessions.get(id).and_then(|session| session.transaction.as_ref());
         let Some((queue, usage)) = queue.zip(self.memory.usage()) else { return Ok(()) };
         let is_first_large = queue.size() <= LARGE;
@@ -239,7 +234,7 @@ impl Engine {
     }
 
     /// Finds the memory for all commands of a transaction, so that it does not stop halfway.
-    pub(in crate::engine) fn admit_transaction(&mut self, id: SessionId) -> Result<(), Fault> {
+    pub(super) fn admit_transaction(&mut self, id: SessionId) -> Result<(), Fault> {
         let Some((mut need, usage, written)) = self.memory.need_to_execute(self.sessions.get(id)) else {
             return Ok(());
         };
@@ -331,7 +326,7 @@ impl Engine {
 
     /// Makes room for the need of a command that has run short, together with the memory for its admission, and for
     /// `padding` if possible.
-    pub(in crate::engine) fn admit_again(
+    pub(super) fn admit_again(
         &mut self,
         (id, command, args): (SessionId, Command, Args),
         mut need: Need,

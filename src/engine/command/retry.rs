@@ -70,7 +70,7 @@ impl Engine {
     /// calls its handler.
     #[cold]
     #[inline(never)]
-    pub(in crate::engine) fn recover_from_shortage(
+    pub(super) fn recover_from_shortage(
         &mut self,
         (id, command, args): (SessionId, Command, Args),
         (out, start): (&mut Vec<u8>, usize),

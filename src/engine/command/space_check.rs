@@ -85,7 +85,7 @@ impl Engine {
 
     /// The admission check for a client's request.
     #[cold]
-    pub(in crate::engine) fn check_space(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
+    pub(super) fn check_space(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         if command.spec.runs_script() {
             // A script is checked at its first write, when it is too late to remove other keys.
             self.make_space(Growth::Data, logged_bytes(args));

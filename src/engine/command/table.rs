@@ -224,7 +224,7 @@ impl Table {
 
     /// Whether `rename-command` was used.
     #[inline(always)]
-    pub(in crate::engine) fn has_renames(&self) -> bool {
+    pub(super) fn has_renames(&self) -> bool {
         self.renamed.is_some()
     }
 

@@ -102,7 +102,7 @@ impl ActiveExpiry {
     }
 
     /// Whether keys whose removal was deferred may be removed now.
-    pub(in crate::engine) fn may_remove(&self, loading: &Loading, scripts: &Scripts, pauses: &Pauses) -> bool {
+    pub(super) fn may_remove(&self, loading: &Loading, scripts: &Scripts, pauses: &Pauses) -> bool {
         let is_on_hold = pauses.is_active() || loading.is_recovering() || scripts.is_running();
         self.may_defer() && self.is_enabled() && !is_on_hold
     }

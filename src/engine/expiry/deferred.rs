@@ -75,7 +75,7 @@ impl Deferral {
 
 impl Engine {
     /// Runs the part of a sweep that is due in this tick. Returns whether more keys may be due.
-    pub(in crate::engine) fn sweep_deferred(&mut self) -> bool {
+    pub(super) fn sweep_deferred(&mut self) -> bool {
         let (Some(deferral), Some(first)) = (
             self.expiry.active_deferral(&self.keyspace, &self.effects, &self.replication),
             self.residency.first_expiry(&self.keyspace, &self.persist),

@@ -194,7 +194,7 @@ impl Waits {
 
     /// Whether a key that a client waits for was written.
     #[inline(always)]
-    pub(in crate::engine) fn has_ready(&self) -> bool {
+    pub(super) fn has_ready(&self) -> bool {
         !self.ready.is_empty() || self.next_of_all.is_some()
     }
 
@@ -224,7 +224,7 @@ impl Waits {
     }
 
     /// Registers a WAIT or WAITAOF. It replaces an earlier one of the same session that never blocked.
-    pub(in crate::engine) fn add_ack_wait(&mut self, wait: AckWait) {
+    pub(super) fn add_ack_wait(&mut self, wait: AckWait) {
         self.acks.retain(|other| other.session != wait.session);
         self.acks.push(wait);
     }
@@ -233,7 +233,7 @@ impl Waits {
         !self.acks.is_empty()
     }
 
-    pub(in crate::engine) fn ack_waits(&self) -> Vec<AckWait> {
+    pub(super) fn ack_waits(&self) -> Vec<AckWait> {
         self.acks.clone()
     }
 

@@ -32,7 +32,7 @@ impl ReadReplies {
 
     /// Replaces the latest of these replies in `out` with errors.
     #[cold]
-    pub(in crate::engine) fn give_up_some(&mut self, out: &mut Vec<u8>) {
+    pub(super) fn give_up_some(&mut self, out: &mut Vec<u8>) {
         let mut error = Vec::new();
         Reply::new(&mut error, false).error(&Fault::REPLY_LOST);
         debug_assert!(error.len() <= MIN_BYTES);

@@ -133,7 +133,7 @@ impl AckWait {
 }
 
 impl Acks {
-    pub(in crate::engine) fn satisfy(&self, wait: &AckWait) -> bool {
+    pub(super) fn satisfy(&self, wait: &AckWait) -> bool {
         let needs_local = wait.logs.is_some_and(|(wanted, _)| wanted);
         self.replicas >= wait.replicas && (self.local == Some(true) || !needs_local)
     }

@@ -32,7 +32,7 @@ impl Sessions {
 
 impl Engine {
     /// Passes the input of a link to replication, Sentinel, the cluster or the client that waits for it.
-    pub(in crate::engine) fn receive_from_link(&mut self, id: SessionId, input: &[u8]) {
+    pub(super) fn receive_from_link(&mut self, id: SessionId, input: &[u8]) {
         let purpose = self.sessions.get(id).and_then(Session::purpose);
         if matches!(purpose, Some(Purpose::Master)) {
             self.metrics.stats.replicated[0] += input.len() as u64;

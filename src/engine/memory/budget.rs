@@ -64,7 +64,7 @@ impl Memory {
     }
 
     /// The memory of the working set, and of the stored values that the running command has loaded.
-    pub(in crate::engine) fn loaded_bytes(&self, space: &Keyspace) -> usize {
+    pub(super) fn loaded_bytes(&self, space: &Keyspace) -> usize {
         let mut bytes = self.working_set.bytes() + self.running.held.partial_value;
         for &key in space.keys_in_use().iter().filter(|&&key| STORES_VALUES && !self.working_set.contains(key)) {
             let entry = space.entry_of(key, |entry| entry.reference().is_some() && !entry.is_unloaded());
@@ -81,7 +81,7 @@ impl Memory {
     }
 
     /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
-    pub(in crate::engine) fn may_be_oversized(&self, need: &Need) -> bool {
+    pub(super) fn may_be_oversized(&self, need: &Need) -> bool {
         let added = need.added();
         let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.running.findings.is_growth_checked;
         is_unchecked
@@ -180,7 +180,7 @@ impl Memory {
     }
 
     /// About the memory of the keys that could leave it but have not, for example because a transaction uses them.
-    pub(in crate::engine) fn unmoved_key_bytes(&self, space: &Keyspace) -> usize {
+    pub(super) fn unmoved_key_bytes(&self, space: &Keyspace) -> usize {
         if self.is_store_full || self.has_full_directory(space) {
             return 0;
         }

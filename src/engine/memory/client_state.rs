@@ -32,7 +32,7 @@ impl Engine {
     }
 
     /// Adds the memory for an entry per argument in the lists that a command registers its client or a user in.
-    pub(in crate::engine) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+    pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
         let count = args.len();
         let Some(session) = self.sessions.get(id) else { return };
         need.blocks(REGISTRATION * count, 0);

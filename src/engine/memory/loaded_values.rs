@@ -48,7 +48,7 @@ impl WorkingSet {
     }
 
     /// Lets the least recently used value leave memory. Returns whether there was one.
-    pub(in crate::engine) fn release_one(&mut self) -> bool {
+    pub(super) fn release_one(&mut self) -> bool {
         let member = self.members.iter_mut().rev().find_map(Option::take);
         member.inspect(|member| self.bytes -= member.bytes).is_some()
     }

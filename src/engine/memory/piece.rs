@@ -151,7 +151,7 @@ impl Memory {
     }
 
     /// Frees the places of [`Memory::set_aside`], which compaction cannot move.
-    pub(in crate::engine) fn release_aside(&self) {
+    pub(super) fn release_aside(&self) {
         self.ground.into_iter().for_each(|ground| ground.release_aside());
     }
 

@@ -134,7 +134,7 @@ impl Engine {
         spec.visit_keys(args, &mut |index, usage| {
             // A script's commands are checked one by one.
             let key = args.get(index).filter(|_| usage.starts_with("RW") && !spec.runs_script());
-            match key.and_then(|key| self.keyspace.find(self.database_of(id), key)) {
+            match key.and_then(|key| self.keyspace.find_in_memory(self.database_of(id), key)) {
                 Some(entry) if spec.is_marked(marks::IGNORES_VALUES) => _ = need.piece(entry.block_bytes()),
                 Some(entry) => entry.add_growth(need, args.size(), &self.keyspace.limits, self.memory.has_long_forms),
                 None => {}

@@ -7,7 +7,7 @@
 use crate::keyspace::Victims;
 
 /// The slack, for sampling and rounding, is this fraction of the floor.
-pub(in crate::engine) const SLACK_SHARE: usize = 10;
+pub(super) const SLACK_SHARE: usize = 10;
 
 /// The reason for an eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Levels {
     }
 
     /// The free memory while data is at the floor.
-    pub(in crate::engine) fn free_at_floor(&self) -> usize {
+    pub(super) fn free_at_floor(&self) -> usize {
         self.capacity.saturating_sub(self.fixed + self.floor() + self.working)
     }
 

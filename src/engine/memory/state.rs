@@ -22,12 +22,12 @@ pub(in crate::engine) struct UrgentAttempt {
     pub(in crate::engine) bytes: usize,
     pub(in crate::engine) free: usize,
     /// A snapshot holds copies, which cannot move.
-    pub(in crate::engine) has_copies: bool,
+    pub(super) has_copies: bool,
 }
 
 impl UrgentAttempt {
     /// Free memory alone cannot decide this, because it stays the same while all writes are refused.
-    pub(in crate::engine) fn may_succeed_after(self, failed: Self) -> bool {
+    pub(super) fn may_succeed_after(self, failed: Self) -> bool {
         self.bytes < failed.bytes || failed.has_copies && !self.has_copies || self.free.abs_diff(failed.free) > RESERVE
     }
 }
@@ -79,21 +79,21 @@ pub struct Memory {
     /// The host's buffer for large requests, while none is running.
     pub(in crate::engine) idle_request: Vec<u8>,
     /// The free bytes and the requested bytes when compaction last failed.
-    pub(in crate::engine) failed_compaction: Option<(usize, usize)>,
+    pub(super) failed_compaction: Option<(usize, usize)>,
     /// The peak usage since the largest element was measured, and whether that element may be gone.
-    pub(in crate::engine) most_used: usize,
+    pub(super) most_used: usize,
     pub(in crate::engine) may_have_shrunk: bool,
     /// The size of the largest element at that measurement.
-    pub(in crate::engine) measured_element: usize,
+    pub(super) measured_element: usize,
     /// The key whose value needed the most room for loading, at the last measurement.
-    pub(in crate::engine) largest_value: Option<Handle>,
+    pub(super) largest_value: Option<Handle>,
     /// The size of the last need that the engine tried to provide, for error messages.
     pub(in crate::engine) last_missed: usize,
     /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
     /// compaction is slow.
     pub(in crate::engine) short_parts: u8,
     /// The last call of [`Memory::compact_with_reserve`], if it has failed.
-    pub(in crate::engine) failed_with_reserve: Option<UrgentAttempt>,
+    pub(super) failed_with_reserve: Option<UrgentAttempt>,
     /// The last attempt to move data out has failed for lack of space in the store.
     pub(in crate::engine) is_store_full: bool,
     pub(in crate::engine) working_set: WorkingSet,
@@ -101,7 +101,7 @@ pub struct Memory {
 
 impl Memory {
     /// The memory of the buffers that the running command's request and earlier replies are in.
-    pub(in crate::engine) fn buffers_in_use(&self) -> usize {
+    pub(super) fn buffers_in_use(&self) -> usize {
         let request = self.pinned.len() + self.running.held.input;
         request
             + self.idle_request.len()

@@ -61,7 +61,7 @@ impl Engine {
 
     /// Loads and pins the keys that a command can access. Returns whether that has used memory, or room in the log.
     #[inline(never)]
-    pub(in crate::engine) fn load_keys(&mut self, db: usize, command: Command, args: Args) -> Result<bool, Fault> {
+    pub(super) fn load_keys(&mut self, db: usize, command: Command, args: Args) -> Result<bool, Fault> {
         let spec = command.spec;
         // The commands of a script load their own keys.
         if self.keyspace.ignores_pages() || spec.runs_script() {
@@ -104,7 +104,7 @@ impl Engine {
     }
 
     /// Loads a key whose segment is loaded, if it is paged. It stays only until memory is freed again.
-    pub(in crate::engine) fn load_paged(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+    pub(super) fn load_paged(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         if !self.keyspace.has_pages() {
             return Ok(());
         }
@@ -112,7 +112,7 @@ impl Engine {
     }
 
     /// Takes a key from its page if it has a copy, and logs that.
-    pub(in crate::engine) fn make_resident(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+    pub(super) fn make_resident(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         let Some(bytes) = self.keyspace.find(db, key).filter(|entry| entry.is_copy()).map(Entry::record_bytes) else {
             return Ok(());
         };
@@ -129,7 +129,7 @@ impl Engine {
     }
 
     /// Runs work that reads pages, and repeats it after making room. Nothing is evicted for it.
-    pub(in crate::engine) fn read_pages(
+    pub(super) fn read_pages(
         &mut self,
         work: &mut dyn FnMut(&mut Keyspace) -> Result<(), StoredError>,
     ) -> Result<(), Fault> {

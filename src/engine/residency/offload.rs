@@ -150,7 +150,7 @@ impl Engine {
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
-    pub(in crate::engine) fn restart_snapshots(&mut self) -> bool {
+    pub(super) fn restart_snapshots(&mut self) -> bool {
         // Writes wait during an exclusive snapshot, which must finish.
         !self.pauses.is_active() && self.keyspace.give_up_cuts()
     }
@@ -197,7 +197,7 @@ impl Engine {
     }
 
     /// Frees all loaded values that are not in use.
-    pub(in crate::engine) fn shed_all_loaded(&mut self) {
+    pub(super) fn shed_all_loaded(&mut self) {
         self.memory.working_set.shrink_to(0);
         while self.shed_loaded() {}
     }
@@ -219,13 +219,13 @@ impl Engine {
     }
 
     /// Returns to the budget, as far as that is possible without moving hot values out.
-    pub(in crate::engine) fn unload_excess(&mut self) {
+    pub(super) fn unload_excess(&mut self) {
         self.unload_for(0, &|| usize::MAX);
     }
 
     /// The same with room for `incoming` bytes. Beyond those, it stops after the `share` of the excess that falls to the
     /// running command, so that a small one does not pay for what others have left.
-    pub(in crate::engine) fn unload_for(&mut self, incoming: usize, share: &dyn Fn() -> usize) {
+    pub(super) fn unload_for(&mut self, incoming: usize, share: &dyn Fn() -> usize) {
         let budget = self.memory.budget();
         // Timers may not run while requests keep arriving.
         if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
@@ -313,7 +313,7 @@ impl Engine {
 
     /// The last resort, after all other data has been unloaded: moves out an oversized value of at least `min_bytes`, which
     /// would make commands on other keys fail. Returns whether it has, or has restarted the snapshots that were in the way.
-    pub(in crate::engine) fn move_out_oversized(&mut self, min_bytes: usize) -> bool {
+    pub(super) fn move_out_oversized(&mut self, min_bytes: usize) -> bool {
         let sizes = self.memory.loadable_oversized();
         let sizes = min_bytes.max(*sizes.start())..=*sizes.end();
         let accepts = |_, entry: &Entry, _| entry.key().len() <= MAX_KEY && sizes.contains(&entry.value_bytes(64));
@@ -387,7 +387,7 @@ impl Engine {
     }
 
     /// Whether a command has just overwritten all its keys with large values, and has changed nothing else.
-    pub(in crate::engine) fn can_log_references(&self, db: usize, spec: &Spec, args: Args) -> bool {
+    pub(super) fn can_log_references(&self, db: usize, spec: &Spec, args: Args) -> bool {
         let (mut count, mut is_possible) = (0, spec.has(flags::WRITE) && args.size() >= crate::keyspace::MIN_STORED);
         if !is_possible || !self.is_store_writable() || self.effects.has_host() || self.effects.mutes(LOG) {
             return false;
@@ -402,7 +402,7 @@ impl Engine {
     }
 
     /// Stores the values of such a command, and logs their references. Returns false if the command must be logged instead.
-    pub(in crate::engine) fn log_references(&mut self, db: usize, spec: &Spec, args: Args) -> bool {
+    pub(super) fn log_references(&mut self, db: usize, spec: &Spec, args: Args) -> bool {
         let (mut stored, mut is_complete) = (0, true);
         spec.visit_keys(args, &mut |index, _| {
             // A key may be named twice.

@@ -136,7 +136,7 @@ impl Residency {
     ///
     /// Keys are assigned to chunks by hash, so a chunk is a random sample of the keyspace. The first eviction always
     /// adds one, because writes to a single key would otherwise keep evicting its neighbours.
-    pub(in crate::engine) fn chunk_for_eviction(
+    pub(super) fn chunk_for_eviction(
         &mut self,
         keyspace: &mut Keyspace,
         memory: &Memory,
@@ -183,7 +183,7 @@ impl Persistence {
 
     /// Loads the chunk whose keys are largest on average, because it is the most likely to have values to move out.
     /// Returns whether it has loaded one.
-    pub(in crate::engine) fn load_large_keys(
+    pub(super) fn load_large_keys(
         &mut self,
         keyspace: &mut Keyspace,
         memory: &mut Memory,
@@ -211,12 +211,7 @@ impl Persistence {
     }
 
     /// Loads the chunk with the best keys to merge into pages. Returns whether it has loaded one.
-    pub(in crate::engine) fn load_dense_chunk(
-        &mut self,
-        keyspace: &mut Keyspace,
-        memory: &mut Memory,
-        table: &Table,
-    ) -> bool {
+    pub(super) fn load_dense_chunk(&mut self, keyspace: &mut Keyspace, memory: &mut Memory, table: &Table) -> bool {
         let index = self.on_demand.as_ref().and_then(|state| state.densest_unloaded(keyspace));
         index.is_some_and(|index| self.try_load_chunk(keyspace, memory, table, index).is_ok())
     }
@@ -289,13 +284,13 @@ impl Engine {
     }
 
     /// Loads enough keys with stored values that the policy has a choice when it evicts one more of them.
-    pub(in crate::engine) fn load_stored_candidates(&mut self) {
+    pub(super) fn load_stored_candidates(&mut self) {
         while self.residency.stored_candidates < EVICTED_SHARE && self.load_stored_sample() {}
         self.residency.stored_candidates = self.residency.stored_candidates.saturating_sub(EVICTED_SHARE);
     }
 
     /// Whether there are that many, after loading at most one chunk since the database opened.
-    pub(in crate::engine) fn has_stored_candidates(&mut self) -> bool {
+    pub(super) fn has_stored_candidates(&mut self) -> bool {
         if !std::mem::replace(&mut self.residency.has_sample, true) {
             self.load_stored_sample();
         }
@@ -303,7 +298,7 @@ impl Engine {
     }
 
     /// Loads a random chunk in search of such keys. Returns whether it has loaded one.
-    pub(in crate::engine) fn load_stored_sample(&mut self) -> bool {
+    pub(super) fn load_stored_sample(&mut self) -> bool {
         let index = pick_evictable(&mut self.keyspace, &self.persist).filter(|&index| self.load_chunk(index).is_ok());
         let Some((index, state)) = index.zip(self.persist.on_demand.as_ref()) else { return false };
         let is_candidate = |entry: &&Entry| entry.reference().is_some() && self.keyspace.is_evictable(entry);
@@ -311,7 +306,7 @@ impl Engine {
         true
     }
 
-    pub(in crate::engine) fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
+    pub(super) fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
         let mut result = self.persist.try_load_chunk(&mut self.keyspace, &mut self.memory, &self.table, index);
         if matches!(result, Err(LoadError::Object(_, Failure::NoMemory(_)))) && self.keyspace.stored.is_active() {
@@ -345,7 +340,7 @@ impl Engine {
     }
 
     /// One step of [`Engine::load_all_chunks`]. Returns false if there was nothing to load.
-    pub(in crate::engine) fn load_next_chunk(&mut self) -> Result<bool, Fault> {
+    pub(super) fn load_next_chunk(&mut self) -> Result<bool, Fault> {
         // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
         let state = self.persist.on_demand.as_ref();
         let largest = state.and_then(|state| state.unloaded(&self.keyspace).max_by_key(|(_, one)| one.largest));
@@ -372,7 +367,7 @@ impl Engine {
     }
 
     /// Loads the chunks that a command can access.
-    pub(in crate::engine) fn load_chunks_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
+    pub(super) fn load_chunks_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
         if !self.persist.on_demand.is_some() || unloaded == 0 {
             return Ok(());

@@ -32,20 +32,20 @@ impl Memory {
     }
 
     /// The part of that which a small write needs: the journal's and its own margin. A checkpoint gives way to it.
-    pub(in crate::engine) fn min_working_space(&self) -> usize {
+    pub(super) fn min_working_space(&self) -> usize {
         self.room_beside_immovable() / 3 * 2
     }
 
     /// The sizes of the oversized values that can move out after all. One that growth has allowed can be loaded again,
     /// because the others can then leave memory in turn.
-    pub(in crate::engine) fn loadable_oversized(&self) -> RangeInclusive<usize> {
+    pub(super) fn loadable_oversized(&self) -> RangeInclusive<usize> {
         let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
         self.max_storable().saturating_add(1)..=storage.min(self.hard_limit() - self.room_beside_immovable())
     }
 
     /// Whether the oversized values and the `fixed` memory leave too little for small keys to pass through, and so are in the
     /// way of this goal. Other data that cannot leave memory does not count: it would take their place for good.
-    pub(in crate::engine) fn is_crowded_by_oversized(&self, space: &mut Keyspace, fixed: usize, goal: Goal) -> bool {
+    pub(super) fn is_crowded_by_oversized(&self, space: &mut Keyspace, fixed: usize, goal: Goal) -> bool {
         let mut counted = Vec::new();
         let mut bytes = fixed + space.page_table_bytes();
         space.visit_residents(&mut |key, entry| {
@@ -182,7 +182,7 @@ impl Engine {
     }
 
     /// Refuses a new key that could not leave memory, if such keys have filled it and none may be evicted.
-    pub(in crate::engine) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+    pub(super) fn check_new_key(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
         let Engine { memory, keyspace, .. } = self;
         // A transaction was admitted as a whole.
         let is_exempt =

@@ -16,13 +16,13 @@ pub(in crate::engine) const TAG_FULL: &str =
 
 impl Memory {
     /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
-    pub(in crate::engine) fn is_over_target(&self) -> bool {
+    pub(super) fn is_over_target(&self) -> bool {
         self.storage_limit > 0 && self.target.is_some_and(|target| self.data_bytes() - self.unloaded > target)
     }
 
     /// The keys that a merge for this goal may move. Waiting for a snapshot would leave only short batches, each of which
     /// writes a page for almost every key, so its copies may use the working space as long as there is enough.
-    pub(in crate::engine) fn moves_for(&self, goal: Goal) -> Moves {
+    pub(super) fn moves_for(&self, goal: Goal) -> Moves {
         if goal == Goal::LessData && self.free_bytes() > self.min_working_space() {
             return Moves::AllKeys;
         }
@@ -40,11 +40,7 @@ impl Memory {
     }
 
     /// Merges keys of a replica's next keyspace into the store of its current one. Returns whether any have left memory.
-    pub(in crate::engine) fn merge_staged(
-        &self,
-        owner: &mut Keyspace,
-        staged: &mut Keyspace,
-    ) -> Result<bool, StoredError> {
+    pub(super) fn merge_staged(&self, owner: &mut Keyspace, staged: &mut Keyspace) -> Result<bool, StoredError> {
         let mut left = staged.databases() * SEGMENTS;
         let min_keys = staged.mean_batch();
         while let Some(position) = self.next_to_merge(staged, min_keys, &mut left) {
@@ -69,7 +65,7 @@ impl Engine {
     /// Frees the memory of some keys. Copies and resident keys share it equally, because the former save reads and the
     /// latter save writes. If it `moves` no keys, it only drops copies.
     #[inline(never)]
-    pub(in crate::engine) fn shed_keys(&mut self, moves: Moves) -> bool {
+    pub(super) fn shed_keys(&mut self, moves: Moves) -> bool {
         // A merge would add to the excess over `maxstorage`, and evicting that makes further copies.
         let prefers_copies =
             self.keyspace.stored.is_full() || self.keyspace.copy_count() > self.keyspace.resident_count();
@@ -104,7 +100,7 @@ impl Engine {
     }
 
     /// Writes the amendments of a page table to the store, and frees the space of its dead records.
-    pub(in crate::engine) fn tidy_pages(&mut self, position: usize) {
+    pub(super) fn tidy_pages(&mut self, position: usize) {
         let merged = self.merge_segment(position, Moves::NoKeys);
         // A full store sets no timer, which would keep a Durable Object awake.
         let is_transient = matches!(merged, Err(StoredError::NoMemory(_)))

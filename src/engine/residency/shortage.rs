@@ -168,7 +168,7 @@ impl Engine {
 
     /// Provides the memory for loading stored values. Growth has left room for them, but the buffers of a checkpoint that
     /// waits for the store can occupy it. An oversized value then gives way, if that frees enough.
-    pub(in crate::engine) fn provide_for_values(&mut self, need: &Need, eviction: Eviction) -> bool {
+    pub(super) fn provide_for_values(&mut self, need: &Need, eviction: Eviction) -> bool {
         if self.provide(need, eviction) {
             return true;
         }
@@ -178,7 +178,7 @@ impl Engine {
     }
 
     /// Frees the room that admission has reserved in the log and in the replication stream.
-    pub(in crate::engine) fn release_room_for_effects(&mut self) {
+    pub(super) fn release_room_for_effects(&mut self) {
         self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
         self.replication.release_room_in_stream();
     }

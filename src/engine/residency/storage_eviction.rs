@@ -47,7 +47,7 @@ impl Engine {
     }
 
     /// Evicts one key. Returns false if there is none, loaded or not.
-    pub(in crate::engine) fn evict_stored(&mut self, victims: Victims) -> bool {
+    pub(super) fn evict_stored(&mut self, victims: Victims) -> bool {
         let stored = &self.keyspace.stored;
         let has_resident_references = stored.ledger().is_some_and(|ledger| ledger.live > stored.paged().value_bytes);
         // If any paged key will do, the search for a few references among small keys is not worth loading every chunk.
@@ -70,7 +70,7 @@ impl Engine {
     }
 
     /// Evicts all keys of a random page, and releases it. A full store has no space to rewrite a page without its coldest keys.
-    pub(in crate::engine) fn evict_page(&mut self) -> bool {
+    pub(super) fn evict_page(&mut self) -> bool {
         let mut names = Vec::new();
         let found = (0..MAX_FUTILE_SAMPLES).find_map(|_| self.sample_page(&mut Victim::WholePage(&mut names)));
         let Some(position) = found else { return false };

@@ -102,12 +102,7 @@ fn resume(space: &Keyspace, loader: &mut ValueLoader) -> Result<Value, StoredErr
 }
 
 /// Loads the values of an effect that a chunk replays. No room can be made meanwhile, so a shortage asks for all of them.
-pub(in crate::engine) fn load_for_replay(
-    space: &mut Keyspace,
-    db: usize,
-    spec: &Spec,
-    args: Args,
-) -> Result<(), Unloadable> {
+pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result<(), Unloadable> {
     let total = begin_use(space, db, spec, args)?;
     for index in 0..space.keys_in_use().len() {
         let key = space.keys_in_use()[index];
@@ -126,12 +121,7 @@ pub(in crate::engine) fn load_for_replay(
 
 impl Engine {
     /// Loads the values that a command can access. Returns the estimated memory of those that it had to load.
-    pub(in crate::engine) fn load_values(
-        &mut self,
-        db: usize,
-        command: Command,
-        args: Args,
-    ) -> Result<usize, Unloadable> {
+    pub(super) fn load_values(&mut self, db: usize, command: Command, args: Args) -> Result<usize, Unloadable> {
         let total = begin_use(&mut self.keyspace, db, command.spec, args)?;
         if Reference::min_memory(total) > self.memory.hard_limit() {
             return Err(Unloadable::no_memory(total));
@@ -196,12 +186,7 @@ impl Engine {
     }
 
     /// Loads the value of a key, if it is unloaded.
-    pub(in crate::engine) fn load_value(
-        &mut self,
-        key: Handle,
-        is_bulk: bool,
-        eviction: Eviction,
-    ) -> Result<(), Unloadable> {
+    pub(super) fn load_value(&mut self, key: Handle, is_bulk: bool, eviction: Eviction) -> Result<(), Unloadable> {
         while let Some(reference) = unloaded_at(&self.keyspace, key) {
             debug_assert!(reference.memory_to_read() <= largest_stored(), "writes leave room for every stored value");
             let value = self.holding(|engine| engine.read_value(reference, eviction)).map_err(|error| match error {

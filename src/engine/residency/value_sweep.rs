@@ -98,12 +98,12 @@ impl Engine {
     }
 
     /// Whether a recovery or a master's snapshot is being loaded.
-    pub(in crate::engine) fn is_loading_keyspace(&self) -> bool {
+    pub(super) fn is_loading_keyspace(&self) -> bool {
         self.replication.is_loading_snapshot() || self.loading.is_active()
     }
 
     /// Cuts and a replica's next keyspace refer to values that the keyspace does not.
-    pub(in crate::engine) fn may_sweep(&self) -> bool {
+    pub(super) fn may_sweep(&self) -> bool {
         !self.keyspace.tracker.has_other_cuts() && !self.is_loading_keyspace()
     }
 }

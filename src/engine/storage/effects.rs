@@ -164,7 +164,7 @@ impl EffectStream {
     }
 
     /// Continues the numbering of a log that was loaded from a store.
-    pub(in crate::engine) fn continue_from(&mut self, last: u64) {
+    pub(super) fn continue_from(&mut self, last: u64) {
         self.last = last;
     }
 

@@ -164,6 +164,7 @@ impl Keyspace {
 
     /// Asserts, in test builds, that a key which is not in memory is not in a page either. Pinned keys have been loaded.
     #[inline(always)]
+    #[cfg_attr(debug_assertions, track_caller)]
     pub(in crate::keyspace) fn assert_loaded(&self, db: usize, key: &[u8]) {
         let has_pages =
             || self.page_table(crate::keyspace::position_of(db, key)).is_some_and(|table| table.counts.keys > 0);
