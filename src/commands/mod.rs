@@ -44,6 +44,17 @@
 //! - A command that stores its arguments has the mark `VALIDATES`, and calls `ctx.pass.validated()?` between its last
 //!   check and its first change, so that no key is evicted for a write that is then refused.
 //!
+//! # Keys that are not arguments
+//! The engine loads only the keys that `args` declares. With `maxstorage`, any other key or value may be in the store, and
+//! `ctx.keys` or a `Database` would miss it. A command that uses such keys has the mark `WHOLE_KEYSPACE`, or `ALL_KEYS` if it
+//! reveals their names, and then:
+//!
+//! - Walks all keys with [`crate::rdb::pages::visit_all`], as KEYS does. It visits expired keys too.
+//! - Reads a walked key's value with [`crate::rdb::pages::with_value`].
+//! - Asks for a single key with `ctx.keys.want_key()`, as SORT does.
+//!
+//! `DEBUG UNLOAD-KEYS` moves all keys out, so that a test can check this.
+//!
 //! # Reply shapes
 //! | Shape | Meaning |
 //! | --- | --- |

@@ -88,8 +88,8 @@ pub mod marks {
     /// The command runs the function whose name is its first argument.
     pub const RUNS_FUNCTION: u32 = 1 << 13;
 
-    /// The command may use keys that its arguments do not name, so a database that loads on demand loads everything
-    /// first. [`ALL_KEYS`] implies this, except with [`SCANS_KEYS`].
+    /// The command may use keys that its arguments do not name, so a database that loads on demand loads every chunk
+    /// first. Paged keys and stored values stay in the store: see the [module](super#keys-that-are-not-arguments). [`ALL_KEYS`] implies this, except with [`SCANS_KEYS`].
     pub const WHOLE_KEYSPACE: u32 = 1 << 14;
     /// The command may use its keys in a database other than the selected one.
     pub const OTHER_DATABASE: u32 = 1 << 15;

@@ -103,7 +103,7 @@ impl Door {
         self.inner.engine.serve_early_reads()
     }
 
-    /// Loads everything that is still in the store.
+    /// Loads every chunk. Paged keys and stored values stay in the store.
     pub fn load_all(&mut self) -> Result<(), JsError> {
         self.inner.engine.load_all_chunks().map_err(|fault| JsError::new(&fault.text()))
     }

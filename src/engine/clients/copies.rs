@@ -5,7 +5,7 @@
 //! The host may serve a cached value (a "copy") while three things are unchanged: the key's version
 //! ([`Keyspace::version`]), everything that could make the engine refuse the GET, such as ACLs and pauses
 //! ([`Sessions::epoch`]), and the current second, within which a repeated read does not change the key's access time.
-//! The host must check the expiration time itself. [`Engine::copies_for`] in `admission.rs` reports whether a session
+//! The host must check the expiration time itself. [`Engine::copies_for`] in `command/admission.rs` reports whether a session
 //! may use the cache.
 //!
 //! [`Sessions::epoch`]: crate::engine::Sessions::epoch

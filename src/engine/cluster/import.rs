@@ -110,6 +110,13 @@ impl Engine {
 
     /// Runs a command, which has no effect if it fails for lack of memory.
     fn run_import_command(&mut self, batch: &mut Batch, command: Command, args: Args, key: &[u8]) -> Result<(), Fault> {
+        let result = self.admit_and_import(batch, command, args, key);
+        // It may have been admitted without running.
+        self.memory.running.end_command();
+        result
+    }
+
+    fn admit_and_import(&mut self, batch: &mut Batch, command: Command, args: Args, key: &[u8]) -> Result<(), Fault> {
         self.check_import_limits(batch, command, args)?;
         self.load_for_key(0, key, KeyUse::Hold)?;
         // If a partly imported key was evicted, its remaining pieces must not recreate a fragment of it.

@@ -10,7 +10,7 @@
 //! a series of such writes, each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the
 //! work.
 //!
-//! `shortage.rs` enforces the other limit, `memoryLimit`.
+//! `residency/shortage.rs` enforces the other limit, `memoryLimit`.
 
 use super::table::Command;
 use crate::commands::spec::{flags, marks, Spec};

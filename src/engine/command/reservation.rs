@@ -1,4 +1,4 @@
-//! Finds the memory that `room.rs` has estimated for a command, before the command runs.
+//! Finds the memory that `memory/room.rs` has estimated for a command, before the command runs.
 //!
 //! A large write that lacks memory is validated first, by a dry run of its handler. Until then it has only temporary needs.
 

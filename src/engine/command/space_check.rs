@@ -1,7 +1,7 @@
 //! Refuses the writes that a full Durable Object could not store.
 //!
 //! A command changes memory before its effects are stored, so a write that turns out not to fit costs a restart. Once the
-//! store has been full, each write is therefore checked first. Space that `full_store.rs` would free counts as free.
+//! store has been full, each write is therefore checked first. Space that `residency/full_store.rs` would free counts as free.
 
 use super::may_write::visit_request;
 use super::table::Command;

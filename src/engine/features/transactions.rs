@@ -1,6 +1,6 @@
 //! Transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH, and the table of watched keys.
 //!
-//! `dispatch.rs` queues the commands after MULTI. EXEC runs them, unless one could not be queued or a watched key has
+//! `command/dispatch.rs` queues the commands after MULTI. EXEC runs them, unless one could not be queued or a watched key has
 //! changed, and their writes are logged and replicated as one atomic group.
 
 use super::read_replies::ReadReplies;

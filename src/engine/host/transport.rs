@@ -1,7 +1,7 @@
 //! The host's calls for a connection: it passes in the bytes that it has received, confirms the output that it has
 //! sent, and may poll for the reply to a blocked command. The engine has no sockets of its own.
 //!
-//! Each call can run commands, and so produce output for any session. The host then collects it through `output.rs`.
+//! Each call can run commands, and so produce output for any session. The host then collects it through `command/output.rs`.
 
 use crate::engine::command::output::STALL_BYTES;
 use crate::engine::{Engine, Session, SessionId};

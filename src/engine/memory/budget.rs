@@ -80,7 +80,7 @@ impl Memory {
         known.filter(|&bytes| bytes.saturating_add(added) < self.max_storable()).unwrap_or_else(measure)
     }
 
-    /// Whether a handler must stop, so that `oversized.rs` can check the data that it is about to add.
+    /// Whether a handler must stop, so that `residency/oversized.rs` can check the data that it is about to add.
     pub(super) fn may_be_oversized(&self, need: &Need) -> bool {
         let added = need.added();
         let is_unchecked = STORES_VALUES && self.storage_limit > 0 && !self.running.findings.is_growth_checked;

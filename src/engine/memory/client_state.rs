@@ -1,7 +1,7 @@
 //! Estimates the memory that clients hold: sessions, blocked commands, subscriptions, watched keys, tracked prefixes
 //! and users. It also estimates how much a command such as SUBSCRIBE or WATCH would add.
 //!
-//! Eviction cannot free this memory, so `memory/clients.rs` uses the estimates to keep it from using up the working space.
+//! Eviction cannot free this memory, so `clients/room.rs` uses the estimates to keep it from using up the working space.
 
 use crate::commands::spec::{flags, Spec};
 use crate::engine::clients::room::MIN_CLIENTS;

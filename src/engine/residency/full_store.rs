@@ -1,5 +1,5 @@
 //! Frees space when a Durable Object's store is full: by rewriting the snapshot in place, or by evicting the stored
-//! values of `maxstorage`. `js/database/store/full-store.ts` has the host's part, and `space_check.rs` refuses the writes
+//! values of `maxstorage`. `js/database/store/full-store.ts` has the host's part, and `command/space_check.rs` refuses the writes
 //! for which too little can be freed.
 //!
 //! Both delete data before its replacement is stored, because there is no room for the usual order. The host must therefore

@@ -1,4 +1,4 @@
-//! Loads the stored values that a command needs, as `loading` loads its keys, and keeps them in memory until it has run.
+//! Loads the stored values that a command needs, after its keys, and keeps them in memory until it has run.
 //! `keyspace::stored` has the design. If a value cannot be loaded, the command returns the error and has changed nothing.
 
 use super::shortage::Eviction;

@@ -1,5 +1,6 @@
 //! Schedules the sweeps that delete orphaned stored values. `keyspace::stored` has the design.
 
+use super::state::Residency;
 use crate::engine::Engine;
 use crate::persist::Reason;
 
@@ -8,6 +9,13 @@ const SWEEP_INTERVAL_MS: i64 = 900;
 
 /// Milliseconds until a sweep that has failed is tried again.
 const SWEEP_RETRY_MS: i64 = 60_000;
+
+impl Residency {
+    /// Keeps a sweep from beginning within the next interval.
+    pub(in crate::engine) fn postpone_sweep(&mut self, now: i64) {
+        self.next_sweep = now + SWEEP_INTERVAL_MS;
+    }
+}
 
 impl Engine {
     /// When a sweep has work to do.
@@ -23,11 +31,6 @@ impl Engine {
         let is_due = persist.is_attached() && keyspace.stored.is_sweep_due(persist.sizes().1);
         // The clock may have been set back.
         persist.after_postponement(residency.next_sweep.clamp(now, now + SWEEP_RETRY_MS)).filter(|_| is_due)
-    }
-
-    /// Keeps a sweep from beginning within the next interval.
-    pub(in crate::engine) fn postpone_sweep(&mut self) {
-        self.residency.next_sweep = self.keyspace.now() + SWEEP_INTERVAL_MS;
     }
 
     /// Begins a sweep that is due, or runs its next step.
@@ -86,7 +89,7 @@ impl Engine {
                 }
             })
         } else {
-            self.postpone_sweep();
+            self.residency.postpone_sweep(now);
             self.load_all_chunks()
                 .map(|()| self.persist.snapshots.queued = Some(reason))
                 .map_err(|fault| fault.text().into())

@@ -1,7 +1,7 @@
 //! The `redis` API of Lua scripts: `redis.call`, `redis.pcall` and utilities such as `redis.log`.
 //!
 //! The Lua interpreter (the "machine") knows nothing about the engine. Each API call suspends it, and the engine
-//! resumes it with a result or an error. A script's commands bypass `dispatch.rs`, so their permissions, cluster slots
+//! resumes it with a result or an error. A script's commands bypass `command/dispatch.rs`, so their permissions, cluster slots
 //! and memory are checked here.
 
 use super::convert::{error, measure_reply, value_of};

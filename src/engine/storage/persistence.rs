@@ -1,7 +1,7 @@
 //! SAVE, BGSAVE, BGREWRITEAOF and LASTSAVE, and the host's calls to make changes durable or to clear the store.
 //!
 //! The engine does no I/O, so a command only starts or schedules a snapshot. SAVE then blocks its client until the host
-//! has written it. `store_requests.rs` passes the individual reads and writes to the host.
+//! has written it. `host/store_requests.rs` passes the individual reads and writes to the host.
 
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::features::blocking::StoreWait;

@@ -1,7 +1,7 @@
 //! A queue for a session's input that the host holds outside the engine's memory, through the [`Spill`] trait.
 //!
 //! It is used when memory is full during a write pause, so that waiting requests need not close their connections.
-//! `memory/paused_input.rs` decides when. All sessions share one limit on the total size.
+//! `clients/paused_input.rs` decides when. All sessions share one limit on the total size.
 
 use crate::memory::sparing;
 use crate::persist::Spill;

@@ -47,7 +47,7 @@ impl Engine {
         self.memory.count_unloaded(&self.persist);
         if self.memory.unloaded > 0 {
             // A sweep loads all keys, and the request that has opened the database must not wait for that.
-            self.postpone_sweep();
+            self.residency.postpone_sweep(self.keyspace.now());
         }
         self.effects.continue_from(self.persist.log.last());
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
