@@ -6,33 +6,9 @@ import { after, test } from "node:test";
 import { runsAllCases } from "../memory/support/selection.mjs";
 import { range } from "../memory/support/values.mjs";
 import { DATA_COMMANDS } from "./commands.mjs";
+import { COMMAND_SEEDS, HEAP_SEEDS, MAXSTORAGE_SEEDS, PAGING_SEEDS, REFUSAL_SEEDS, STALL_SEEDS } from "./seeds.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
-
-/**
- * Together, these execute every data command without `maxstorage`. If a change to the generator leaves a command out,
- * add a seed for which `main.mjs --verbose` lists it.
- */
-const COMMAND_SEEDS = [
-  6, 9, 10, 11, 13, 18, 21, 23, 24, 25, 26, 27, 32, 33, 34, 36, 37, 38, 39, 40, 43, 44, 49, 50, 52, 53, 54, 55, 58, 59,
-  60, 89, 115, 116, 167, 285, 444, 520,
-];
-
-/** These cover packs, rows, a replica, a slot migration, rollbacks, changed limits, a tight SQLite and every kind of fault. */
-const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 1181];
-
-/** These page keys: among all kinds of steps, at `maxstorage`, in a tight SQLite, and with more sessions than memory. */
-const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
-
-/** These follow stall-scenarios.mjs. In the first group, a limit refuses the growth of collections, or KEYS. */
-const REFUSAL_SEEDS = [4421, 4214, 3251, 4674, 4766, 4973];
-const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089];
-
-/**
- * These depend on the layout of the heap: many small copies for a snapshot, a push of two large elements, a replica's
- * input buffer, hash order, eviction in a shared log, a replay, and a pipeline whose output cannot grow.
- */
-const HEAP_SEEDS = [324, 444, 514, 516, 520, 568, 7072];
 
 /** The first 60 seeds feature each command in turn. */
 const LONG_FORM_SEEDS = range(60, (at) => at + 1);
