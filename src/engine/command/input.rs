@@ -200,9 +200,23 @@ impl Engine {
     /// Runs the complete requests at the start of `bytes`, and yields once they reach `max_bytes`. Returns the number
     /// of bytes consumed.
     fn process(&mut self, id: SessionId, bytes: &[u8], max_bytes: usize) -> usize {
+        let Some(processed) = self.holding(|engine| engine.run_requests(id, bytes, max_bytes)) else {
+            return bytes.len();
+        };
+        if self.sessions.get(id).is_some_and(|session| session.unsent() > 0 || session.closing || session.killed) {
+            self.sessions.list(id);
+            self.check_output_limit(id);
+        }
+        self.check_client_memory(id);
+        self.check_lost(id);
+        processed
+    }
+
+    /// The part of that during which the session's output is on loan. Returns `None` if the session cannot take input.
+    fn run_requests(&mut self, id: SessionId, bytes: &[u8], max_bytes: usize) -> Option<usize> {
         let limits = self.keyspace.limits.bulk;
-        let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
-        let Some(mut parser) = session.parser.take() else { return bytes.len() };
+        let session = self.sessions.get_mut(id)?;
+        let mut parser = session.parser.take()?;
         let mut out = session.take_output();
         let (mut at, mut made_room_for) = (0, 0);
         parser.may_run_short = true;
@@ -258,11 +272,8 @@ impl Engine {
                     if !has_room_for_reply(&mut out) {
                         self.grow_output(&mut out);
                     }
-                    let has_run = self.holding(|engine| {
-                        engine.memory.running.held.output = out.capacity() + args.len() * size_of::<Span>();
-                        engine.run(id, args, &mut out)
-                    });
-                    if !has_run {
+                    self.memory.running.held.output = out.capacity() + args.len() * size_of::<Span>();
+                    if !self.run(id, args, &mut out) {
                         break;
                     }
                     at += taken;
@@ -284,20 +295,14 @@ impl Engine {
         self.keyspace.end_prefetch();
         self.metrics.carry(false);
         let max_idle = self.memory.max_idle_buffer(&self.sessions);
-        let Some(session) = self.sessions.get_mut(id) else { return bytes.len() };
+        let session = self.sessions.get_mut(id)?;
         if session.killed {
             out.clear();
         }
         session.out = out;
         parser.trim(max_idle);
         session.parser = Some(parser);
-        if session.unsent() > 0 || session.closing || session.killed {
-            self.sessions.list(id);
-            self.check_output_limit(id);
-        }
-        self.check_client_memory(id);
-        self.check_lost(id);
-        at
+        Some(at)
     }
 
     /// Replies with an OOM error to a request that did not fit in memory, and makes an open transaction fail.
