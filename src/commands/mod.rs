@@ -46,14 +46,14 @@
 //!
 //! # Keys that are not arguments
 //! The engine loads only the keys that `args` declares. With `maxstorage`, any other key or value may be in the store, and
-//! `ctx.keys` or a `Database` would miss it. A command that uses such keys has the mark `WHOLE_KEYSPACE`, or `ALL_KEYS` if it
-//! reveals their names, and then:
+//! `ctx.keys` or a `Database` would miss it. A command that uses such keys has the mark `WHOLE_KEYSPACE`, or `ALL_KEYS` if its
+//! reply reveals anything about their names, and then:
 //!
-//! - Walks all keys with [`crate::rdb::pages::visit_all`], as KEYS does. It visits expired keys too.
-//! - Reads a walked key's value with [`crate::rdb::pages::with_value`].
+//! - Walks all keys with [`crate::rdb::pages::visit_all`]. That visits expired keys too.
+//! - Reads a walked key's value with [`crate::rdb::pages::with_value`], and returns its error before changing anything.
 //! - Asks for a single key with `ctx.keys.want_key()`, as SORT does.
 //!
-//! `DEBUG UNLOAD-KEYS` moves all keys out, so that a test can check this.
+//! Test it after `DEBUG UNLOAD-KEYS`, which moves all keys out and needs `enable-debug-command`, and also with a full cache.
 //!
 //! # Reply shapes
 //! | Shape | Meaning |

@@ -40,6 +40,7 @@ pub enum Fault {
     /// A fixed message, including its error code, for errors that are defined next to their command.
     Text(&'static str),
     /// A message built at run time, which may quote client input. CR and LF are replaced when it is written.
+    /// Unlike a `Text`, an `OOM` error of this kind is final: the engine does not make room and retry.
     Made(Box<[u8]>),
 }
 

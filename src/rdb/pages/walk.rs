@@ -5,6 +5,7 @@ use super::Outcome;
 use crate::bytes::SlotSet;
 use crate::keyspace::ValueRef;
 use crate::keyspace::{Entry, Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
+use crate::memory::{note_shortage, Need, RESERVE};
 use crate::rdb::StoredError;
 use crate::rdb::{describe_unreadable, ValueLoader, VALUES_TOO_LARGE};
 use crate::resp::Fault;
@@ -59,13 +60,19 @@ pub fn visit_while(space: &Keyspace, db: usize, needs_more: &dyn Fn() -> bool, v
     Ok(())
 }
 
-/// Runs `work` on an entry's value. One that is in the store is read for that, and not cached.
+/// Runs `work` on an entry's value. One that is in the store is read for that, and not cached. If it does not fit,
+/// a data command returns the error, and runs again once the engine has made room.
 pub fn with_value<T>(space: &Keyspace, entry: &Entry, work: impl FnOnce(ValueRef) -> T) -> Result<T, Fault> {
     let Some(reference) = entry.reference().filter(|_| entry.is_unloaded()) else { return Ok(work(entry.value())) };
     let disk = space.stored.disk().ok_or(StoredError::Corrupt);
     match disk.and_then(|disk| ValueLoader::new(reference).resume(disk, &space.limits)) {
         Ok(value) => Ok(work(value.view())),
-        Err(StoredError::NoMemory(_)) => Err(Fault::made(VALUES_TOO_LARGE)),
+        Err(StoredError::NoMemory(_)) => {
+            let mut need = Need::default();
+            need.piece(reference.memory()).piece(RESERVE);
+            note_shortage(need, 0);
+            Err(Fault::Text(VALUES_TOO_LARGE))
+        }
         Err(error) => Err(Fault::made(format!("IOERR {}", describe_unreadable(entry.key(), &error)))),
     }
 }
