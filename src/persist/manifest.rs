@@ -16,6 +16,9 @@ const MAX_PATCH_PARTS: u64 = 99_999;
 /// The first byte of [`Manifest::largest_stored`], which no state of the eviction policy has.
 const LARGEST_STORED: u8 = 0xFF;
 
+/// Its size in a manifest: a text of seven bytes and one of a single byte, each with its length.
+const LARGEST_STORED_BYTES: usize = 10;
+
 /// A range of keyspace segments that is stored as one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Chunk {
@@ -196,7 +199,9 @@ impl Manifest {
                 }
                 let texts = self.libraries.iter().map(|code| code.len()).chain(self.position.as_ref().map(Vec::len));
                 let policy_bytes = if self.policy.is_empty() { 0 } else { self.policy.len() + size_of::<u64>() };
-                reserve_urgently(&mut out, texts.fold(policy_bytes, |sum, length| sum + length + size_of::<u64>()))
+                // Anything beyond the reserved size would double the buffer, with its page tables, and without a check.
+                let hint_bytes = policy_bytes + if self.largest_stored > 0 { LARGEST_STORED_BYTES } else { 0 };
+                reserve_urgently(&mut out, texts.fold(hint_bytes, |sum, length| sum + length + size_of::<u64>()))
                     .then_some(())?;
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
                 if crate::keyspace::STORES_VALUES && self.largest_stored > 0 {
