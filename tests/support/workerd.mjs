@@ -17,9 +17,13 @@ export const WAIT_MODULE = JSON.stringify(join(import.meta.dirname, "wait.mjs"))
  * @param {object} [options]
  * @param {string} [options.directory] Where imports are resolved. By default, `cachelet` is the packed package.
  * @param {Uint8Array} [options.wasm] The engine. By default, that of the packed package.
+ * @param {Record<string, string>} [options.alias] The esbuild option, which replaces imported packages.
  * @param {boolean} [options.ignoreAnnotations] The esbuild option, which keeps modules that are marked side-effect free.
  */
-export async function bundleWorker(source, { directory = installed(), wasm = packedEngine(), ignoreAnnotations } = {}) {
+export async function bundleWorker(
+  source,
+  { directory = installed(), wasm = packedEngine(), alias, ignoreAnnotations } = {},
+) {
   const { outputFiles } = await build({
     stdin: { contents: source, resolveDir: directory },
     bundle: true,
@@ -28,6 +32,7 @@ export async function bundleWorker(source, { directory = installed(), wasm = pac
     target: "es2022",
     conditions: ["workerd"],
     external: ["*.wasm", "cloudflare:*", "node:*", "workerd:*"],
+    alias,
     ignoreAnnotations,
     logLevel: "error",
   });

@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { request } from "node:http";
+import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
+import { root } from "../../../scripts/shell.mjs";
 import { workerdChildren } from "../../js/ps.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 
@@ -14,14 +16,16 @@ export const verdict = (target, isMet) => `${target}: ${isMet ? "met" : "MISSED"
 export const sum = (values) => values.reduce((total, value) => total + value, 0);
 
 /**
- * Runs the worker.mjs of `directory` in workerd while `work` lasts. The remaining options are those of `startWorker()`.
- * Storage is temporary by default.
+ * Runs the worker.mjs of `directory` in workerd while `work` lasts, with the build in `dist`. The remaining options are
+ * those of `startWorker()`. Storage is temporary by default.
  */
-export async function withWorkerd({ directory, classes, ...options }, work) {
+export async function withWorkerd({ directory, classes, dist = join(root, "dist"), ...options }, work) {
   const bundle = await bundleWorker(`export * from "./worker.mjs"; export { default } from "./worker.mjs";`, {
     directory,
-    wasm: readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm"))),
+    wasm: readFileSync(join(dist, "wasm/cachelet.wasm")),
+    alias: { "cachelet/durable-object": resolve(dist, "cloudflare/durable-object.js") },
   });
+  const others = workerdChildren();
   const miniflare = startWorker(bundle, {
     ...options,
     // On a slow machine, an object would otherwise hibernate while it waits for its turn.
@@ -31,7 +35,7 @@ export async function withWorkerd({ directory, classes, ...options }, work) {
   });
   try {
     const url = await miniflare.unsafeGetDirectURL();
-    const [pid] = workerdChildren();
+    const pid = workerdChildren().find((child) => !others.includes(child));
     const tasks = `/proc/${pid}/task`;
     const threadMs = (task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, "utf8")) / 1e6;
     const cpuMs = () => sum(readdirSync(tasks).map(threadMs));
