@@ -49,9 +49,10 @@ const COMPRESSOR: usize = 3 * RESERVE + UNCHECKED / 16;
 fn dump(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.read(args.at(1)) {
         Some(value) => {
-            let is_long = matches!(value, ValueRef::Str(text) if text.len() > UNCHECKED) || value.is_large();
+            let is_long =
+                matches!(value, ValueRef::Str(text) if text.len() > UNCHECKED) || value.is_large() || value.has_parts();
             let (mark, lacks_table) = (ctx.reply.defer(), is_long && !rdb::can_compress());
-            rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
+            rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).map_err(|error| error.for_key(args.at(1)))?;
             ctx.reply.fill_bulk(mark);
             if is_lost() && lacks_table && ctx.reply.written().saturating_add(lost_bytes()) > COMPRESSOR {
                 // With memory for the compressor, the reply may become small enough to fit.
@@ -177,7 +178,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
             is_complete = is_complete && grow_buffer(&mut payload, piece.len());
             payload.extend_from_slice(if is_complete { piece } else { &[] });
         };
-        rdb::dump_in_pieces(value.view(), append).filter(|()| is_complete).ok_or(Fault::NO_MEMORY)?;
+        rdb::dump_in_pieces(value.view(), append).ok().filter(|()| is_complete).ok_or(Fault::NO_MEMORY)?;
         rewritten = Some(payload);
     }
     let need = need_after(ctx.room, cost, rewritten.as_deref().unwrap_or(payload).len());

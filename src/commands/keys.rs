@@ -396,6 +396,7 @@ fn copy(ctx: &mut Context, args: Args) -> Handled {
         entry.map(Entry::to_value).is_some_and(|value| {
             let mut keys = ctx.keys.other(db);
             let replaced = keys.vacate(destination);
+            keys.share_parts(value.view());
             keys.put(destination, value);
             if expiry.is_some() {
                 keys.set_expiry(destination, expiry);

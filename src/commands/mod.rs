@@ -44,6 +44,10 @@
 //! - A command that stores its arguments has the mark `VALIDATES`, and calls `ctx.pass.validated()?` between its last
 //!   check and its first change, so that no key is evicted for a write that is then refused.
 //!
+//! # Collections in parts
+//! With `maxstorage`, reading a list or a stream can fail. Finish reading before the first change, and call `parts::unfold` for
+//! the parts that a change needs in memory. Test it after `DEBUG PART-SIZE 32`, with small nodes.
+//!
 //! # Keys that are not arguments
 //! The engine loads only the keys that `args` declares. With `maxstorage`, any other key or value may be in the store, and
 //! `ctx.keys` or a `Database` would miss it. A command that uses such keys has the mark `WHOLE_KEYSPACE`, or `ALL_KEYS` if its
@@ -89,6 +93,7 @@ pub mod json {
 }
 pub mod keys;
 pub mod lists;
+pub mod parts;
 mod scan;
 pub mod sets;
 mod size;

@@ -98,6 +98,17 @@ pub struct SplicedEffect {
     pub tail: std::ops::Range<usize>,
 }
 
+/// The record of a splice with which a handler has unfolded a part. Only the log receives it.
+#[derive(Debug)]
+pub struct Unfolded {
+    /// The key's database.
+    pub db: usize,
+    /// The key.
+    pub key: Box<[u8]>,
+    /// See `commands::parts`.
+    pub record: Vec<u8>,
+}
+
 /// A borrowed view of an effect's command name and arguments.
 #[derive(Clone, Copy)]
 pub enum Words<'a> {
@@ -165,6 +176,10 @@ pub struct Changes {
     pub set_effect: Option<SetEffect>,
     /// The command's first effect, which `effects` follow.
     pub spliced_effect: Option<SplicedEffect>,
+    /// The effect that the log receives instead of the command, whose replay would have to search parts.
+    pub resolved: Option<[Box<[u8]>; 3]>,
+    /// The parts that the command has unfolded.
+    pub unfolded: Vec<Unfolded>,
     /// Deletions of expired or evicted keys, which come before the command's own effects.
     pub removals: Vec<Effect>,
     /// Keyspace events in order.

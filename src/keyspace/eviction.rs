@@ -77,8 +77,11 @@ impl Victims {
     }
 
     fn include(self, entry: &Entry) -> bool {
-        let has_value = entry.reference().is_some_and(|one| self != Victims::Deletable || !one.is_read_by_log());
-        !self.are_stored() || has_value || self == Victims::StoredOrPaged && entry.is_copy()
+        let has_value = || match self {
+            Victims::Deletable => entry.reference().is_some_and(|one| !one.is_read_by_log()),
+            _ => entry.stored_bytes() > 0,
+        };
+        !self.are_stored() || has_value() || self == Victims::StoredOrPaged && entry.is_copy()
     }
 }
 
@@ -408,7 +411,7 @@ impl Keyspace {
         while !scan.is_done() && offered < wanted {
             scan.step(&self.databases, &mut |db, segment, entry| {
                 let is_evictable =
-                    entry.reference().is_some() && !entry.is_copy() && (!volatile || entry.deadline() != NEVER);
+                    entry.stored_bytes() > 0 && !entry.is_copy() && (!volatile || entry.deadline() != NEVER);
                 if is_evictable && victims.include(entry) {
                     let place = Place { segment, hash: hash_bytes(self.seed, entry.key()) };
                     let score = score(&self.access, entry, order, self.now, self.rng.next_u64() >> 1);

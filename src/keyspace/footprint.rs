@@ -131,7 +131,7 @@ impl Entry {
             }
             ValueRef::Stream(stream) => {
                 let stream = stream.if_built();
-                stream.log.nodes().for_each(|(_, pack)| visit(null(), pack.heap_bytes()));
+                stream.log.pieces_from(Default::default()).for_each(|(_, node)| visit(null(), node.heap_bytes()));
                 for group in stream.groups.iter() {
                     visit(null(), group.name().len());
                     group.consumers().for_each(|consumer| visit(null(), consumer.name().len()));

@@ -135,8 +135,10 @@ impl Keys<'_> {
     /// Frees a removed entry. A large value is freed lazily.
     pub(super) fn discard(&mut self, entry: Entry) {
         if let Some(reference) = entry.reference() {
-            self.space.release(reference);
-        } else if entry.value().is_large() {
+            return self.space.release(reference);
+        }
+        self.space.release_root(entry.value());
+        if entry.value().is_large() {
             self.space.free_later(entry.into_value());
         }
     }
@@ -314,6 +316,7 @@ impl Keys<'_> {
             if let (Value::Stored(reference), true) = (&old, super::STORES_VALUES) {
                 self.space.release(*reference);
             }
+            self.space.release_root(old.view());
             if old.view().is_timed() {
                 self.retime(key, true, false, NEVER);
                 self.space.databases[self.db].extended_streams -= usize::from(old.view().is_extended_stream());

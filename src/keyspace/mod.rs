@@ -33,7 +33,7 @@ mod value;
 mod versions;
 
 pub use access::Used;
-pub use changes::{Changes, Class, Effect, EffectReader, Event, SetEffect, SplicedEffect, Words};
+pub use changes::{Changes, Class, Effect, EffectReader, Event, SetEffect, SplicedEffect, Unfolded, Words};
 pub use database::{Database, SEGMENTS};
 pub use entry::{Entry, StringMut};
 pub use eviction::{Order, Policy, Victims};
@@ -46,7 +46,8 @@ pub use pages::{order_of, Blob, CopyInfo, Counts, Moves, PageTable, TableError, 
 pub use prefetch::PREFETCH_BATCH;
 pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
 pub use stored::{
-    Disk, Handle, Ledger, Reference, StoredValues, ValueStore, IS_BUILT as STORES_VALUES, MIN_STORED, REFERENCE_BYTES,
+    Disk, Handle, Ledger, Reference, StoredValues, SweepReader, ValueStore, IS_BUILT as STORES_VALUES, MIN_STORED,
+    REFERENCE_BYTES,
 };
 pub use tracker::{Cut, Lost, Tracker};
 pub use unloaded::{position_of, Change, Summary};

@@ -195,6 +195,11 @@ impl Keyspace {
         self.tracker.meter.as_mut().map_or(Vec::new(), |meter| std::mem::take(&mut meter.changes))
     }
 
+    /// Makes the next measurement of a key exact, because its memory is about to change although its length is not.
+    pub(super) fn forget_size(&mut self, db: usize, place: Place) {
+        self.tracker.meter.iter_mut().for_each(|meter| meter.forget((db * SEGMENTS + place.segment(), place)));
+    }
+
     /// Makes the next measurements exact, because a snapshot is about to summarize the keys as they are.
     pub fn forget_measurements(&mut self) {
         self.tracker.meter.iter_mut().for_each(|meter| meter.remembered.clear());

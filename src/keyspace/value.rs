@@ -208,6 +208,7 @@ impl ValueRef<'_> {
     pub(crate) fn weight(self) -> usize {
         match self {
             ValueRef::Stream(stream) => stream.if_built().weight(),
+            ValueRef::List(list) if list.has_parts() => list.nodes().len(),
             ValueRef::SortedSet(set) => set.weight(),
             #[cfg(feature = "json")]
             ValueRef::Json(document) => document.weight(),

@@ -4,7 +4,7 @@
 //! corrupt write, and from data of a later release. The helpers at the end read and write its fields in postcard, a
 //! compact serde format.
 
-use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, PAGED_VERSION, STORED_VERSION, VERSION};
+use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, PAGED_VERSION, PARTS_VERSION, STORED_VERSION, VERSION};
 use crate::keyspace::Ledger;
 use crate::rdb::crc64;
 use serde::{Deserialize, Serialize};
@@ -64,15 +64,19 @@ pub(super) fn is_known(kind: Kind, version: u8) -> bool {
         2 | 3 => kind == Kind::Manifest,
         ON_DEMAND_VERSION => kind != Kind::Segment,
         EXTENDED_VERSION => matches!(kind, Kind::Manifest | Kind::Log),
-        STORED_VERSION | PAGED_VERSION => crate::keyspace::STORES_VALUES && matches!(kind, Kind::Manifest | Kind::Log),
+        STORED_VERSION..=PARTS_VERSION => crate::keyspace::STORES_VALUES && matches!(kind, Kind::Manifest | Kind::Log),
         _ => false,
     }
 }
 
-/// Appends the ledger of the stored values, which turns the frame that began at `start` from format 6 into format 7 or 8.
+/// Appends the ledger of the stored values, which turns the frame that began at `start` from format 6 into format 7, 8 or 9.
 pub(super) fn put_ledger(out: &mut Vec<u8>, start: usize, ledger: Option<Ledger>) {
     if let Some(ledger) = ledger.filter(|_| crate::keyspace::STORES_VALUES) {
-        out[start + HEAD + 1] = if ledger.has_pages { PAGED_VERSION } else { STORED_VERSION };
+        out[start + HEAD + 1] = match ledger {
+            Ledger { has_parts: true, .. } => PARTS_VERSION,
+            Ledger { has_pages: true, .. } => PAGED_VERSION,
+            _ => STORED_VERSION,
+        };
         put(out, &ledger);
     }
 }
@@ -80,9 +84,9 @@ pub(super) fn put_ledger(out: &mut Vec<u8>, start: usize, ledger: Option<Ledger>
 /// Reads the ledger that a frame of this format has. Returns `None` if it is invalid.
 pub(super) fn take_ledger(bytes: &mut &[u8], version: u8) -> Option<Option<Ledger>> {
     match version {
-        STORED_VERSION | PAGED_VERSION if crate::keyspace::STORES_VALUES => {
-            take(bytes).map(|ledger| Some(Ledger { has_pages: version == PAGED_VERSION, ..ledger }))
-        }
+        STORED_VERSION..=PARTS_VERSION if crate::keyspace::STORES_VALUES => take(bytes).map(|ledger| {
+            Some(Ledger { has_pages: version >= PAGED_VERSION, has_parts: version == PARTS_VERSION, ..ledger })
+        }),
         _ => Some(None),
     }
 }

@@ -7,7 +7,7 @@ use super::damage::{Damage, Kind};
 use super::read::{module_name, Read, Reader};
 use super::stream::StreamDecoder;
 use super::text::{Length, Text};
-use super::write::{PACKED, PLAIN};
+use super::write::{PACKED, PART, PLAIN};
 use super::{lzf, old, types, versions, UNIT};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Str, Value};
@@ -15,6 +15,7 @@ use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
+use crate::structures::parts::{self, Part, PartStore};
 use crate::structures::set::{Limits as SetLimits, Set};
 use crate::structures::sorted_set::{Change, SortedSet};
 
@@ -30,6 +31,8 @@ pub struct Decoder {
     /// Elements that have not been read. For a large string, input bytes.
     left: usize,
     partial: Partial,
+    /// The store of the parts that the value may refer to. Input from outside may not refer to any.
+    store: Option<PartStore>,
 }
 
 #[derive(Default)]
@@ -72,7 +75,12 @@ impl Relocate for Decoder {
 impl Decoder {
     /// Starts a value of an RDB type at the reader's position.
     pub fn new(kind: u8, reader: &Reader) -> Self {
-        Decoder { kind, start: reader.offset(), left: 0, partial: Partial::Nothing }
+        Decoder { kind, start: reader.offset(), left: 0, partial: Partial::Nothing, store: None }
+    }
+
+    /// Accepts references to the parts in a store.
+    pub fn with_parts(self, store: Option<&PartStore>) -> Self {
+        Decoder { store: store.cloned(), ..self }
     }
 
     /// Reads to the end of the value. After [`Kind::Truncated`] or [`Kind::NoMemory`], call it again with input that
@@ -103,7 +111,7 @@ impl Decoder {
         let is_new = match &mut self.partial {
             Partial::Nothing => unreachable!(),
             Partial::Stream(_) if cfg!(not(feature = "streams")) => return Ok(None),
-            Partial::Stream(stream) => return stream.step(reader),
+            Partial::Stream(stream) => return stream.step(reader, self.store.as_ref()),
             #[cfg(feature = "json")]
             Partial::Json(json) => return json.step(reader, limits),
             _ if self.left == 0 => return self.finish(limits).map(Some),
@@ -124,7 +132,7 @@ impl Decoder {
             Partial::List(list) => {
                 // The node index doubles as it grows.
                 reader.index_bytes = 64 * list.nodes().len();
-                list_element(self.kind, list, reader, limits)?;
+                list_element(self.kind, list, reader, limits, self.store.as_ref())?;
                 true
             }
             Partial::Set(set) => {
@@ -325,16 +333,23 @@ fn valkey_expiry(reader: &mut Reader) -> Read<Option<i64>> {
 }
 
 /// Reads an element of a plain list, or a node of a quicklist.
-fn list_element(kind: u8, list: &mut List, reader: &mut Reader, limits: &EncodingLimits) -> Read<()> {
+fn list_element(
+    kind: u8,
+    list: &mut List,
+    reader: &mut Reader,
+    limits: &EncodingLimits,
+    store: Option<&PartStore>,
+) -> Read<()> {
     let at = reader.position();
     match kind {
         types::LIST => {
             list.push(End::Back, reader.element()?.bytes(&mut [0; I64_TEXT]), Fill::from_config(limits.list))
         }
         types::LIST_QUICKLIST => list.push_pack(reader.nested("ziplist", old::ziplist)?),
-        _ => match reader.length()? {
-            PACKED => list.push_pack(reader.listpack()?),
-            PLAIN => match reader.element()?.into_boxed() {
+        _ => match (reader.length()?, store) {
+            (PACKED, _) => list.push_pack(reader.listpack()?),
+            (PART, Some(store)) => list.push_part(read_part(reader, store, parts::Kind::List)?),
+            (PLAIN, _) => match reader.element()?.into_boxed() {
                 element if element.is_empty() => return reader.damage_at(at, Kind::Nested("quicklist")),
                 element => list.push_plain(element),
             },
@@ -342,6 +357,16 @@ fn list_element(kind: u8, list: &mut List, reader: &mut Reader, limits: &Encodin
         },
     }
     Ok(())
+}
+
+/// Reads the reference to a part of a collection.
+pub(super) fn read_part(reader: &mut Reader, store: &PartStore, kind: parts::Kind) -> Read<Part> {
+    let (at, text, mut digits) = (reader.position(), reader.string()?, [0; I64_TEXT]);
+    let bytes = text.bytes(&mut digits);
+    // A tombstone of two bytes becomes an ID, in a list that doubles.
+    reader.reserve(size_of::<Part>() + 16 * bytes.len().min(UNIT) + 4 * bytes.len())?;
+    let part = Part::decode(store, bytes).filter(|part| part.kind() == kind);
+    part.map_or_else(|| reader.damage_at(at, Kind::Nested("part")), Ok)
 }
 
 /// Reads a value that is stored as a single string. The result may be empty.

@@ -5,7 +5,7 @@
 //! size. [`Progress`] records only logical positions, so encoding can resume on a clone of the value, or after the
 //! value has moved in memory. The value must not change.
 
-use super::write::{Writer, PACKED, PLAIN};
+use super::write::{Writer, PACKED, PART, PLAIN};
 use crate::keyspace::{StrRef, ValueRef};
 use crate::structures::dict::{Dict, Keyed, CURSOR_BITS};
 use crate::structures::hash::Hash;
@@ -14,6 +14,7 @@ use crate::structures::list::{List, NodeRef};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by;
 use crate::structures::pair::Pair;
+use crate::structures::parts::{Kind, Read};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::StreamId;
@@ -107,31 +108,36 @@ impl Part<'_> {
 }
 
 impl Writer {
-    /// Writes a whole value, without its type. O(bytes).
+    /// Writes a whole value, without its type. It may have parts only if the writer keeps them. O(bytes).
     pub fn value(&mut self, value: ValueRef) {
         match value {
             // Most values are short strings.
             ValueRef::Str(StrRef::Bytes(bytes)) => self.string(bytes),
-            _ => _ = self.value_piece(value, &mut Progress::default(), usize::MAX),
+            _ => {
+                debug_assert!(self.keeps_parts || !value.has_parts(), "reading a part can fail");
+                _ = self.value_piece(value, &mut Progress::default(), usize::MAX);
+            }
         }
     }
 
     /// Continues to write a value until the writer holds `limit` bytes. Returns true when the value is complete.
-    pub fn value_piece(&mut self, value: ValueRef, progress: &mut Progress, limit: usize) -> bool {
+    /// After an error, what has been written stays valid, and the call can be repeated.
+    pub fn value_piece(&mut self, value: ValueRef, progress: &mut Progress, limit: usize) -> Read<bool> {
         let mut encoder = Encoder { writer: self, progress, limit };
         let encoded = match value {
             ValueRef::Str(StrRef::Int(number)) => encoder.unit(&[Part::Text(Item::Int(number))]),
             ValueRef::Str(StrRef::Bytes(bytes)) => encoder.string(bytes),
+            ValueRef::List(list) if list.has_parts() && !encoder.writer.keeps_parts => encoder.unfolded_list(list)?,
             ValueRef::List(list) => encoder.list(list),
             ValueRef::Set(set) => encoder.set(set),
             ValueRef::SortedSet(set) => encoder.sorted_set(set),
             ValueRef::Hash(hash) => encoder.hash(hash),
-            ValueRef::Stream(stream) => encoder.stream(stream.if_built()),
+            ValueRef::Stream(stream) => encoder.stream(stream.if_built())?,
             #[cfg(feature = "json")]
-            ValueRef::Json(document) => return super::json::encode(self, document, progress, limit),
+            ValueRef::Json(document) => return Ok(super::json::encode(self, document, progress, limit)),
             ValueRef::Stored(_) => unreachable!("the value is not loaded"),
         };
-        encoded.is_ok()
+        Ok(encoded.is_ok())
     }
 }
 
@@ -249,13 +255,34 @@ impl Encoder<'_> {
     fn list(&mut self, list: &List) -> Encoded {
         self.stage(0, &[Part::Length(list.nodes().len() as u64)])?;
         for node in list.nodes_from(self.progress.index) {
-            self.unit(&match node {
-                NodeRef::Pack(pack) => [Part::Length(PACKED), Part::Pack(pack)],
-                NodeRef::Plain(bytes) => [Part::Length(PLAIN), Part::Text(Item::Bytes(bytes))],
-            })?;
+            self.list_node(node)?;
             self.progress.index += 1;
         }
         Ok(())
+    }
+
+    fn list_node(&mut self, node: NodeRef) -> Encoded {
+        match node {
+            NodeRef::Pack(pack) => self.unit(&[Part::Length(PACKED), Part::Pack(pack)]),
+            NodeRef::Plain(bytes) => self.unit(&[Part::Length(PLAIN), Part::Text(Item::Bytes(bytes))]),
+            NodeRef::Part(part) => self.unit(&[Part::Length(PART), Part::Text(Item::Bytes(&part.encode()))]),
+        }
+    }
+
+    /// Writes a list with the nodes of its parts. The progress counts elements.
+    fn unfolded_list(&mut self, list: &List) -> Read<Encoded> {
+        let mut encoded = Ok(());
+        if self.progress.stage == 0 {
+            encoded = self.stage(0, &[Part::Length(list.count_nodes()?)]);
+        }
+        if encoded.is_ok() {
+            list.visit_nodes(self.progress.index, &mut |node| {
+                encoded = self.list_node(node.into());
+                self.progress.index += if encoded.is_ok() { node.count(Kind::List) as usize } else { 0 };
+                encoded.is_ok()
+            })?;
+        }
+        Ok(encoded)
     }
 
     fn set(&mut self, set: &Set) -> Encoded {

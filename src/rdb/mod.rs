@@ -49,12 +49,14 @@ pub use name::Name;
 pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
-pub use stored::{describe_unreadable, restore_reference, store_value, StoredError, ValueLoader, VALUES_TOO_LARGE};
+pub use stored::{
+    describe_unreadable, load_value, restore_reference, store_value, StoredError, ValueLoader, VALUES_TOO_LARGE,
+};
 pub use text::{Length, Text};
 pub use versions::NEWEST;
 pub use write::Writer;
 
-use crate::keyspace::{EncodingLimits, Value, ValueRef};
+use crate::keyspace::{EncodingLimits, SweepReader, Value, ValueRef};
 use std::cell::RefCell;
 
 /// The type numbers that precede values.
@@ -112,6 +114,9 @@ pub fn version_for(kind: u8) -> u16 {
 
 const FOOTER: usize = 10;
 
+/// The decoders of a sweep.
+pub const SWEEP_READER: SweepReader = SweepReader { list_paged: pages::list_paged, load_value };
+
 thread_local! {
     /// The writer for DUMP. It is reused so that its compressor's table of 256 KB is allocated once.
     static DUMPS: RefCell<Writer> = RefCell::default();
@@ -136,7 +141,7 @@ pub fn relocate_compressor(mover: &mut crate::memory::Mover) {
     DUMPS.with_borrow_mut(|writer| crate::memory::Relocate::relocate(writer, mover));
 }
 
-/// The DUMP payload of `value`. O(bytes of the value).
+/// The DUMP payload of a value without parts. O(bytes of the value).
 pub fn dump(value: ValueRef) -> Vec<u8> {
     DUMPS.with_borrow_mut(|writer| {
         writer.kind(value);
@@ -155,8 +160,8 @@ pub fn need_for_pieces() -> crate::memory::Need {
 /// A string that needs a larger piece is compressed twice instead.
 const MAX_DUMP_PIECE: usize = 2 << 20;
 
-/// Passes the payload of [`dump`] to `take` in pieces of bounded size. Returns `None` if there is no memory for a piece.
-pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()> {
+/// Passes the payload of [`dump`] to `take` in pieces of bounded size.
+pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Result<(), StoredError> {
     DUMPS.with_borrow_mut(|writer| {
         let is_short = matches!(value, ValueRef::Str(text) if text.len() < UNIT / 16);
         // A string that fits in one piece is compressed only once.
@@ -168,13 +173,13 @@ pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()
             _ => UNIT,
         };
         if !is_short {
-            need_for_pieces().fits().then_some(())?;
+            need_for_pieces().fits().then_some(()).ok_or(StoredError::NoMemory(4 * UNIT))?;
             writer.buffer().reserve_exact(limit.max(2 * UNIT) + UNIT);
         }
         writer.kind(value);
         let (version, mut progress, mut sum) = (version_for(writer.bytes()[0]), Progress::default(), 0);
         loop {
-            let is_done = writer.value_piece(value, &mut progress, limit);
+            let is_done = writer.value_piece(value, &mut progress, limit).inspect_err(|_| drop(writer.take()))?;
             if is_done {
                 writer.raw(&version.to_le_bytes());
             }
@@ -187,7 +192,7 @@ pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()
         }
         drop(writer.take());
         take(&sum.to_le_bytes());
-        Some(())
+        Ok(())
     })
 }
 

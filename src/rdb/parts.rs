@@ -46,7 +46,7 @@ pub fn part_encoder(space: &Keyspace, entry: &Entry) -> PartEncoder {
         // A string whose compressed size has been stated cannot continue without compression.
         (!needs_table || writer.compressor.require_table()).then_some(())?;
         reserve_piece(writer.buffer(), limit)?;
-        let is_last = writer.value_piece(value, &mut progress, limit);
+        let is_last = writer.value_piece(value, &mut progress, limit).ok()?;
         needs_table = matches!(value, ValueRef::Str(_)) && writer.compressor.has_table();
         Some(Part { bytes: writer.into_bytes(), is_last })
     })
@@ -77,7 +77,7 @@ pub fn try_dump(value: ValueRef, limit: usize) -> Option<Vec<u8>> {
         let length = writer.bytes().len();
         let more = (length / 2).max(UNIT).min(limit.checked_sub(length).filter(|&left| left > 0)?);
         reserve_piece(writer.buffer(), more + FOOTER)?;
-        if writer.value_piece(value, &mut progress, length + more) {
+        if writer.value_piece(value, &mut progress, length + more).ok()? {
             let mut payload = writer.into_bytes();
             seal(&mut payload);
             return Some(payload);

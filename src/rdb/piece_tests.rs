@@ -13,7 +13,7 @@ fn encode_in_pieces(value: &Value, rng: &mut Rng) -> Vec<u8> {
         // A write during a snapshot makes encoding continue on a copy.
         let copy = (rng.below(10) == 0).then(|| value.clone());
         let limit = 2 + rng.below(40_000);
-        let is_done = writer.value_piece(copy.as_ref().unwrap_or(value).view(), &mut progress, limit);
+        let is_done = writer.value_piece(copy.as_ref().unwrap_or(value).view(), &mut progress, limit).unwrap();
         assert!(writer.bytes().len() <= limit + UNIT + 64, "a piece of {} bytes", writer.bytes().len());
         all.append(&mut writer.take());
         if is_done {
@@ -93,7 +93,7 @@ fn a_long_string_has_the_same_bytes_in_one_piece_as_in_many() {
         let value = Value::string(&(0..length).map(|_| rng.below(letters) as u8).collect::<Vec<u8>>());
         let mut writer = Writer::new();
         writer.kind(value.view());
-        assert!(writer.value_piece(value.view(), &mut Progress::default(), 2 * length));
+        assert!(writer.value_piece(value.view(), &mut Progress::default(), 2 * length).unwrap());
         assert!(writer.bytes() == encode_in_pieces(&value, &mut rng), "{length} bytes of {letters} letters");
     }
 }

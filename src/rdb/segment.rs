@@ -5,7 +5,7 @@
 //! size, and [`SegmentCursor`] can resume between keys or inside a value, after other commands have run.
 
 use super::stored::StoredBytes;
-use super::{Progress, Writer, UNIT};
+use super::{describe_unreadable, Progress, StoredError, Writer, UNIT};
 use crate::keyspace::{Cut, Entry, Keyspace};
 use crate::memory::{certainly_fits, reserve_urgently};
 use crate::structures::dict::CURSOR_BITS;
@@ -111,7 +111,14 @@ impl SegmentCursor {
         let limit = limit.max(writer.bytes().len() + 1);
         let progress = self.value.get_or_insert_default();
         let is_complete = match entry.reference() {
-            None => writer.value_piece(entry.value(), progress, limit),
+            None => match writer.value_piece(entry.value(), progress, limit).map_err(StoredError::from) {
+                Ok(is_complete) => is_complete,
+                Err(StoredError::NoMemory(_)) => return Some(Piece::NoMemory),
+                Err(error) => {
+                    space.stored.disk()?.failure.replace(Some(describe_unreadable(entry.key(), &error)));
+                    return Some(Piece::Unreadable);
+                }
+            },
             Some(reference) if cut == Cut::SNAPSHOT => {
                 writer.raw(&reference.encode());
                 true
@@ -149,8 +156,10 @@ pub(super) fn reserve(writer: &mut Writer, limit: usize) -> bool {
 
 fn is_small(entries: &[&Entry], cut: Cut) -> bool {
     let add = |sum: usize, entry: &&Entry| {
-        let is_short =
-            entry.reference().map_or_else(|| entry.value().len() <= MAX_MEASURED_ELEMENTS, |_| cut == Cut::SNAPSHOT);
+        let is_short = entry.reference().map_or_else(
+            || entry.value().len() <= MAX_MEASURED_ELEMENTS && !entry.value().has_parts(),
+            |_| cut == Cut::SNAPSHOT,
+        );
         is_short.then(|| sum + entry.own_footprint(0)).filter(|&sum| sum <= UNIT)
     };
     entries.iter().try_fold(0, add).is_some()

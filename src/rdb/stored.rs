@@ -5,40 +5,19 @@
 //! ```
 //!
 //! An RDB file contains the same bytes, so exports and full synchronizations copy a value without decoding it. Strings are
-//! not compressed, which lets them be written and read without a copy.
+//! not compressed, which lets them be written and read without a copy. The root of a collection in parts is the
+//! exception: it refers to its parts, and zeros pad it to a length that its reference can hold.
 
 use super::parts::reserve_piece;
 use super::{crc64, types, Decoder, Input, Kind, Progress, Reader, Writer, UNIT};
 use crate::bytes::append_zeros;
-use crate::keyspace::{Disk, EncodingLimits, Entry, Reference, Str, StrRef, Value, ValueRef};
+use crate::keyspace::{Disk, EncodingLimits, Entry, Keyspace, Reference, Str, StrRef, Value, ValueRef};
 use crate::memory::room_for;
+use crate::structures::parts::PartStore;
+pub use crate::structures::parts::{describe_unreadable, StoredError, MAX_QUOTED};
 use crate::structures::Limits;
 
 const CHECKSUM: usize = 8;
-
-/// The most bytes of a key that an error quotes.
-pub(super) const MAX_QUOTED: usize = 128;
-
-/// Why a value was not stored or loaded.
-pub enum StoredError {
-    /// An allocation of about this size failed. The call can be repeated.
-    NoMemory(usize),
-    /// The store reported an error.
-    Store(String),
-    /// The value is missing, or its bytes are wrong.
-    Corrupt,
-}
-
-impl StoredError {
-    /// The reason, for a message about a value.
-    pub fn reason(&self) -> &str {
-        match self {
-            StoredError::NoMemory(_) => "not enough memory",
-            StoredError::Store(message) => message,
-            StoredError::Corrupt => "it is missing or corrupt",
-        }
-    }
-}
 
 /// The error if there is no memory to read stored values.
 pub const VALUES_TOO_LARGE: &str =
@@ -58,7 +37,7 @@ pub fn restore_reference(body: &[u8]) -> Option<Reference> {
 
 /// Writes an entry's value to the store under a new ID. After an error, the caller must delete that ID.
 pub fn store_value(disk: &Disk, id: u64, entry: &Entry) -> Result<Reference, StoredError> {
-    let (value, mut writer) = (entry.value(), Writer { keeps_active_times: true, ..Writer::new() });
+    let (value, mut writer) = (entry.value(), Writer { keeps_active_times: true, keeps_parts: true, ..Writer::new() });
     writer.kind(value);
     let (rdb_type, mut sum, mut length) = (writer.take()[0], id, CHECKSUM);
     let mut write = |bytes: &[u8]| {
@@ -73,10 +52,15 @@ pub fn store_value(disk: &Disk, id: u64, entry: &Entry) -> Result<Reference, Sto
         let (mut progress, mut is_done) = (Progress::default(), false);
         reserve_piece(writer.buffer(), UNIT / 2).ok_or(StoredError::NoMemory(2 * UNIT))?;
         while !is_done {
-            is_done = writer.value_piece(value, &mut progress, UNIT / 2);
+            is_done = writer.value_piece(value, &mut progress, UNIT / 2)?;
             write(writer.bytes())?;
             writer.buffer().clear();
         }
+    }
+    if value.has_parts() {
+        let padding = vec![0; Reference::padded_length(length) - length];
+        (sum, length) = (crc64(sum, &padding), length + padding.len());
+        disk.store.write(id, &padding, false).map_err(StoredError::Store)?;
     }
     let length = u32::try_from(length).map_err(|_| StoredError::Store("the value exceeds 4 GB".into()))?;
     disk.store.write(id, &sum.to_le_bytes(), true).map_err(StoredError::Store)?;
@@ -122,12 +106,6 @@ impl StoredBytes {
     }
 }
 
-/// The message for a value that could not be read.
-pub fn describe_unreadable(key: &[u8], error: &StoredError) -> String {
-    let name: String = String::from_utf8_lossy(&key[..key.len().min(MAX_QUOTED)]).replace(char::is_control, " ");
-    format!("cannot read the stored value of key '{name}': {}", error.reason())
-}
-
 /// Decodes a stored value, one window at a time.
 pub struct ValueLoader {
     bytes: StoredBytes,
@@ -137,8 +115,8 @@ pub struct ValueLoader {
 
 impl ValueLoader {
     /// Prepares to load a value.
-    pub fn new(reference: Reference) -> Self {
-        let decoder = Decoder::new(reference.rdb_type(), &Reader::new(&[]));
+    pub fn new(reference: Reference, store: Option<&PartStore>) -> Self {
+        let decoder = Decoder::new(reference.rdb_type(), &Reader::new(&[])).with_parts(store);
         ValueLoader { bytes: StoredBytes::new(reference), input: Input::default(), decoder }
     }
 
@@ -173,6 +151,14 @@ impl ValueLoader {
             let (used, wanted, needed) = (reader.position(), reader.wanted(), reader.needed());
             let has_more = self.bytes.left() > 0;
             match result.map_err(|damage| damage.kind.clone()) {
+                Ok(value) if has_more && self.bytes.reference.has_parts() => {
+                    // The checksum follows the padding.
+                    while self.bytes.left() > 0 {
+                        window.clear();
+                        self.bytes.append(disk, UNIT, &mut window)?;
+                    }
+                    return Ok(value);
+                }
                 Ok(value) if !has_more && value.view().type_name() == self.bytes.reference.type_name() => {
                     return Ok(restore_encoding(value, self.bytes.reference));
                 }
@@ -201,6 +187,12 @@ impl ValueLoader {
         bytes.drain(..is_whole.then_some(reader.position()).ok_or(StoredError::Corrupt)?);
         Ok(Value::Str(if self.bytes.reference.is_compact() { Str::Fixed(bytes.into()) } else { Str::Growing(bytes) }))
     }
+}
+
+/// Reads a stored value in one go.
+pub fn load_value(space: &Keyspace, reference: Reference) -> Result<Value, StoredError> {
+    let disk = space.stored.disk().ok_or(StoredError::Corrupt)?;
+    ValueLoader::new(reference, space.stored.part_store()).resume(disk, &space.limits)
 }
 
 /// Completes [`original_limits`], none of which excludes a listpack of one element.

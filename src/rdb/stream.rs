@@ -14,15 +14,21 @@
 //! consumer: name | seen i64 LE | active i64 LE, since v3 | count | (id 16 bytes)×
 //! producer: name | count | (idempotency ID, ms, seq)×
 //! ```
+//!
+//! In a snapshot or a stored root, a node can be the reference to a part. Its ID then has a seventeenth byte.
 
 use super::damage::{Damage, Kind};
 use super::encode::{Encoded, Encoder, Part};
 use super::read::{Read, Reader};
 use super::types;
+use super::write::PART;
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Value;
 use crate::structures::listpack::{Item, Listpack};
-use crate::structures::stream::{ConsumerId, Group, Idempotency, Record, Retention, Stream, StreamId, HUGE_NODE};
+use crate::structures::parts::{self, Node, PartStore, PieceRef};
+use crate::structures::stream::{
+    ConsumerId, Group, Idempotency, Log, Order, Record, Retention, Stream, StreamId, HUGE_NODE,
+};
 
 /// The stages of encoding. Those from `GROUP` to `RELEASED` repeat for each consumer group.
 const NODE_COUNT: u8 = 0;
@@ -50,17 +56,59 @@ pub(super) fn kind_of(stream: &Stream, keeps_active_times: bool) -> u8 {
 
 impl Encoder<'_> {
     /// Writes the type that [`kind_of`] names. v2 omits when consumers were last active.
-    pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
-        let (log, kind) = (&stream.log, kind_of(stream, self.writer.keeps_active_times));
-        if self.progress.stage == NODE_COUNT {
-            // Trimming by ID can leave a node with only deleted entries, which Redis 8.8 refuses to load.
-            self.stage(NODE_COUNT, &[Part::Length(log.live_nodes_from(StreamId::MIN).count() as u64)])?;
+    pub(super) fn stream(&mut self, stream: &Stream) -> parts::Read<Encoded> {
+        if let Err(paused) = self.stream_nodes(&stream.log)? {
+            return Ok(Err(paused));
         }
-        if self.progress.stage == NODES {
-            for (id, pack) in log.live_nodes_from(self.progress.id) {
-                self.progress.id = id;
-                self.unit(&[Part::Text(Item::Bytes(&id.to_key())), Part::Pack(pack)])?;
+        Ok(self.after_nodes(stream))
+    }
+
+    /// Trimming by ID can leave a node with only deleted entries, which Redis 8.8 refuses to load, so those are omitted.
+    fn stream_nodes(&mut self, log: &Log) -> parts::Read<Encoded> {
+        let is_live = |(_, node): &PieceRef| node.count(parts::Kind::Stream) > 0;
+        let reads_parts = log.has_parts() && !self.writer.keeps_parts;
+        let mut encoded = Ok(());
+        if self.progress.stage == NODE_COUNT {
+            let count = if reads_parts {
+                log.count_nodes(true)?
+            } else {
+                log.pieces_from(StreamId::MIN).filter(is_live).count() as u64
+            };
+            encoded = self.stage(NODE_COUNT, &[Part::Length(count)]);
+        }
+        if self.progress.stage != NODES {
+            return Ok(encoded);
+        }
+        let from = self.progress.id;
+        if !reads_parts {
+            return Ok(log.pieces_from(from).filter(is_live).try_for_each(|piece| self.stream_node(piece)));
+        }
+        log.visit_nodes(from..=StreamId::MAX, Order::OldestFirst, &mut |piece| {
+            if piece.0 >= from && is_live(&piece) {
+                encoded = self.stream_node(piece);
             }
+            encoded.is_ok()
+        })?;
+        Ok(encoded)
+    }
+
+    fn stream_node(&mut self, (base, node): PieceRef) -> Encoded {
+        self.progress.id = base;
+        match node {
+            Node::Pack(pack) => self.unit(&[Part::Text(Item::Bytes(&base.to_key())), Part::Pack(pack)])?,
+            Node::Part(part) => {
+                let key = [&base.to_key()[..], &[PART as u8]].concat();
+                self.unit(&[Part::Text(Item::Bytes(&key)), Part::Text(Item::Bytes(&part.encode()))])?;
+            }
+            Node::Plain(_) => {}
+        }
+        self.progress.id = base.next().unwrap_or(base);
+        Ok(())
+    }
+
+    fn after_nodes(&mut self, stream: &Stream) -> Encoded {
+        let (log, kind) = (&stream.log, kind_of(stream, self.writer.keeps_active_times));
+        if self.progress.stage == NODES {
             let (last, first, deleted, groups) = (log.last, log.first(), log.max_deleted, stream.groups.len() as u64);
             let counters =
                 [log.len(), last.ms, last.seq, first.ms, first.seq, deleted.ms, deleted.seq, log.added, groups];
@@ -179,14 +227,14 @@ impl StreamDecoder {
     }
 
     /// Reads one item, and returns the stream after the last one.
-    pub(super) fn step(&mut self, reader: &mut Reader) -> Read<Option<Value>> {
+    pub(super) fn step(&mut self, reader: &mut Reader, store: Option<&PartStore>) -> Read<Option<Value>> {
         let is_valid = match (self.nodes, self.groups) {
             (None, _) => {
                 self.nodes = Some(reader.length()?);
                 true
             }
             (Some(left @ 1..), _) => {
-                let is_valid = self.node(reader)?;
+                let is_valid = self.node(reader, store)?;
                 self.nodes = Some(left - 1);
                 is_valid
             }
@@ -251,9 +299,15 @@ impl StreamDecoder {
         Ok(true)
     }
 
-    fn node(&mut self, reader: &mut Reader) -> Read<bool> {
+    fn node(&mut self, reader: &mut Reader, store: Option<&PartStore>) -> Read<bool> {
         reader.index_bytes = self.stream.log.node_count();
-        let Ok(key) = <[u8; 16]>::try_from(reader.string()?.bytes(&mut [0; I64_TEXT])) else { return Ok(false) };
+        let (name, mut digits) = (reader.string()?, [0; I64_TEXT]);
+        let Some((&key, suffix)) = name.bytes(&mut digits).split_first_chunk() else { return Ok(false) };
+        if !suffix.is_empty() {
+            let Some(store) = store.filter(|_| suffix == [PART as u8]) else { return Ok(false) };
+            let part = super::decode::read_part(reader, store, parts::Kind::Stream)?;
+            return Ok(self.stream.log.push_part(StreamId::from_key(key), part));
+        }
         let (at, text, mut buffer) = (reader.position(), reader.string()?, [0; I64_TEXT]);
         let bytes = text.bytes(&mut buffer);
         reader.reserve(Listpack::max_heap_bytes(bytes.len()))?;

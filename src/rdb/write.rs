@@ -25,6 +25,9 @@ const MAX_INTEGER_TEXT: usize = 11;
 pub(super) const PLAIN: u64 = 1;
 pub(super) const PACKED: u64 = 2;
 
+/// Not an RDB container: the reference to a part, which only snapshots and stored roots contain.
+pub(super) const PART: u64 = 3;
+
 /// A buffer of RDB output, with its compressor.
 #[derive(Default)]
 pub struct Writer {
@@ -36,6 +39,8 @@ pub struct Writer {
     pub(super) keeps_active_times: bool,
     /// Short strings are not compressed.
     pub(super) is_uncompressed: bool,
+    /// The parts of a collection are written as references, which only the same store can read.
+    pub keeps_parts: bool,
 }
 
 impl Writer {

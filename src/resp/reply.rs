@@ -141,6 +141,18 @@ impl<'a> Reply<'a> {
         Reply { is_unread, ..self }
     }
 
+    /// Whether nobody reads the reply.
+    #[inline]
+    pub fn is_unread(&self) -> bool {
+        self.is_unread
+    }
+
+    /// Whether so much has been dropped that no retry could fit the reply.
+    #[inline]
+    pub fn is_hopeless(&self) -> bool {
+        lost_bytes() > self.max_length
+    }
+
     /// Fails if the reply so far is incomplete. A write that returns data calls this before it removes that data.
     #[inline]
     pub fn check(&self) -> Result<(), Fault> {

@@ -24,6 +24,7 @@ pub mod paged_map {
 }
 pub mod pair;
 pub mod partial_sort;
+pub mod parts;
 pub mod sample;
 pub mod set;
 pub mod sorted_set;

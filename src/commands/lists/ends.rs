@@ -1,6 +1,6 @@
 //! The commands that push, pop and move elements at the ends of lists, and their blocking variants.
 
-use super::{end, fill, removed, written};
+use super::{end, fill, removed, unfold, write_elements, written};
 use crate::commands::{deadline, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::keyspace::Class;
 use crate::memory::Need;
@@ -8,6 +8,9 @@ use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::list::{End, List};
 
 const NOT_POSITIVE: Fault = Fault::Text("ERR value is out of range, must be positive");
+
+/// The most elements of a list. Only one in parts can get there.
+const MAX_LENGTH: u64 = i32::MAX as u64;
 
 fn push_event(end: End) -> &'static str {
     match end {
@@ -56,6 +59,9 @@ fn push(ctx: &mut Context, args: Args, end: End, only_existing: bool) -> Handled
     };
     let elements = args.iter_from(2);
     let count = elements.len();
+    if list.has_parts() && list.len() as u64 + count as u64 > MAX_LENGTH {
+        return Err(Fault::Text("ERR the list would exceed 2147483647 elements"));
+    }
     list.make_room(elements.clone().map(<[u8]>::len).sum(), count, fill);
     for element in elements {
         list.push(end, element, fill);
@@ -82,8 +88,28 @@ pub(super) fn rpushx(ctx: &mut Context, args: Args) -> Handled {
     push(ctx, args, End::Back, true)
 }
 
+/// Unfolds the parts that are in the way of popping `count` elements.
+#[inline(always)]
+fn prepare_pop(ctx: &mut Context, key: &[u8], end: End, count: usize) -> Result<(), Fault> {
+    unfold(ctx, key, |list| {
+        let left = list.len().saturating_sub(count);
+        list.part_in_way_of_trim(if end == End::Front { list.len() - left..list.len() } else { 0..left })
+    })
+}
+
+/// Writes the element at an end of a list.
+#[inline(always)]
+fn write_end(reply: &mut Reply, key: &[u8], list: &List, end: End) -> Result<(), Fault> {
+    if list.has_parts() {
+        write_elements(reply, key, list, (if end == End::Front { 0 } else { list.len() - 1 }, end, 1))?;
+    } else {
+        reply.bulk(list.peek(end).expect("a list that is a value has elements").bytes(&mut [0; 20]));
+    }
+    reply.check()
+}
+
 /// Pops up to `count` elements from one end of a list into an array reply, and returns their number.
-fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> Result<usize, Fault> {
+fn pop_into(reply: &mut Reply, key: &[u8], list: &mut List, end: End, count: usize) -> Result<usize, Fault> {
     let length = list.len();
     let count = count.min(length);
     let (first, index) = match end {
@@ -91,9 +117,7 @@ fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> Resul
         End::Back => (length - 1, length - count),
     };
     reply.array(count);
-    for item in list.iter_from(first, end).take(count) {
-        reply.bulk(item.bytes(&mut [0; 20]));
-    }
+    write_elements(reply, key, list, (first, end, count))?;
     reply.check()?;
     list.remove_range(index, count);
     Ok(count)
@@ -105,9 +129,10 @@ fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
     }
     let key = args.at(1);
     let count = match args.get(2) {
-        Some(count) => Some(int_in(count, 0..=i64::MAX, NOT_POSITIVE)?),
+        Some(count) => Some(usize::try_from(int_in(count, 0..=i64::MAX, NOT_POSITIVE)?).unwrap_or(usize::MAX)),
         None => None,
     };
+    prepare_pop(ctx, key, end, count.unwrap_or(1))?;
     let fill = fill(ctx);
     let mut left = false;
     let popped = match (ctx.keys.list_mut(key)?, count) {
@@ -123,11 +148,9 @@ fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
             ctx.reply.array(0);
             0
         }
-        (Some(list), Some(count)) => pop_into(&mut ctx.reply, list, end, usize::try_from(count).unwrap_or(usize::MAX))?,
+        (Some(list), Some(count)) => pop_into(&mut ctx.reply, key, list, end, count)?,
         (Some(list), None) => {
-            let item = list.peek(end).expect("a list that is a value has elements");
-            ctx.reply.bulk(item.bytes(&mut [0; 20]));
-            ctx.reply.check()?;
+            write_end(&mut ctx.reply, key, list, end)?;
             list.discard(end);
             left = !list.is_empty();
             if left {
@@ -155,6 +178,9 @@ pub(super) fn rpop(ctx: &mut Context, args: Args) -> Handled {
 
 /// Moves one element. Returns false, without writing a reply, if the source is empty.
 fn move_one(ctx: &mut Context, source: &[u8], target: &[u8], from: End, to: End) -> Result<bool, Fault> {
+    // A replay needs the element too.
+    unfold(ctx, source, |list| list.part_at(if from == End::Front { 0 } else { list.len() - 1 }))?;
+    prepare_pop(ctx, source, from, 1)?;
     let Some(length) = ctx.keys.list_mut(source)?.and_then(|list| list.peek(from)).map(|item| item.len()) else {
         return Ok(false);
     };
@@ -216,10 +242,11 @@ fn multi_pop(args: Args, at: usize) -> Result<MultiPop, Fault> {
 /// Pops from the first non-empty list. Returns false, without writing a reply, if all are empty.
 fn pop_first(ctx: &mut Context, args: Args, pop: &MultiPop) -> Result<bool, Fault> {
     for key in pop.keys.clone().map(|at| args.at(at)) {
+        prepare_pop(ctx, key, pop.end, pop.count)?;
         let Some(list) = ctx.keys.list_mut(key)? else { continue };
         ctx.reply.array(2);
         ctx.reply.bulk(key);
-        let popped = pop_into(&mut ctx.reply, list, pop.end, pop.count)?;
+        let popped = pop_into(&mut ctx.reply, key, list, pop.end, pop.count)?;
         ctx.keys.effect(&[pop_name(pop.end), key, popped.to_string().as_bytes()]);
         removed(ctx, key, pop_event(pop.end), popped);
         return Ok(true);
@@ -253,12 +280,11 @@ fn blocking_pop(ctx: &mut Context, args: Args, end: End) -> Handled {
     let last = args.len() - 1;
     let deadline = deadline(args.at(last), ctx.keys.now())?;
     for key in (1..last).map(|at| args.at(at)) {
+        prepare_pop(ctx, key, end, 1)?;
         let Some(list) = ctx.keys.list_mut(key)? else { continue };
-        let item = list.peek(end).expect("a list that is a value has elements");
         ctx.reply.array(2);
         ctx.reply.bulk(key);
-        ctx.reply.bulk(item.bytes(&mut [0; 20]));
-        ctx.reply.check()?;
+        write_end(&mut ctx.reply, key, list, end)?;
         list.discard(end);
         ctx.keys.effect(&[pop_name(end), key]);
         removed(ctx, key, pop_event(end), 1);

@@ -1,11 +1,12 @@
 //! The commands that access lists by index or range, search them, and insert or remove elements in the middle.
 
-use super::{fill, index_in, removed, span, written};
+use super::{fill, index_in, positions, removed, span, unfold, write_elements, written};
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::list::End;
-use crate::structures::listpack::Needle;
+use crate::structures::listpack::{Item, Needle};
+use crate::structures::parts::ForKey;
 
 /// Parses an integer that can be negated. `i64::MIN` gets Redis' range error.
 fn negatable_int(text: &[u8]) -> Result<i64, Fault> {
@@ -28,8 +29,8 @@ pub(super) fn lindex(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.null();
         return Ok(Outcome::Done);
     };
-    match index_in(list, int(args.at(2))?).and_then(|index| list.get(index)) {
-        Some(item) => ctx.reply.bulk(item.bytes(&mut [0; 20])),
+    match index_in(list, int(args.at(2))?) {
+        Some(index) => write_elements(&mut ctx.reply, args.at(1), list, (index, End::Front, 1))?,
         None => ctx.reply.null(),
     }
     Ok(Outcome::Done)
@@ -40,12 +41,16 @@ pub(super) fn lset(ctx: &mut Context, args: Args) -> Handled {
     let fill = fill(ctx);
     // redis-server truncates the index to 32 bits, so a replayed command must do the same.
     let is_repeated = ctx.keys.space().is_repeated();
-    let list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
+    let mut list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     let index = int(args.at(2))?;
     let index = if is_repeated { index as i32 as i64 } else { index };
     if ctx.pass.is_measuring() {
         index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
         ctx.pass.validated()?;
+    }
+    if list.has_parts() {
+        unfold(ctx, key, |list| list.part_at(index_in(list, index)?))?;
+        list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     }
     // Redis converts the encoding before it checks the index, which is visible in OBJECT ENCODING.
     list.make_room(element.len(), 1, fill);
@@ -65,15 +70,17 @@ pub(super) fn lrange(ctx: &mut Context, args: Args) -> Handled {
     };
     let (index, count) = span(list.len(), start, stop);
     ctx.reply.array(count);
-    for item in list.iter_from(index, End::Front).take(count) {
-        ctx.reply.bulk(item.bytes(&mut [0; 20]));
-    }
+    write_elements(&mut ctx.reply, args.at(1), list, (index, End::Front, count))?;
     Ok(Outcome::Done)
 }
 
 pub(super) fn ltrim(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let (start, stop) = (int(args.at(2))?, int(args.at(3))?);
+    unfold(ctx, key, |list| {
+        let (index, count) = span(list.len(), start, stop);
+        list.part_in_way_of_trim(index..index + count)
+    })?;
     if let Some(list) = ctx.keys.list_mut(key)? {
         let before = list.len();
         let (index, count) = span(before, start, stop);
@@ -93,10 +100,20 @@ pub(super) fn lrem(ctx: &mut Context, args: Args) -> Handled {
     let count = negatable_int(args.at(2))?;
     let from = if count < 0 { End::Back } else { End::Front };
     let limit = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    let removed_count = ctx.keys.list_mut(key)?.map_or(0, |list| list.remove(args.at(3), limit, from));
-    if removed_count > 0 {
-        removed(ctx, key, "lrem", removed_count);
-    }
+    let removed_count = match ctx.keys.list_mut(key)? {
+        Some(list) if list.has_parts() => {
+            let record = positions::find(list, args.at(3), limit, from).for_key(key)?.ok_or(Fault::NO_MEMORY)?;
+            positions::remove_and_log(ctx, key, record)?
+        }
+        Some(list) => {
+            let count = list.remove(args.at(3), limit, from);
+            if count > 0 {
+                removed(ctx, key, "lrem", count);
+            }
+            count
+        }
+        None => 0,
+    };
     ctx.reply.count(removed_count);
     Ok(Outcome::Done)
 }
@@ -117,7 +134,12 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
     if !ctx.pass.is_measuring() {
         list.make_room(element.len(), 1, fill);
     }
-    match list.position(args.at(3)) {
+    match list.position(args.at(3)).for_key(key)? {
+        Some(pivot) if list.has_parts() => {
+            ctx.pass.validated()?;
+            let length = positions::insert_and_log(ctx, key, pivot + offset, element)?;
+            ctx.reply.count(length);
+        }
         Some(pivot) => {
             ctx.pass.validated()?;
             list.insert(pivot + offset, element, fill);
@@ -164,13 +186,20 @@ pub(super) fn lpos(ctx: &mut Context, args: Args) -> Handled {
             Some(0) => usize::MAX,
             Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
         };
-        let skipped = usize::try_from(rank.unsigned_abs() - 1).unwrap_or(usize::MAX);
-        let matches = list.iter_from(first, from).take(max_compared).enumerate();
-        let matches = matches.filter(|(_, item)| item.matches(&needle)).skip(skipped).take(wanted);
-        for (at, _) in matches {
-            ctx.reply.count(if rank < 0 { length - 1 - at } else { at });
-            found += 1;
-        }
+        let mut skipped = rank.unsigned_abs() - 1;
+        let mut compared = 0;
+        let compare = |item: Item| {
+            let is_match = item.matches(&needle);
+            if is_match && skipped > 0 {
+                skipped -= 1;
+            } else if is_match {
+                ctx.reply.count(if rank < 0 { length - 1 - compared } else { compared });
+                found += 1;
+            }
+            compared += 1;
+            compared < max_compared && found < wanted
+        };
+        list.visit(first, from, compare).for_key(args.at(1))?;
     }
     match count {
         Some(_) => ctx.reply.fill_array(mark, found),

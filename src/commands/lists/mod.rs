@@ -1,17 +1,21 @@
 //! List commands. This file declares them, [`ends`] implements pushes, pops and moves, and [`inside`] the rest.
+//! [`positions`] has the changes that the log records by position.
 
 mod ends;
 mod inside;
+mod positions;
 #[cfg(test)]
 mod tests;
 
 use super::estimate::packed_elements;
 use super::{Context, DataHandler};
-use crate::keyspace::Class;
-use crate::resp::Fault;
+use crate::keyspace::{Class, ValueRef};
+use crate::resp::{Fault, Reply};
 use crate::structures::list::{End, Fill, List};
+use crate::structures::parts::{ForKey, Read};
 use ends::*;
 use inside::*;
+pub(super) use positions::{remove_at, replay_insert};
 
 crate::commands! {
     /// The list commands.
@@ -184,6 +188,41 @@ crate::commands! {
 
 fn fill(ctx: &mut Context) -> Fill {
     Fill::from_config(ctx.keys.space().limits.list)
+}
+
+/// Unfolds the parts of a list that `in_way` names.
+#[inline(always)]
+fn unfold(ctx: &mut Context, key: &[u8], in_way: impl Fn(&List) -> Option<usize>) -> Result<(), Fault> {
+    super::parts::unfold(ctx, key, |value| Ok(if let ValueRef::List(list) = value { in_way(list) } else { None }))
+}
+
+/// Writes elements from `index` on, in the direction away from an end. Parts are not read for a reply that is of no use.
+#[inline(always)]
+fn write_elements(
+    reply: &mut Reply,
+    key: &[u8],
+    list: &List,
+    (index, from, count): (usize, End, usize),
+) -> Result<(), Fault> {
+    if list.has_parts() {
+        return write_from_parts(reply, list, (index, from, count)).for_key(key);
+    }
+    for item in list.iter_from(index, from).take(count) {
+        reply.bulk(item.bytes(&mut [0; 20]));
+    }
+    Ok(())
+}
+
+#[inline(never)]
+fn write_from_parts(reply: &mut Reply, list: &List, (index, from, mut count): (usize, End, usize)) -> Read<()> {
+    if count == 0 || reply.is_unread() {
+        return Ok(());
+    }
+    list.visit(index, from, |item| {
+        reply.bulk(item.bytes(&mut [0; 20]));
+        count -= 1;
+        count > 0 && !reply.is_hopeless()
+    })
 }
 
 /// Parses LEFT or RIGHT.

@@ -2,13 +2,15 @@
 
 use super::idempotency::{content_id, record, reply_if_duplicate, Producing};
 use super::references::Policy;
-use super::{strict_id, write_id, BAD_ID};
+use super::{strict_id, unfold, write_id, BAD_ID};
 use crate::bytes::c_text;
 use crate::commands::estimate::{add_elements, LARGE};
 use crate::commands::{int, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
-use crate::structures::stream::{Seq, Stream, StreamId, Trim};
+use crate::structures::parts::Read;
+use crate::structures::stream::{Groups, References, Seq, Stream, StreamId, Trim};
+use std::cell::RefCell;
 
 /// The trimming options of XADD and XTRIM.
 #[derive(Default)]
@@ -32,23 +34,39 @@ struct Trimmed {
 }
 
 impl Trimming {
+    /// Runs `work` with the entries that the groups keep from this trim, if it must look at them.
+    fn with_references<T>(&self, groups: &Groups, work: impl FnOnce(Option<&References>) -> T) -> T {
+        let keeps_pending = match self.policy {
+            None | Some(Policy::KeepRef) => return work(None),
+            Some(policy) => policy == Policy::Acked,
+        };
+        let delivered = groups.iter().filter(|_| keeps_pending).map(|group| group.last).min();
+        let has_pending = &|range| groups.have_pending(range);
+        work(Some(&References { end: delivered.unwrap_or(StreamId::MAX), has_pending, keeps_pending }))
+    }
+
+    /// The part that must be unfolded before the trim, which follows the append of `added` entries.
+    fn part_in_way(&self, Stream { log, groups, .. }: &Stream, added: u64) -> Read<Option<usize>> {
+        let Some(strategy) = self.strategy else { return Ok(None) };
+        self.with_references(groups, |references| log.part_in_way_of_trim((strategy, self.limit), added, references))
+    }
+
     fn apply(&self, Stream { log, groups, .. }: &mut Stream) -> Trimmed {
         let (mut has_dropped, mut last) = (false, None);
         let count = match (self.strategy, self.policy) {
             (None, _) => 0,
             (Some(strategy), None | Some(Policy::KeepRef)) => log.trim(strategy, self.is_approximate, self.limit),
-            (Some(strategy), Some(Policy::DelRef)) => log.trim_some(strategy, self.limit, StreamId::MAX, &mut |id| {
-                has_dropped |= groups.forget(id);
-                true
-            }),
-            (Some(strategy), Some(Policy::Acked)) => {
-                let delivered = groups.iter().map(|group| group.last).min().unwrap_or(StreamId::MAX);
-                log.trim_some(strategy, self.limit, delivered, &mut |id| {
-                    let is_free = !groups.need(id);
-                    last = is_free.then_some(id).or(last);
-                    is_free
+            (Some(strategy), Some(Policy::DelRef)) => {
+                let groups = RefCell::new(groups);
+                let has_pending = &|range| groups.borrow().have_pending(range);
+                let references = References { end: StreamId::MAX, has_pending, keeps_pending: false };
+                log.trim_some(strategy, self.limit, &references, &mut |id| {
+                    has_dropped |= groups.borrow_mut().forget(id)
                 })
             }
+            (Some(strategy), Some(Policy::Acked)) => self.with_references(groups, |references| {
+                references.map_or(0, |all| log.trim_some(strategy, self.limit, all, &mut |id| last = Some(id)))
+            }),
         };
         let gaps_until = last.filter(|&last| !log.is_empty() && last > log.first());
         Trimmed { count, len: log.len(), has_dropped, gaps_until }
@@ -235,6 +253,10 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
         .filter(|id| *id > last)
         .ok_or(Fault::Text("ERR The ID specified in XADD is equal or smaller than the target stream top item"))?;
     ctx.pass.validated()?;
+    unfold(ctx, key, |stream| match stream.log.part_in_way_of_append(limits) {
+        None => options.trimming.part_in_way(stream, 1),
+        last => Ok(last),
+    })?;
     let stream = ctx.keys.stream_or_new(key)?;
     let log = &mut stream.log;
     if !log.append(limits, id, pairs.clone()) {
@@ -270,6 +292,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn xtrim(ctx: &mut Context, args: Args) -> Handled {
     let (trimming, key) = (read_options(ctx, args, false)?.trimming, args.at(1));
+    unfold(ctx, key, |stream| trimming.part_in_way(stream, 0))?;
     let trimmed = ctx.keys.stream_mut(key)?.map(|stream| trimming.apply(stream));
     ctx.reply.int(trimmed.as_ref().map_or(0, |trimmed| trimmed.count as i64));
     if let Some(trimmed) = trimmed.filter(|trimmed| trimmed.count > 0) {

@@ -4,9 +4,10 @@ use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
 use super::{no_group, quoting_error, strict_id, write_fields};
 use crate::commands::gather::list_arguments;
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
+use crate::commands::{int, int_in, Context, Handled, Options, Outcome, Size};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Stream, StreamId};
 
 /// The most bytes that a pending entry takes in its group's queue, whose chunks may be half empty.
@@ -30,33 +31,42 @@ pub(super) fn build_queue(group: &mut Group) {
     }
 }
 
-/// The pending entries that still exist in the stream, longest idle first.
-pub(super) fn queued<'a>(log: &'a Log, group: &'a Group) -> impl Iterator<Item = (Entry<'a>, &'a Delivery)> {
-    group.longest_idle().filter_map(|(id, delivery)| Some((log.get(id)?, delivery)))
-}
-
 /// Whether an entry has been idle for at least `min_idle` milliseconds.
-pub(super) fn is_due(delivery: &Delivery, min_idle: i64, now: i64) -> bool {
+fn is_due(delivery: &Delivery, min_idle: i64, now: i64) -> bool {
     min_idle <= 0 || now.saturating_sub(delivery.time) >= min_idle
 }
 
-/// Returns up to `max_count` entries that have been idle for `min_idle` milliseconds, longest first, and the time when
+/// Visits up to `max_count` entries that have been idle for `min_idle` milliseconds, longest first, and returns the time when
 /// the next entry will qualify. Deleted entries stay pending, as in Redis.
+pub(super) fn visit_idle(
+    log: &Log,
+    group: &Group,
+    (min_idle, now): (i64, i64),
+    mut max_count: usize,
+    visit: &mut dyn FnMut(Entry, &Delivery),
+) -> Read<Option<i64>> {
+    let mut queue = group.longest_idle();
+    while let Some((id, delivery)) = (max_count > 0).then(|| queue.next()).flatten() {
+        if is_due(delivery, min_idle, now) {
+            max_count -= usize::from(log.with_entry(id, &mut |entry| visit(entry, delivery))?);
+        } else if log.contains(id, false)? {
+            return Ok(delivery.time.checked_add(min_idle));
+        }
+    }
+    Ok(None)
+}
+
+/// Lists the IDs of those entries.
 pub(super) fn find_idle(
     log: &Log,
     group: &Group,
     min_idle: i64,
     now: i64,
     max_count: usize,
-) -> (Vec<StreamId>, Option<i64>) {
+) -> Read<(Vec<StreamId>, Option<i64>)> {
     let mut ids = Vec::new();
-    for (entry, delivery) in queued(log, group).take(max_count) {
-        if !is_due(delivery, min_idle, now) {
-            return (ids, delivery.time.checked_add(min_idle));
-        }
-        ids.push(entry.id);
-    }
-    (ids, None)
+    let next = visit_idle(log, group, (min_idle, now), max_count, &mut |entry, _| ids.push(entry.id))?;
+    Ok((ids, next))
 }
 
 /// Writes an entry as XREADGROUP CLAIM does, with its idle time and the number of its earlier deliveries.
@@ -74,15 +84,17 @@ pub(super) fn take(
     ids: &[StreamId],
     now: i64,
     effects: &mut GroupEffects,
-) {
+) -> Read<()> {
     for &id in ids {
-        let (Some(entry), Some(&delivery)) = (log.get(id), group.delivery(id)) else { continue };
-        write_claimed(reply, entry, now.saturating_sub(delivery.time).max(0), delivery.count);
+        let Some(&delivery) = group.delivery(id) else { continue };
+        let idle = now.saturating_sub(delivery.time).max(0);
+        log.with_entry(id, &mut |entry| write_claimed(reply, entry, idle, delivery.count))?;
         let count = delivery.count.saturating_add(1);
         group.deliver(id, consumer, now, count);
         group.consumer_mut(consumer).active = now;
         effects.claimed(id, now, count);
     }
+    Ok(())
 }
 
 /// The options of XNACK.
@@ -132,25 +144,57 @@ impl Release {
         let ids = list_arguments(texts.into_iter().map(|text| strict_id(text, 0)))?;
         Ok(Release { mode, count, force, ids })
     }
+
+    /// Records the command with FORCE and only these IDs.
+    fn record(&self, ctx: &mut Context, args: Args) {
+        let texts: Vec<_> = self.ids.iter().map(|id| id.text()).collect();
+        let number = texts.len().to_string();
+        let count = self.count.map(|count| count.to_string());
+        let mut words: Vec<&[u8]> = args.iter_from(0).take(4).collect();
+        words.extend(count.iter().flat_map(|count| [b"RETRYCOUNT", count.as_bytes()]));
+        words.extend([b"FORCE", b"IDS".as_slice(), number.as_bytes()]);
+        words.extend(texts.iter().map(|text| &text[..]));
+        ctx.keys.effect(&words);
+    }
 }
 
 pub(super) fn xnack(ctx: &mut Context, args: Args) -> Handled {
     let (key, name) = (args.at(1), args.at(2));
+    let is_certain = ctx.keys.trusts_ids();
+    let is_resolved = ctx.keys.may_have_parts() && ctx.keys.records_effects();
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let group = groups.get_mut(name).ok_or_else(|| no_group(key, name))?;
-    let (release, mut released) = (Release::read(args)?, 0);
+    let mut release = Release::read(args)?;
+    let given = release.ids.len();
+    let mut result = Ok(());
+    release.ids.retain(|&id| {
+        let mut exists =
+            || result.is_ok() && log.contains(id, is_certain).map_err(|error| result = Err(error)) == Ok(true);
+        group.delivery(id).is_some() || release.force && exists()
+    });
+    result.for_key(key)?;
+    // A replay takes every ID in a part for an entry.
+    let is_rewritten = is_resolved && release.force && release.ids.len() < given;
     let mut plan = Plan::default();
     plan.add_changes(release.ids.len());
     plan.finish_group(group, if release.force { Change::Inserted } else { Change::Claimed });
-    ctx.room.reserve(&plan.into_need())?;
-    for id in release.ids {
-        let forced = || (release.force && log.get(id).is_some()).then_some(0);
-        if let Some(count) = group.delivery(id).map(|delivery| delivery.count).or_else(forced) {
-            group.release(id, release.count.unwrap_or((release.mode)(count)));
-            released += 1;
-        }
+    let mut need = plan.into_need();
+    if is_rewritten {
+        ctx.room.add_effects(
+            &mut need,
+            Size { count: args.len(), bytes: 2 * args.size() + 24 * given, longest: args.size() },
+        );
     }
+    ctx.room.reserve(&need)?;
+    for &id in &release.ids {
+        let count = group.delivery(id).map_or(0, |delivery| delivery.count);
+        group.release(id, release.count.unwrap_or((release.mode)(count)));
+    }
+    let released = release.ids.len() as u64;
     if released > 0 {
+        if is_rewritten {
+            release.record(ctx, args);
+        }
         ctx.keys.note_extended_stream(key);
         ctx.keys.wake(key);
         ctx.keys.dirty(released);

@@ -5,6 +5,7 @@ use crate::bytes::xxh3::xxh3_128;
 use crate::commands::{int, Context, Handled, Options, Outcome};
 use crate::memory::room_for;
 use crate::resp::{Args, Fault};
+use crate::structures::parts::ForKey;
 use crate::structures::stream::{Idempotency, Retention, StreamId};
 
 /// How many expired records each new record removes. A replica has no active expiration, so this bounds its memory.
@@ -144,7 +145,7 @@ pub(super) fn xidmprecord(ctx: &mut Context, args: Args) -> Handled {
     let (now, is_repeated) = (ctx.keys.now(), ctx.keys.space().is_repeated());
     let stream = ctx.keys.stream_mut(key)?.ok_or(Fault::NoSuchKey)?;
     // In a replay, the XADD that this record belongs to may have trimmed its own entry.
-    if stream.log.get(id).is_none() && (!is_repeated || id == StreamId::MIN) {
+    if (!is_repeated || id == StreamId::MIN) && !stream.log.contains(id, false).for_key(key)? {
         return Err(Fault::Text("ERR No such message in stream"));
     }
     match stream.idempotency.as_ref().and_then(|state| state.get_live(producer, name, now)) {

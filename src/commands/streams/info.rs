@@ -4,7 +4,8 @@ use super::read::write_entries;
 use super::{no_group_in, reply_help, write_entry, write_id};
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{Consumer, Group, Stream, StreamId};
+use crate::structures::parts::{ForKey, Read};
+use crate::structures::stream::{Consumer, Group, Order, Stream, StreamId};
 
 fn int_or_null(reply: &mut Reply, number: Option<i64>) {
     match number {
@@ -67,7 +68,8 @@ const DEFAULT_FULL_COUNT: usize = 10;
 
 pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     let reply = &mut ctx.reply;
-    let stream = ctx.keys.read_stream(args.at(2))?.ok_or(Fault::NoSuchKey)?;
+    let key = args.at(2);
+    let stream = ctx.keys.read_stream(key)?.ok_or(Fault::NoSuchKey)?;
     let max_count = match args.len() {
         3 => None,
         4 | 6 if args.is(3, "FULL") && (args.len() == 4 || args.is(4, "COUNT")) => {
@@ -84,9 +86,9 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     reply.bulk(b"length");
     reply.int(log.len() as i64);
     reply.bulk(b"radix-tree-keys");
-    reply.count(log.node_count());
+    reply.int(log.count_nodes(false).for_key(key)? as i64);
     reply.bulk(b"radix-tree-nodes");
-    reply.count(log.radix_nodes());
+    reply.count(log.radix_nodes().for_key(key)?);
     reply.bulk(b"last-generated-id");
     write_id(reply, log.last);
     reply.bulk(b"max-deleted-entry-id");
@@ -96,19 +98,14 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     reply.bulk(b"recorded-first-entry-id");
     write_id(reply, log.first());
     match max_count {
-        Some(max_count) => write_full(reply, stream, max_count),
+        Some(max_count) => write_full(reply, stream, max_count).for_key(key)?,
         None => {
             reply.bulk(b"groups");
             reply.count(stream.groups.len());
-            let ends = [
-                ("first-entry", log.range(StreamId::MIN, StreamId::MAX).next()),
-                ("last-entry", log.range_back(StreamId::MIN, StreamId::MAX).next()),
-            ];
-            for (name, entry) in ends {
+            for (name, order) in [("first-entry", Order::OldestFirst), ("last-entry", Order::NewestFirst)] {
                 reply.bulk(name.as_bytes());
-                match entry {
-                    Some(entry) => write_entry(reply, entry),
-                    None => reply.null(),
+                if log.visit(StreamId::ALL, order, 1, &mut |entry| write_entry(reply, entry)).for_key(key)? == 0 {
+                    reply.null();
                 }
             }
         }
@@ -116,9 +113,9 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn write_full(reply: &mut Reply, stream: &Stream, max_count: usize) {
+fn write_full(reply: &mut Reply, stream: &Stream, max_count: usize) -> Read<()> {
     reply.bulk(b"entries");
-    write_entries(reply, stream.log.range(StreamId::MIN, StreamId::MAX).take(max_count));
+    write_entries(reply, &stream.log, StreamId::ALL, Order::OldestFirst, max_count)?;
     reply.bulk(b"groups");
     reply.array(stream.groups.len());
     for group in stream.groups.iter() {
@@ -148,6 +145,7 @@ fn write_full(reply: &mut Reply, stream: &Stream, max_count: usize) {
             write_consumer(reply, group, consumer, max_count);
         }
     }
+    Ok(())
 }
 
 fn write_consumer(reply: &mut Reply, group: &Group, consumer: &Consumer, max_count: usize) {

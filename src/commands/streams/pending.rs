@@ -8,7 +8,8 @@ use crate::commands::gather::list_arguments;
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{Group, Log, Stream, StreamId};
+use crate::structures::parts::{ForKey, Read};
+use crate::structures::stream::{Group, Stream, StreamId};
 
 /// The filters of the extended form of XPENDING.
 struct Window<'a> {
@@ -154,27 +155,36 @@ impl Claim {
     }
 }
 
-/// Reports each ID that a command examines, and whether it would claim it. Returns how that changes the group.
-type Claims<'c> = &'c dyn Fn(&Log, &Group, &mut dyn FnMut(StreamId, bool)) -> Change;
+/// Takes an ID that a command examines, and whether it would claim it. Returns whether that entry exists.
+type Examine<'e> = &'e mut dyn FnMut(StreamId, bool) -> Read<bool>;
 
-/// Checks that there is memory for XCLAIM or XAUTOCLAIM.
+/// Reports the IDs that a command examines. Returns how that changes the group.
+type Claims<'c> = &'c dyn Fn(&Group, Examine) -> Read<Change>;
+
+/// Checks that there is memory for XCLAIM or XAUTOCLAIM, and reads the parts that they need. The caller pins those.
 fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> Result<(), Fault> {
+    let is_certain = ctx.keys.trusts_ids();
     let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(args.at(1)) else { return Ok(()) };
     let Some(group) = groups.get(args.at(2)) else { return Ok(()) };
     let mut plan = Plan::default();
     plan.begin_group(args.at(1), group, args.at(3));
-    let change = claims(log, group, &mut |id, is_claimed| match log.get(id) {
-        Some(entry) if is_claimed => {
+    let change = claims(group, &mut |id, is_claimed| {
+        let exists = if is_claimed && !just_id {
+            log.with_entry(id, &mut |entry| plan.add_reply(id, Some(entry)))?
+        } else {
+            log.contains(id, is_certain)?
+        };
+        if exists && is_claimed {
             plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
-            plan.add_reply(id, Some(entry).filter(|_| !just_id));
-        }
-        None if group.delivery(id).is_some() => {
+        } else if !exists && group.delivery(id).is_some() {
             plan.add_removal(id);
+        }
+        if !exists || is_claimed && just_id {
             plan.add_reply(id, None);
         }
-        _ => {}
+        Ok(exists)
     });
-    plan.finish_group(group, change);
+    plan.finish_group(group, change.for_key(args.at(1))?);
     plan.reserve(ctx)
 }
 
@@ -185,18 +195,20 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     let min_idle_ms = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let claim = Claim::read(args, now, ctx.keys.space().is_repeated())?;
-    plan_claims(ctx, args, claim.just_id, &|_, group, visit| {
+    let _pinned = ctx.keys.pin_parts();
+    let is_certain = ctx.keys.trusts_ids();
+    plan_claims(ctx, args, claim.just_id, &|group, examine| {
         let claimed =
             |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(min_idle_ms, now));
         // An entry that was deleted is acknowledged however long it has been idle.
-        claim.ids.iter().for_each(|id| visit(*id, claimed(&id)));
+        claim.ids.iter().try_for_each(|id| examine(*id, claimed(&id)).map(drop))?;
         // XREADGROUP is replayed as XCLAIM with FORCE, which usually appends.
         let last = group.pending_ends().map_or(StreamId::MIN, |(_, last)| last);
-        match claim.ids.iter().all(|&id| group.delivery(id).is_some()) || !claim.force {
+        Ok(match claim.ids.iter().all(|&id| group.delivery(id).is_some()) || !claim.force {
             true => Change::Claimed,
             false if claim.ids.first() > Some(&last) && claim.ids.is_sorted() => Change::Appended,
             false => Change::Inserted,
-        }
+        })
     })?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
@@ -211,14 +223,14 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     let mut effects = GroupEffects::new(recording);
     let (mark, mut count, mut changes) = (reply.defer(), 0, 0);
     for &id in &claim.ids {
-        let Some(entry) = log.get(id) else {
+        if !log.contains(id, is_certain).for_key(key)? {
             // A deleted entry is removed from the pending entries.
             if group.acknowledge(id) {
                 effects.dropped(id);
                 changes += 1;
             }
             continue;
-        };
+        }
         let times = match group.delivery(id) {
             None if !claim.force => continue,
             Some(delivery) if !delivery.is_idle(min_idle_ms, now) => continue,
@@ -232,7 +244,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
         if claim.just_id {
             write_id(reply, id);
         } else {
-            write_entry(reply, entry);
+            log.with_entry(id, &mut |entry| write_entry(reply, entry)).for_key(key)?;
         }
         count += 1;
         changes += 1;
@@ -274,11 +286,17 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     // Redis counts this as a read in its hit and miss statistics.
     ctx.keys.read_stream(key)?;
-    plan_claims(ctx, args, just_id, &|log, group, visit| {
-        let seen = group.pending_from(start).take(max_count.saturating_mul(SCANS_PER_CLAIM));
-        let taken = seen.filter(|(id, delivery)| delivery.is_idle(min_idle_ms, now) || log.get(*id).is_none());
-        taken.take(max_count).for_each(|(id, _)| visit(id, true));
-        Change::Claimed
+    let _pinned = ctx.keys.pin_parts();
+    plan_claims(ctx, args, just_id, &|group, examine| {
+        let mut left = max_count;
+        for (id, delivery) in group.pending_from(start).take(max_count.saturating_mul(SCANS_PER_CLAIM)) {
+            let is_idle = delivery.is_idle(min_idle_ms, now);
+            left -= usize::from(!examine(id, is_idle)? || is_idle);
+            if left == 0 {
+                break;
+            }
+        }
+        Ok(Change::Claimed)
     })?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
@@ -295,7 +313,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     while let Some(id) = next.filter(|_| scans_left > 0 && claimed.len() + deleted.len() < max_count) {
         scans_left -= 1;
         next = id.next().and_then(|after| group.pending_from(after).next()).map(|(id, _)| id);
-        if log.get(id).is_none() {
+        if !log.contains(id, false).for_key(key)? {
             group.acknowledge(id);
             effects.dropped(id);
             deleted.push(id);
@@ -316,9 +334,10 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     write_id(reply, next.unwrap_or_default());
     reply.array(claimed.len());
     for &id in &claimed {
-        match log.get(id).filter(|_| !just_id) {
-            Some(entry) => write_entry(reply, entry),
-            None => write_id(reply, id),
+        if just_id {
+            write_id(reply, id);
+        } else {
+            log.with_entry(id, &mut |entry| write_entry(reply, entry)).for_key(key)?;
         }
     }
     reply.array(deleted.len());

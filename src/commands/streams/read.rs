@@ -9,7 +9,9 @@ use crate::commands::gather::argument_list;
 use crate::commands::{int, Context, Handled, Outcome, TimeoutReply, Wait};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{ConsumerId, Group, Log, Stream, StreamId};
+use crate::structures::parts::{ForKey, Read};
+use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Order, Stream, StreamId};
+use std::ops::RangeInclusive;
 
 fn range(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
     let (start_at, end_at) = if reverse { (3, 2) } else { (2, 3) };
@@ -31,10 +33,9 @@ fn range(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
     };
     if max_count == 0 {
         reply.null_array();
-    } else if reverse {
-        write_entries(reply, stream.log.range_back(start, end).take(max_count));
     } else {
-        write_entries(reply, stream.log.range(start, end).take(max_count));
+        let order = if reverse { Order::NewestFirst } else { Order::OldestFirst };
+        write_entries(reply, &stream.log, start..=end, order, max_count).for_key(args.at(1))?;
     }
     Ok(Outcome::Done)
 }
@@ -47,17 +48,25 @@ pub(super) fn xrevrange(ctx: &mut Context, args: Args) -> Handled {
     range(ctx, args, true)
 }
 
-/// Writes entries as an array.
-pub(super) fn write_entries<'a>(
+/// Writes up to `max_count` entries of a range as an array.
+pub(super) fn write_entries(
     reply: &mut Reply,
-    entries: impl Iterator<Item = crate::structures::stream::Entry<'a>>,
-) {
-    let (mark, mut count) = (reply.defer(), 0);
-    for entry in entries {
-        write_entry(reply, entry);
-        count += 1;
+    log: &Log,
+    range: RangeInclusive<StreamId>,
+    order: Order,
+    max_count: usize,
+) -> Read<()> {
+    let mark = reply.defer();
+    let mut count = 0;
+    if max_count > 0 {
+        log.visit_while(range, order, &mut |entry| {
+            write_entry(reply, entry);
+            count += 1;
+            count < max_count && !reply.is_hopeless()
+        })?;
     }
     reply.fill_array(mark, count);
+    Ok(())
 }
 
 /// The keys of XREADGROUP. Its key specification would mistake a group or consumer named "streams" for the keyword.
@@ -200,7 +209,10 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
                 resolved = true;
                 stream.map_or(StreamId::MIN, |stream| stream.log.last)
             }
-            b"+" => stream.and_then(|stream| stream.log.last_live()?.prev()).unwrap_or_default(),
+            b"+" => {
+                let last = stream.map_or(Ok(None), |stream| stream.log.last_live()).for_key(args.at(at))?;
+                last.and_then(StreamId::prev).unwrap_or_default()
+            }
             b">" => {
                 return Err(Fault::Text(
                     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
@@ -213,10 +225,12 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
     for (index, after) in after.iter().enumerate() {
         let key = args.at(reading.keys_at + index);
         let Some(stream) = ctx.keys.read_stream(key)? else { continue };
-        let Some(start) = after.next().filter(|start| stream.log.last_live() >= Some(*start)) else { continue };
+        let last = stream.log.last_live().for_key(key)?;
+        let Some(start) = after.next().filter(|start| last >= Some(*start)) else { continue };
         streams += 1;
         write_key(&mut ctx.reply, key);
-        write_entries(&mut ctx.reply, stream.log.range(start, StreamId::MAX).take(reading.max_count));
+        write_entries(&mut ctx.reply, &stream.log, start..=StreamId::MAX, Order::OldestFirst, reading.max_count)
+            .for_key(key)?;
     }
     if streams > 0 {
         close(&mut ctx.reply, mark, streams);
@@ -272,6 +286,8 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             },
         });
     }
+    // The plan reads every part that the delivery needs, which then cannot fail.
+    let _pinned = ctx.keys.pin_parts();
     plan(ctx, args, &reading, &wanted)?.reserve(ctx)?;
     let (mark, mut streams) = (ctx.reply.defer(), 0);
     let mut retry_at = None;
@@ -283,12 +299,14 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         let reply = &mut ctx.reply;
         let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { continue };
         let Some(group) = groups.get_mut(group_name) else { continue };
-        let has_new = log.last_live().is_some_and(|top| top > group.last);
+        let has_new = log.last_live().for_key(key)?.is_some_and(|top| top > group.last);
         let (consumer, created) = find_or_create_consumer(group, consumer_name, now);
         group.consumer_mut(consumer).seen = now;
         let mut effects = GroupEffects::new(recording);
         let (idle, next_idle) = match (wanted, reading.claim) {
-            (Selection::New, Some(min_idle)) => claim::find_idle(log, group, min_idle, now, reading.max_count),
+            (Selection::New, Some(min_idle)) => {
+                claim::find_idle(log, group, min_idle, now, reading.max_count).for_key(key)?
+            }
             _ => Default::default(),
         };
         retry_at = retry_at.into_iter().chain(next_idle).min();
@@ -299,16 +317,18 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
                 streams += 1;
                 write_key(reply, key);
                 let mark = reply.defer();
-                claim::take(reply, (log, group, consumer), &idle, now, &mut effects);
+                claim::take(reply, (log, group, consumer), &idle, now, &mut effects).for_key(key)?;
                 let max_count = if has_new { reading.max_count - idle.len() } else { 0 };
-                let new = deliver(reply, (log, group, consumer), max_count, now, &reading, &mut effects);
+                let new =
+                    deliver(reply, (log, group, consumer), max_count, now, &reading, &mut effects).for_key(key)?;
                 reply.fill_array(mark, idle.len() + new);
                 delivered = new > 0;
             }
             Selection::History(after) => {
                 streams += 1;
                 write_key(reply, key);
-                redelivered = redeliver(reply, (log, group, consumer), *after, reading.max_count, now, &mut effects);
+                redelivered = redeliver(reply, (log, group, consumer), *after, reading.max_count, now, &mut effects)
+                    .for_key(key)?;
             }
         }
         let (position, has_claimers) = ((group.last, group.entries_read), group.has_claimers);
@@ -339,7 +359,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
 fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selection]) -> Result<Plan, Fault> {
     let (now, mut plan) = (ctx.keys.now(), Plan::default());
     let (group_name, consumer_name) = reading.group.ok_or(Fault::Syntax)?;
-    for (key, wanted) in args.iter_from(reading.keys_at).zip(wanted) {
+    for (index, (key, wanted)) in args.iter_from(reading.keys_at).zip(wanted).enumerate() {
         if reading.claim.is_some() && matches!(wanted, Selection::New) {
             let group = ctx.keys.stream_mut(key)?.and_then(|stream| stream.groups.get_mut(group_name));
             group.into_iter().for_each(claim::build_queue);
@@ -347,11 +367,17 @@ fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selectio
         let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
         let Some(group) = groups.get(group_name) else { continue };
         plan.begin_group(key, group, consumer_name);
+        if log.has_parts() {
+            let repeats = args.iter_from(reading.keys_at).take(index).filter(|&other| other == key).count();
+            read_ahead(log, group, reading, repeats).for_key(key)?;
+        }
         if let Selection::History(after) = wanted {
             let consumer = group.find_consumer(consumer_name).map(|consumer| group.consumer(consumer));
             let start = after.next().unwrap_or(StreamId::MAX);
             for id in consumer.into_iter().flat_map(|consumer| consumer.pending_from(start)).take(reading.max_count) {
-                plan.add_reply(id, log.get(id));
+                if !log.with_entry(id, &mut |entry| plan.add_reply(id, Some(entry))).for_key(key)? {
+                    plan.add_reply(id, None);
+                }
                 plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
             }
             plan.finish_group(group, Change::Repeated);
@@ -359,18 +385,16 @@ fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selectio
         }
         let mut max_count = reading.max_count;
         if let Some(min_idle) = reading.claim {
-            let idle = claim::queued(log, group)
-                .take(max_count)
-                .take_while(|(_, delivery)| claim::is_due(delivery, min_idle, now));
-            for (entry, delivery) in idle {
+            let mut add = |entry: Entry, delivery: &Delivery| {
                 plan.add_delivery(entry.id, delivery.count);
                 plan.add_reply(entry.id, Some(entry));
                 plan.add_claim_details();
                 max_count -= 1;
-            }
+            };
+            claim::visit_idle(log, group, (min_idle, now), reading.max_count, &mut add).for_key(key)?;
             plan.finish_group(group, Change::Claimed);
         }
-        for entry in log.range(group.last.next().unwrap_or(StreamId::MAX), StreamId::MAX).take(max_count) {
+        let mut add = |entry: Entry| {
             if !reading.no_ack {
                 plan.add_delivery(entry.id, 0);
             }
@@ -378,11 +402,28 @@ fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selectio
             if reading.claim.is_some() {
                 plan.add_claim_details();
             }
-        }
+        };
+        log.visit(undelivered(group), Order::OldestFirst, max_count, &mut add).for_key(key)?;
         let is_appended = group.pending_ends().is_none_or(|(_, last)| last <= group.last);
         plan.finish_group(group, if is_appended { Change::Appended } else { Change::Inserted });
     }
     Ok(plan)
+}
+
+fn undelivered(group: &Group) -> RangeInclusive<StreamId> {
+    group.last.next().unwrap_or(StreamId::MAX)..=StreamId::MAX
+}
+
+/// Reads the parts that a delivery needs beyond its plan: the last one, and those for a stream that `repeats` in the command.
+fn read_ahead(log: &Log, group: &Group, reading: &ReadOptions, repeats: usize) -> Read<()> {
+    log.last_live()?;
+    if repeats > 0 {
+        log.visit(undelivered(group), Order::OldestFirst, reading.max_count.saturating_mul(repeats + 1), &mut |_| {})?;
+        for (id, _) in group.pending_from(StreamId::MIN).filter(|_| reading.claim.is_some()) {
+            log.contains(id, false)?;
+        }
+    }
+    Ok(())
 }
 
 fn meaningless(id: char) -> Fault {
@@ -400,10 +441,8 @@ fn deliver(
     now: i64,
     reading: &ReadOptions,
     effects: &mut GroupEffects,
-) -> usize {
-    let mut count = 0;
-    let start = group.last.next().unwrap_or(StreamId::MAX);
-    for entry in log.range(start, StreamId::MAX).take(max_count) {
+) -> Read<usize> {
+    log.visit(undelivered(group), Order::OldestFirst, max_count, &mut |entry| {
         let id = entry.id;
         // Increment the count of entries read if no entry in between was deleted. Otherwise compute it again.
         let counts = group.last >= log.first() && !log.has_gap_from(group.last);
@@ -416,14 +455,12 @@ fn deliver(
             Some(_) => claim::write_claimed(reply, entry, 0, 0),
             None => write_entry(reply, entry),
         }
-        count += 1;
         if !reading.no_ack {
             group.deliver(id, consumer, now, 1);
             group.consumer_mut(consumer).active = now;
             effects.claimed(id, now, 1);
         }
-    }
-    count
+    })
 }
 
 /// Redelivers a consumer's pending entries after an ID. Deleted entries are returned without fields. Returns whether
@@ -435,7 +472,7 @@ fn redeliver(
     max_count: usize,
     now: i64,
     effects: &mut GroupEffects,
-) -> bool {
+) -> Read<bool> {
     let mut redelivered = false;
     let start = after.next().unwrap_or(StreamId::MAX);
     let pending = group.consumer(consumer).pending_from(start).take(max_count);
@@ -443,13 +480,12 @@ fn redeliver(
     ids.extend(pending);
     reply.array(ids.len());
     for id in ids {
-        let Some(entry) = log.get(id) else {
+        if !log.with_entry(id, &mut |entry| write_entry(reply, entry))? {
             reply.array(2);
             write_id(reply, id);
             reply.null_array();
             continue;
-        };
-        write_entry(reply, entry);
+        }
         if let Some(delivery) = group.delivery(id) {
             let count = delivery.count.saturating_add(1);
             group.deliver(id, consumer, now, count);
@@ -457,5 +493,5 @@ fn redeliver(
             redelivered = true;
         }
     }
-    redelivered
+    Ok(redelivered)
 }

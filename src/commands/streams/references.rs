@@ -1,7 +1,7 @@
 //! XDELEX and XACKDEL, which delete entries and take account of references from consumer groups.
 
 use super::plan::EFFECT_IDS;
-use super::strict_id;
+use super::{strict_id, Deletable};
 use crate::commands::gather::list_arguments;
 use crate::commands::{int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
@@ -79,6 +79,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::DelRef)?;
     }
+    let deletable = Deletable::find(ctx, key, &ids)?;
     let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
     let (mut deleted, mut changed) = (0, 0);
@@ -102,7 +103,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
             touched |= groups.forget(id);
         }
         let kept = policy == Policy::Acked && groups.need(id);
-        let is_deleted = !kept && log.delete(id);
+        let is_deleted = !kept && deletable.delete(log, id);
         ctx.reply.int(match (kept, is_deleted || group.is_some()) {
             (true, _) => REFERENCED,
             (false, true) => DELETED,
@@ -131,7 +132,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
 }
 
 /// Records the effect that consists of `command` and `ids`, unless there are none.
-fn record_ids(ctx: &mut Context, command: &[&[u8]], ids: &[StreamId]) {
+pub(super) fn record_ids(ctx: &mut Context, command: &[&[u8]], ids: &[StreamId]) {
     if !ctx.keys.records_effects() {
         return;
     }
@@ -143,7 +144,12 @@ fn record_ids(ctx: &mut Context, command: &[&[u8]], ids: &[StreamId]) {
 }
 
 /// Checks for the memory of the effects of deleting `ids`. With `is_in_all_groups`, each group may acknowledge them.
-fn reserve_effects(ctx: &mut Context, args: Args, ids: &[StreamId], is_in_all_groups: bool) -> Result<(), Fault> {
+pub(super) fn reserve_effects(
+    ctx: &mut Context,
+    args: Args,
+    ids: &[StreamId],
+    is_in_all_groups: bool,
+) -> Result<(), Fault> {
     let (key, mut words, mut need) = (args.at(1), Size::default(), Need::default());
     let mut add = |group: &[u8], ids: &mut dyn Iterator<Item = &StreamId>| {
         for (index, id) in ids.enumerate() {

@@ -9,6 +9,7 @@ use crate::engine::{Call, Engine, HostError};
 use crate::keyspace::{Class, EvictionLog, Keyspace, Order, Ranked, Value, ValueRef, STORES_VALUES};
 use crate::rdb::{self, file::FileReader, file::FileWriter};
 use crate::resp::{Fault, Reply};
+use crate::structures::parts::Sizes;
 
 /// Subcommands as HELP shows them.
 const SUBCOMMANDS: &[(&str, &str)] = &[
@@ -27,6 +28,7 @@ const SUBCOMMANDS: &[(&str, &str)] = &[
     ("OBJECT <key>", "Returns a key's encoding and last access time."),
     ("OOM", "Alias of PANIC."),
     ("PANIC", "Crashes the engine with a panic."),
+    ("PART-SIZE <bytes>", "With maxstorage, sets the size of the parts of large lists and streams."),
     ("POPULATE <count> [<prefix>] [<size>]", "Creates <count> string keys, skipping those that exist."),
     ("PROTOCOL <type>", "Returns an example of a reply type."),
     ("QUICKLIST-PACKED-THRESHOLD <size>", "Accepted for compatibility. Has no effect."),
@@ -49,9 +51,9 @@ const EXAMPLE: f64 = 3.141;
 const PIECE: usize = 256 << 10;
 
 /// The size of a value in an RDB file: that of its DUMP payload without type, version and checksum.
-fn serialized(value: ValueRef) -> Result<usize, Fault> {
+fn serialized(key: &[u8], value: ValueRef) -> Result<usize, Fault> {
     let mut length = 0;
-    rdb::dump_in_pieces(value, &mut |piece| length += piece.len()).ok_or(Fault::NO_MEMORY)?;
+    rdb::dump_in_pieces(value, &mut |piece| length += piece.len()).map_err(|error| error.for_key(key))?;
     Ok(length - 11)
 }
 
@@ -179,7 +181,8 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
             }
-            let length = engine.keyspace.keys(db).held(args.at(2)).map_or(Ok(0), serialized)?;
+            let length =
+                engine.keyspace.keys(db).held(args.at(2)).map_or(Ok(0), |value| serialized(args.at(2), value))?;
             let text = format!("DEBUG LISTPACK: {length} bytes");
             engine.config.log(3, text.as_bytes());
             call.reply().simple("Listpack size written to the log");
@@ -235,6 +238,11 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             })?;
             call.reply().ok();
         }
+        (b"part-size", 3) if STORES_VALUES => {
+            let bytes = crate::commands::int_in(args.at(2), 1..=1 << 20, Fault::NotInteger)?;
+            engine.keyspace.stored.set_part_sizes(Sizes::of_leaf(bytes as usize));
+            call.reply().ok();
+        }
         (b"unload-keys", 2) if STORES_VALUES => {
             engine.unload_all_keys();
             call.reply().ok();
@@ -276,7 +284,7 @@ fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;
     let (encoding, used) = (entry.encoding(), entry.access());
-    let length = keys.held(call.args.at(2)).map_or(Ok(0), serialized)?;
+    let length = keys.held(call.args.at(2)).map_or(Ok(0), |value| serialized(call.args.at(2), value))?;
     let text =
         format!("Value refcount:1 encoding:{encoding} serializedlength:{length} lru:{used} lru_seconds_idle:{idle}");
     call.reply().simple(&text);

@@ -8,8 +8,10 @@ use crate::bytes::sha1::{hex, sha1};
 use crate::keyspace::{Entry, Keyspace, ValueRef};
 use crate::rdb::pages::{to_fault, visit_all, with_value};
 use crate::resp::Fault;
+use crate::structures::list::End;
 use crate::structures::listpack::Item;
-use crate::structures::stream::StreamId;
+use crate::structures::parts::{ForKey, Read};
+use crate::structures::stream::{Order, StreamId};
 
 /// A running SHA-1 digest.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -76,14 +78,14 @@ fn score_text(score: f64) -> Vec<u8> {
 }
 
 fn mix_value(digest: &mut Digest, space: &Keyspace, entry: &Entry) -> Result<(), Fault> {
-    with_value(space, entry, |value| mix_contents(digest, value))?;
+    with_value(space, entry, |value| mix_contents(digest, value))?.for_key(entry.key())?;
     if entry.expire_at().is_some() {
         digest.join(b"!!expire!!");
     }
     Ok(())
 }
 
-fn mix_contents(digest: &mut Digest, value: ValueRef) {
+fn mix_contents(digest: &mut Digest, value: ValueRef) -> Read<()> {
     let kind = |digest: &mut Digest, number: u32| digest.mix(&number.to_be_bytes());
     match value {
         ValueRef::Stored(_) => unreachable!("the value is not loaded"),
@@ -93,7 +95,10 @@ fn mix_contents(digest: &mut Digest, value: ValueRef) {
         }
         ValueRef::List(list) => {
             kind(digest, 1);
-            list.iter().for_each(|item| digest.mix_item(item));
+            list.visit(0, End::Front, |item| {
+                digest.mix_item(item);
+                true
+            })?;
         }
         ValueRef::Set(set) => {
             kind(digest, 2);
@@ -123,13 +128,13 @@ fn mix_contents(digest: &mut Digest, value: ValueRef) {
         ValueRef::Stream(stream) => {
             let stream = stream.if_built();
             kind(digest, 6);
-            for entry in stream.log.range(StreamId::MIN, StreamId::MAX) {
+            stream.log.visit(StreamId::ALL, Order::OldestFirst, usize::MAX, &mut |entry| {
                 digest.mix(format!("{}.{}", entry.id.ms, entry.id.seq).as_bytes());
                 for (field, value) in entry.fields {
                     digest.mix_item(field);
                     digest.mix_item(value);
                 }
-            }
+            })?;
         }
         #[cfg(feature = "json")]
         ValueRef::Json(document) => {
@@ -144,6 +149,7 @@ fn mix_contents(digest: &mut Digest, value: ValueRef) {
             }
         }
     }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -247,6 +247,9 @@ fn persistence(engine: &Engine, text: &mut Section) {
         text.line("stored_values_cached_bytes", engine.keyspace.cached_bytes());
         text.line("stored_values_memory_hits", engine.keyspace.stats.memory_hits);
         text.line("stored_values_storage_hits", engine.keyspace.stats.storage_hits);
+        let (reads, writes) = stored.part_store().map_or((0, 0), |store| store.traffic());
+        text.line("stored_parts_reads", reads);
+        text.line("stored_parts_writes", writes);
         text.line("stored_keys", u64::from(stored.paged().keys));
         text.line("stored_keys_bytes", stored.paged().bytes);
         text.line("stored_keys_page_bytes", stored.paged().stored_bytes);

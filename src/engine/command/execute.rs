@@ -15,7 +15,7 @@ use crate::engine::clients::session::ClientRef;
 use crate::engine::memory::{reply_bounds, Supply};
 use crate::engine::residency::TAG_FULL;
 use crate::engine::{Engine, Metrics, SessionId, Table};
-use crate::keyspace::Words;
+use crate::keyspace::{Words, STORES_VALUES};
 use crate::memory::audit;
 use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
 
@@ -27,6 +27,11 @@ impl Table {
     #[inline]
     pub(in crate::engine) fn find_checked(&self, metrics: &mut Metrics, args: Args) -> Result<Command, Fault> {
         self.find_as(metrics, args.at(0), args)
+    }
+
+    /// Like [`Table::find_checked`], for an effect in the log.
+    pub(in crate::engine) fn find_effect(&self, metrics: &mut Metrics, args: Args) -> Result<Command, Fault> {
+        Table::logged_only(args).map_or_else(|| self.find_checked(metrics, args), Ok)
     }
 
     /// Like [`Table::find_checked`], for a command that goes by `name`.
@@ -173,7 +178,14 @@ impl Engine {
                 };
                 let start = out.len();
                 // A handler can ask for a little more space than it uses.
-                let max_length = if is_scoped { start + scope::MAX_REPLY + REPLY_SLACK } else { usize::MAX };
+                let max_length = if is_scoped {
+                    start + scope::MAX_REPLY + REPLY_SLACK
+                } else if self.keyspace.stored.may_have_parts() {
+                    // A range can be far larger than memory, and must not be read to its end.
+                    self.memory.capacity()
+                } else {
+                    usize::MAX
+                };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
                     reply: Reply::new(out, resp3)
@@ -189,6 +201,9 @@ impl Engine {
                 let handled = handler(&mut context, args);
                 if audit::IS_ON && (handled.is_err() || is_lost()) {
                     audit::end(command.spec.name);
+                }
+                if STORES_VALUES && !self.keyspace.changes.unfolded.is_empty() {
+                    self.log_unfolded(args);
                 }
                 match handled {
                     handled if is_scoped => scope::limit_reply(handled, out, start),

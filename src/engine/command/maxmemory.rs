@@ -227,6 +227,9 @@ impl Engine {
     /// have to, however small that is.
     #[inline(always)]
     pub(super) fn unload_after(&mut self, spec: &Spec) {
+        if self.has_roots_to_tidy() {
+            self.tidy_roots();
+        }
         if self.keyspace.stored.is_active() && spec.has(flags::WRITE) {
             self.release_for(0, Some(Search::Sample));
         }

@@ -192,8 +192,8 @@ impl Engine {
             return bytes;
         }
         let residents = self.keyspace.evictable().filter(|(_, entry)| !entry.is_copy());
-        for reference in residents.filter_map(|(_, entry)| entry.reference()) {
-            bytes += u64::from(reference.length());
+        for (_, entry) in residents {
+            bytes += entry.stored_bytes();
             if bytes >= enough {
                 break;
             }

@@ -7,9 +7,10 @@ pub use list::List;
 
 use crate::bytes::constant::{find, starts_with};
 use crate::commands::grammar::{Begin, KeySpec};
-use crate::commands::spec::{flags, marks, Spec};
-use crate::commands::DataHandler;
+use crate::commands::spec::{flags, marks, Declared, Spec};
+use crate::commands::{parts, DataHandler};
 use crate::engine::EngineHandler;
+use crate::keyspace::STORES_VALUES;
 use crate::resp::{quoted, Args, Fault, MAX_QUOTED_BYTES};
 use crate::structures::ordered::OrderedMap;
 use std::borrow::Cow;
@@ -220,6 +221,21 @@ impl Table {
             let container = command.spec.name.to_ascii_uppercase();
             Fault::naming("ERR unknown subcommand '", quoted(sub), &format!("'. Try {container} HELP."))
         })
+    }
+
+    /// The effect that only the log has, if `args` name it. Its statistics go to the first command, until recovery resets them.
+    #[inline]
+    pub(super) fn logged_only(args: Args) -> Option<Command> {
+        const COMMAND: Command = match parts::LOGGED {
+            [Declared { spec, run: Some(handler) }] => Command::new(spec, Run::Data(*handler)),
+            _ => panic!("there is one such effect"),
+        };
+        (STORES_VALUES && args.len() == 3 && args.at(0) == parts::EFFECT).then_some(COMMAND)
+    }
+
+    /// Like [`Table::resolve`], for an effect in the log.
+    pub(in crate::engine) fn resolve_effect(&self, args: Args) -> Result<Command, Fault> {
+        Table::logged_only(args).map_or_else(|| self.resolve(args.at(0), args), Ok)
     }
 
     /// Whether `rename-command` was used.

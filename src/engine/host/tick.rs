@@ -44,6 +44,9 @@ impl Engine {
         self.loading.tick_notes(&mut self.keyspace, &mut self.persist);
         self.record_pages();
         self.keep_up_pages();
+        if self.has_roots_to_tidy() {
+            self.tidy_roots();
+        }
         self.sweep_values();
         self.prepare_checkpoint();
         let commands = self.metrics.stats.commands;
@@ -97,6 +100,7 @@ impl Engine {
             self.loading.history.due(),
             self.persist.next_tick(now),
             self.next_page_upkeep(),
+            self.has_roots_to_tidy().then_some(now + 1),
             self.next_value_sweep().map(|at| at.max(now + 1)),
             self.replication.next_tick(self.keyspace.now()),
             self.cluster.next_tick(),

@@ -94,7 +94,7 @@ impl Engine {
         let goal = goal(bytes, ledger) + (self.keyspace.stored.paged().bytes / HEADROOM_SHARE).min(MAX_PAGE_HEADROOM);
         let mut freed = self.keyspace.delete_released_now();
         if self.may_sweep() {
-            freed += self.keyspace.finish_sweep(crate::rdb::pages::list_ids);
+            freed += self.keyspace.finish_sweep(crate::rdb::SWEEP_READER);
         }
         // A value that the log reads becomes an orphan, and frees space only with the next sweep or rewrite.
         let has_enough_orphans = |engine: &Engine| engine.keyspace.stored.orphaned_bytes() >= goal;

@@ -1,5 +1,5 @@
 //! Brings data into memory, and moves it out. Any key may be in an unloaded *chunk* of the snapshot or in a *page*, and its
-//! value may be *stored* on its own. `Keyspace::find` sees only what has been loaded, and there are three ways to load:
+//! value may be *stored* on its own. A large list or stream reads its *parts* itself, while a command runs. `Keyspace::find` sees only what has been loaded, and there are three ways to load:
 //!
 //! | For | Entry point |
 //! | --- | --- |
@@ -10,13 +10,14 @@
 //! | Work | Modules |
 //! | --- | --- |
 //! | The steps of loading | [`on_demand`] for chunks, [`key_loading`] for pages, [`value_loading`] for values |
-//! | Moving data out | [`offload`] for values, [`paging`] for keys. The [`working_set`] and [`oversized`] values stay |
+//! | Moving data out | [`offload`] for values, [`paging`] for keys, [`folding`] for parts. The [`working_set`] and [`oversized`] values stay |
 //! | Finding memory | [`shortage`], which unloads before it has `memory` evict or compact |
 //! | Limits of the store | [`storage_eviction`], [`full_store`] |
 //! | Upkeep | [`stored_values`], [`page_upkeep`], [`value_sweep`] |
 //!
 //! `memory` lies below this module, and `command` above it. `tests/layers.rs` holds both boundaries.
 
+mod folding;
 mod for_command;
 mod for_key;
 mod for_walk;

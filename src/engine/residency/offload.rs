@@ -14,6 +14,7 @@ use crate::memory::{can_allocate_block, copy_sparing, push_sparing, Need};
 use crate::persist::Note;
 use crate::rdb::{store_value, StoredError, UNIT};
 use crate::resp::Args;
+use crate::structures::parts::PartStore;
 
 /// A resident value is cold after this many seconds without use. Moving it out earlier could write it again and again.
 const COLD_SECONDS: u32 = 10;
@@ -60,8 +61,10 @@ impl Memory {
         max_visits: usize,
         accepts: &dyn Fn(&Entry, u32) -> bool,
     ) -> Option<(usize, Vec<u8>)> {
+        let sizes = space.stored.folding_sizes();
         let key = space.cold_resident(max_visits, &|key, entry, idle| {
-            !self.working_set.contains(key) && accepts(entry, idle) && self.may_store(entry)
+            let is_foldable = || sizes.is_some_and(|sizes| entry.is_foldable(sizes)) && entry.key().len() <= MAX_KEY;
+            !self.working_set.contains(key) && accepts(entry, idle) && (self.may_store(entry) || is_foldable())
         })?;
         let entry = space.entry_of(key, |entry| entry.is_large_resident())?;
         Some((key.db(), copy_sparing(entry.key())?))
@@ -86,7 +89,7 @@ impl Memory {
             };
             let reference = write_value(owner, Some(staged), db, &key)?;
             // No key of the current keyspace refers to it.
-            owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+            owner.stored.update(|ledger| ledger.orphaned += reference.weight());
             staged.refer_to_stored(db, &key, reference, false);
         }
         Ok(())
@@ -120,7 +123,8 @@ impl Engine {
 
     #[inline(never)]
     fn shed_anything(&mut self, goal: Goal, search: Search) -> bool {
-        if self.shed_excess_keys(goal) || self.shed_loaded() {
+        let drop_parts = |engine: &Engine| engine.keyspace.stored.part_store().is_some_and(PartStore::drop_cached);
+        if self.shed_excess_keys(goal) || self.shed_loaded() || drop_parts(self) {
             return true;
         }
         // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
@@ -231,6 +235,9 @@ impl Engine {
         if let Some(position) = self.keyspace.untidy_page_table().filter(|_| self.may_tidy()) {
             self.tidy_pages(position);
         }
+        if self.has_roots_to_tidy() {
+            self.tidy_roots();
+        }
         if incoming > 0 {
             self.memory.working_set.shrink_to(self.memory.max_storable().saturating_sub(incoming));
         }
@@ -301,7 +308,10 @@ impl Engine {
             let keys = self.keyspace.database(db).iter().filter(can_store).filter(|entry| self.memory.may_store(entry));
             let mut names = Vec::new();
             _ = keys.map(Entry::key).try_for_each(|key| push_sparing(&mut names, copy_sparing(key)?));
-            names.iter().for_each(|key| _ = self.may_move_out() && self.move_out(db, key));
+            for key in &names {
+                while self.may_move_out() && self.fold_for_memory(db, key) == Some(true) {}
+                _ = self.may_move_out() && self.move_out(db, key);
+            }
         }
         while self.keyspace.drop_cached() {}
     }
@@ -324,12 +334,15 @@ impl Engine {
         name.is_some_and(|name| self.move_out(key.db(), &name))
     }
 
-    /// Moves a resident value to the store, and drops it from memory.
+    /// Moves a resident value to the store, and drops it from memory. Of a large list or stream, it moves some nodes.
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
         debug_assert!(self.keyspace.changes.is_recorded(), "a replay would apply an effect to its own result");
         if !can_allocate_block(2 * UNIT) {
             // Without a buffer for the encoder, full memory could not be freed.
             self.with_owners(|memory, owners| memory.compact_with_reserve(Need::default().piece(2 * UNIT), owners));
+        }
+        if let Some(has_folded) = self.fold_for_memory(db, key) {
+            return has_folded;
         }
         let is_moved = self.persist.is_room_in_log(2 * key.len() + 256) && self.store_key(db, key, false);
         if is_moved {

@@ -55,7 +55,7 @@ impl Target for ChunkTarget<'_> {
         if Note::is_note(args) {
             return Note::decode(args).map(|note| note.restore(db, self.space)).ok_or_else(invalid);
         }
-        let command = self.table.resolve(args.at(0), args).ok().filter(|command| command.spec.takes(args.len()));
+        let command = self.table.resolve_effect(args).ok().filter(|command| command.spec.takes(args.len()));
         let Some(Command { run: Run::Data(handler), spec, .. }) = command else {
             return Err(omitted_family(args.at(0)).map_or_else(invalid, Failure::Lacks));
         };
@@ -79,6 +79,9 @@ impl Target for ChunkTarget<'_> {
         }
         match result {
             Err(fault) if fault.is_out_of_memory() => Err(Failure::NoMemory(args.size().max(crate::memory::missed()))),
+            Err(fault) if fault.code() == "IOERR" => {
+                Err(Failure::Store(fault.text().trim_start_matches("IOERR ").into()))
+            }
             // As in a full recovery, a command that failed halfway fails again.
             _ => Ok(()),
         }
@@ -301,7 +304,7 @@ impl Engine {
     pub(super) fn load_stored_sample(&mut self) -> bool {
         let index = pick_evictable(&mut self.keyspace, &self.persist).filter(|&index| self.load_chunk(index).is_ok());
         let Some((index, state)) = index.zip(self.persist.on_demand.as_ref()) else { return false };
-        let is_candidate = |entry: &&Entry| entry.reference().is_some() && self.keyspace.is_evictable(entry);
+        let is_candidate = |entry: &&Entry| entry.stored_bytes() > 0 && self.keyspace.is_evictable(entry);
         self.residency.stored_candidates += state.entries(index, &self.keyspace).filter(is_candidate).count() as u64;
         true
     }

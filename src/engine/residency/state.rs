@@ -44,6 +44,8 @@ pub struct Residency {
     pub(super) store_failed_at: Option<i64>,
     /// The keys of the chunks that were loaded in search of values to move out, and had none.
     pub(super) searched_in_vain: u64,
+    /// The steps on roots that the last writes have paid for.
+    pub(super) extra_steps: usize,
 }
 
 impl Relocate for Residency {
@@ -82,6 +84,7 @@ impl Engine {
         debug_assert!(keyspace.keys_in_use().is_empty(), "only a running command keeps values from moving out");
         debug_assert!(keyspace.paging.wanted.is_empty(), "a command's undeclared keys end with it");
         debug_assert!(keyspace.paging.taken.is_empty(), "a key that has left its page is logged with that change");
+        debug_assert!(keyspace.changes.unfolded.is_empty(), "a handler's splices are logged ahead of its effects");
         debug_assert_eq!(
             memory.unloaded,
             persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size()),

@@ -56,12 +56,13 @@ impl Engine {
             let (db, segment, mut from) = (position / SEGMENTS, position % SEGMENTS, Some(0));
             while let Some(at) = from {
                 let (entries, next) = self.keyspace.entries_from(db, segment, at);
-                let stored = entries.into_iter().filter(|entry| entry.reference().is_some());
+                let stored = entries.into_iter().filter(|entry| entry.stored_bytes() > 0);
                 let keys: Option<Vec<_>> = stored.map(Entry::key).map(crate::memory::copy_sparing).collect();
                 for key in keys.ok_or(Fault::NO_MEMORY)? {
                     self.load_value(self.keyspace.handle(db, &key), true, Eviction::NONE)?;
                     self.make_resident(db, &key)?;
                     self.keyspace.take_back(db, &key);
+                    self.take_parts_back(db, &key)?;
                     // Keys would otherwise be evicted for the values.
                     if (1..self.memory.data_bytes()).contains(&self.memory.limit()) {
                         return Err(Fault::NO_MEMORY);
@@ -91,6 +92,7 @@ impl Engine {
             state.count_value_reads(position, bytes, &mut self.keyspace);
         }
         end_use(&mut self.keyspace, db, command.spec, args, has_changed);
+        self.allow_steps_for(args);
         self.keyspace.unpin_keys(self.memory.running.is_in_transaction());
         if self.effects.mutes(LOG) || !self.persist.log.is_on() {
             self.keyspace.stored.orphan_released();

@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
 use crate::memory::{largest_stored, push_sparing, Need, RESERVE};
 use crate::persist::Failure;
-use crate::rdb::{describe_unreadable, StoredError, ValueLoader, VALUES_TOO_LARGE};
+use crate::rdb::{describe_unreadable, load_value, StoredError, ValueLoader, VALUES_TOO_LARGE};
 use crate::resp::{Args, Fault};
 
 /// A write to values above this fraction makes the next checkpoint rewrite their chunks.
@@ -59,6 +59,11 @@ impl From<Unloadable> for Fault {
     }
 }
 
+/// An extended stream is never stored whole, but can have parts.
+fn is_large(entry: &Entry) -> bool {
+    entry.is_storable() || entry.value().is_extended_stream()
+}
+
 /// Protects the large values that a command can access, and returns the memory of those that must be loaded.
 fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result<usize, Unloadable> {
     let (mut keys, mut is_complete) = (Vec::new(), true);
@@ -67,7 +72,7 @@ fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result
         spec.visit_keys(args, &mut |index, usage| {
             let Some(key) = args.get(index).filter(|_| usage != "not_key" && !usage.starts_with("OW")) else { return };
             let is_live = |entry: &&Entry| space.suspends_expiry || entry.expire_at().is_none_or(|at| at > space.now());
-            if space.find(db, key).filter(is_live).is_some_and(Entry::is_storable) {
+            if space.find(db, key).filter(is_live).is_some_and(is_large) {
                 is_complete &= push_sparing(&mut keys, space.handle(db, key)).is_some();
             }
         });
@@ -84,6 +89,9 @@ fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result
 
 /// Ends a command's use of its values, and records the large ones that it has written.
 pub(in crate::engine) fn end_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args, has_changed: bool) {
+    for index in 0..if spec.has(flags::WRITE) { space.keys_in_use().len() } else { 0 } {
+        space.settle_root(space.keys_in_use()[index]);
+    }
     space.end_use(has_changed, spec.is_marked(marks::BULK));
     if has_changed && spec.has(flags::WRITE) {
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..space.databases() } else { db..db + 1 };
@@ -109,7 +117,7 @@ pub(super) fn load_for_replay(space: &mut Keyspace, db: usize, spec: &Spec, args
         while let Some(reference) = unloaded_at(space, key) {
             // Earlier effects may have replaced a large value with its reference.
             space.free_garbage();
-            match resume(space, &mut ValueLoader::new(reference)) {
+            match load_value(space, reference) {
                 Ok(value) => space.cache_value(key, reference, value, true),
                 Err(StoredError::NoMemory(bytes)) => return Err(Unloadable::no_memory(bytes.max(total))),
                 Err(error) => return Err(Unloadable::new(space, key, error)),
@@ -156,7 +164,7 @@ impl Engine {
 
     /// Reads a value in pieces. While room is made for the next, the engine has the loader's buffers, so that they can move.
     fn read_value(&mut self, reference: Reference, eviction: Eviction) -> Result<Value, StoredError> {
-        let mut loader = ValueLoader::new(reference);
+        let mut loader = ValueLoader::new(reference, self.keyspace.stored.part_store());
         let mut value = None;
         let mut is_paused = false;
         let result = self.read_with_room(eviction, &mut |engine, shortages| {

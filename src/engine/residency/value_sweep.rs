@@ -79,7 +79,7 @@ impl Engine {
         let now = self.keyspace.now();
         let reason = if self.persist.log.is_on() { Reason::Rewrite } else { Reason::Save };
         let result = if self.keyspace.stored.is_sweeping() {
-            self.keyspace.sweep_some(crate::rdb::pages::list_ids).map(|has_ended| {
+            self.keyspace.sweep_some(crate::rdb::SWEEP_READER).map(|has_ended| {
                 if has_ended {
                     self.persist.log_ledger(now);
                 }
@@ -105,8 +105,9 @@ impl Engine {
         self.replication.is_loading_snapshot() || self.loading.is_active()
     }
 
-    /// Cuts and a replica's next keyspace refer to values that the keyspace does not.
+    /// Cuts, clones of roots and a replica's next keyspace refer to values that the keyspace does not.
     pub(super) fn may_sweep(&self) -> bool {
-        !self.keyspace.tracker.has_other_cuts() && !self.is_loading_keyspace()
+        let is_held = self.keyspace.stored.part_store().is_some_and(|store| store.is_held());
+        !is_held && !self.keyspace.tracker.has_other_cuts() && !self.is_loading_keyspace()
     }
 }

@@ -338,7 +338,9 @@ impl Engine {
         if let Some(tracks) = self.sessions.get_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
             tracks.caching = run.caching;
         }
-        self.effects.mute(run.muted);
+        // The log names positions in collections in parts, so it must have every change before them.
+        let unmuted = if self.keyspace.stored.may_have_parts() { LOG } else { 0 };
+        self.effects.mute(run.muted & !unmuted);
         self.run_inside(id, command, args, out, OnWait::Refuse);
         self.effects.mute(0);
         Ok(())

@@ -268,6 +268,7 @@ impl Engine {
         let has_pages =
             self.keyspace.changes.whole && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.has_pages);
         let muted = if has_pages { muted & !LOG } else { muted };
+        let resolved = self.keyspace.changes.resolved.take().filter(|_| crate::keyspace::STORES_VALUES);
         let changes = &mut self.keyspace.changes;
         if muted == LOG | REPLICAS {
             changes.effects.clear();
@@ -275,6 +276,7 @@ impl Engine {
         let args = args
             .filter(|_| muted != LOG | REPLICAS)
             .filter(|args| changes.effects.is_empty() || matches!(args, Words::Spliced(..)));
+        let logged = resolved.as_ref().map(|words| Words::Made(words)).or(args);
         let (removals, own) = (changes.removals.len(), changes.effects.len() + args.is_some() as usize);
         if removals + own == 0 {
             return;
@@ -285,7 +287,7 @@ impl Engine {
             self.persist.quota.break_log();
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_on() {
-            self.persist.file_changes(&mut self.keyspace, &self.table, db, args, muted & LOG != 0);
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, logged, muted & LOG != 0);
         }
         if removals > 0 {
             self.make_room_for_removals(args);
@@ -293,7 +295,10 @@ impl Engine {
         let now = self.keyspace.now();
         let (changes, stream) = (&mut self.keyspace.changes, &mut self.effects);
         let mut begun = stream.begun;
+        let mut for_log = self.persist.log.buffer.as_ref().and(logged);
         for (group, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
+            // The log is the first reader.
+            let args = for_log.take().or(args);
             let is_unmuted = muted & group == 0;
             if !is_unmuted && removals == 0 {
                 continue;

@@ -113,7 +113,7 @@ fn log2(number: u32) -> i32 {
 /// The logarithm of an entry's size in memory or in the store. O(1), so it is a guess for a large collection.
 fn log_size(entry: &Entry) -> i32 {
     let bytes = match (entry.reference(), entry.value()) {
-        (Some(reference), _) => reference.length() as usize,
+        (Some(reference), _) => usize::try_from(reference.weight()).unwrap_or(usize::MAX),
         (_, ValueRef::Str(string)) => string.len() + entry.key().len(),
         (_, value) if value.is_large() => value.len().saturating_mul(32),
         _ => entry.footprint(1),

@@ -88,7 +88,7 @@ impl Keyspace {
         self.paging.taken.push((db, entry.copy()));
         if let Some(reference) = entry.reference() {
             // A sweep may have visited the resident keys, but not yet this page.
-            self.stored.spare_from_sweep(reference.id());
+            self.stored.spare_taken(reference);
             self.note_large(place);
         }
         self.paging.must_log = true;

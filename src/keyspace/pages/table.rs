@@ -88,7 +88,7 @@ impl Counts {
             values,
             volatile_values: volatile & values,
             bytes: traits.bytes.into(),
-            value_bytes: entry.reference().map_or(0, |reference| reference.length().into()),
+            value_bytes: entry.reference().map_or(0, |reference| reference.weight()),
             stored_bytes: 0,
         }
     }

@@ -93,6 +93,7 @@ impl Entry {
         self.reference().is_some()
             || match self.value() {
                 ValueRef::Str(string) => string.len() >= MIN_STORED,
+                value if value.has_parts() => !value.is_timed(),
                 value => !value.is_timed() && (value.len() >= MIN_STORED || self.value_bytes(1) >= MIN_STORED),
             }
     }
@@ -105,8 +106,17 @@ impl Keys<'_> {
     pub(in crate::keyspace) fn open_stored(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let (handle, space) = (Handle { db: self.db, place: self.place(key) }, &mut *self.space);
         let entry = space.databases[self.db].find_mut(handle.place, key)?;
-        space.stored.cache.opened.push((handle, entry.make_resident()));
-        Some(entry)
+        let reference = entry.make_resident();
+        if !reference.has_parts() {
+            space.stored.cache.opened.push((handle, reference));
+            return space.databases[self.db].find_mut(handle.place, key);
+        }
+        // A root never returns to its stored copy, because unfolding changes it without changing its elements.
+        let part_bytes = entry.value().part_bytes();
+        space.release_opened(reference, part_bytes);
+        space.count_replay_reads(reference.length().into());
+        space.note_large(handle.place);
+        space.databases[self.db].find_mut(handle.place, key)
     }
 
     /// Asks for the value of a key that the command has not declared. Returns whether it is in memory already. If not, the
@@ -196,6 +206,12 @@ impl Keyspace {
         self.stored.cache.replay_bytes = self.stored.cache.replay_bytes.max(bytes);
     }
 
+    /// Records that a replay of the running command would read parts of this size.
+    pub fn count_replay_reads(&mut self, bytes: u64) {
+        let cache = &mut self.stored.cache;
+        cache.replay_bytes = cache.replay_bytes.saturating_add(u32::try_from(bytes).unwrap_or(u32::MAX));
+    }
+
     /// The position of a key of the running command, and the bytes of stored values that its replay would read, if any.
     pub fn reads_of_replay(&self) -> Option<(usize, u32)> {
         let Cache { in_use, opened, replay_bytes, .. } = &self.stored.cache;
@@ -231,8 +247,7 @@ impl Keyspace {
                 // Its item is still in the queue, because the value has been in use.
                 Some(entry) => entry.store_as(reference),
                 None => {
-                    reference.set_read_by_log();
-                    self.release(reference);
+                    self.release_opened(reference, 0);
                     self.note_large(key.place);
                 }
             }

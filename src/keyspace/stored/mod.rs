@@ -15,9 +15,11 @@
 //!
 //! The engine loads a command's values before it runs (`cache.rs`), so handlers see ordinary values. `residents.rs` finds
 //! the values to move out, and `reclaim.rs` deletes those that nothing refers to any more. `staging.rs` stores values before
-//! the database has opened.
+//! the database has opened. A large list or stream is stored in parts instead (`parts.rs`), and only its root moves as above.
 
 mod cache;
+mod marking;
+mod parts;
 mod reclaim;
 mod reference;
 mod residents;
@@ -25,10 +27,12 @@ mod scan;
 mod staging;
 
 pub use cache::Handle;
+pub use reclaim::SweepReader;
 pub(super) use reference::Type;
 pub use reference::{Reference, REFERENCE_BYTES};
 
 use super::Counts;
+use crate::structures::parts::PartStore;
 use serde::{Deserialize, Serialize};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -84,6 +88,9 @@ pub struct Ledger {
     /// Keys have been paged. The format version records this.
     #[serde(skip)]
     pub has_pages: bool,
+    /// Collections have been stored in parts. The format version records this, and implies `has_pages`.
+    #[serde(skip)]
+    pub has_parts: bool,
 }
 
 /// The store and its ledger, which the keyspace shares with the log and with running exports.
@@ -117,6 +124,8 @@ pub struct StoredValues {
     pub(super) evictable: scan::SparseScan,
     reclaim: reclaim::Reclaim,
     staging: Option<staging::Staging>,
+    /// A build without parts has no room for their state.
+    parts: [parts::Parts; IS_BUILT as usize],
 }
 
 impl StoredValues {
@@ -194,7 +203,9 @@ impl StoredValues {
 
     /// Takes the host's store, before recovery.
     pub fn attach(&mut self, store: Box<dyn ValueStore>) {
-        self.disk = Some(Rc::new(Disk { store, ledger: Cell::new(None), failure: RefCell::new(None) }));
+        let disk = Rc::new(Disk { store, ledger: Cell::new(None), failure: RefCell::new(None) });
+        self.parts.iter_mut().for_each(|parts| parts.store = PartStore::new(disk.clone()));
+        self.disk = Some(disk);
         self.set_ledger(None);
     }
 
@@ -241,6 +252,7 @@ impl StoredValues {
     /// Forgets all values, because the store has been emptied.
     pub fn reset(&mut self) {
         self.reclaim = Default::default();
+        self.part_store().iter().for_each(|store| _ = store.drop_cached());
         self.set_ledger(None);
     }
 
@@ -255,6 +267,7 @@ impl crate::memory::Relocate for StoredValues {
         if IS_BUILT {
             self.cache.relocate(mover);
             self.reclaim.relocate(mover);
+            self.parts.iter_mut().for_each(|parts| parts.relocate(mover));
         }
     }
 }

@@ -7,8 +7,10 @@
 //! A *sweep* deletes orphans, and anything that a crash has left behind. It begins with a snapshot that replaces the whole
 //! log. Once that is stored, it lists the store and deletes each value that no key has referred to since the snapshot began.
 //!
-//! The pages and directories of paged keys are deleted in the same way.
+//! The pages and directories of paged keys are deleted in the same way. The parts of collections are deleted only by sweeps
+//! (`marking.rs`).
 
+use super::marking::{LoadValue, Marking};
 use super::{Reference, StoredValues};
 use crate::keyspace::{Blob, Database, Keyspace};
 use crate::memory::{push_sparing, room_for, Mover, Relocate};
@@ -25,8 +27,17 @@ const DELETIONS: usize = 128;
 /// The most page tables whose IDs one step of a sweep reads.
 const MARKED_TABLES: usize = 8;
 
-/// Visits the IDs that the page table at a position leads to.
-type ListIds = fn(&Keyspace, usize, &mut dyn FnMut(u64)) -> Result<(), String>;
+/// Visits the directory, the pages and the values that the page table at a position leads to.
+type ListPaged = fn(&Keyspace, usize, &mut dyn FnMut(Reference)) -> Result<(), String>;
+
+/// The decoders with which a sweep follows the references in the store.
+#[derive(Clone, Copy)]
+pub struct SweepReader {
+    /// Reads pages.
+    pub list_paged: ListPaged,
+    /// Reads the root of a collection in parts.
+    pub load_value: LoadValue,
+}
 
 /// The most IDs that a sweep compares with the keys at once, and the number that it tries if memory is short.
 const PAGE_SIZES: [usize; 3] = [1 << 18, 1 << 14, 1 << 10];
@@ -58,6 +69,7 @@ struct Sweep {
     dead: Vec<f64>,
     /// While that list still has live IDs, which are negated as they are found: the position of the next page table.
     marking: Option<usize>,
+    trees: Marking,
 }
 
 /// Marks an ID as live, if it is in the list.
@@ -72,20 +84,22 @@ impl Relocate for Reclaim {
         if let Some(sweep) = &mut self.sweep {
             mover.vector(&mut sweep.spared);
             mover.vector(&mut sweep.dead);
+            sweep.trees.relocate(mover);
         }
     }
 }
 
 fn stored_bytes(database: &Database) -> u64 {
-    let references = database.iter().filter(|entry| !entry.is_copy()).filter_map(|entry| entry.reference());
-    references.map(|one| u64::from(one.length())).sum::<u64>() + database.pages.counts.value_bytes
+    let residents = database.iter().filter(|entry| !entry.is_copy());
+    residents.map(|entry| entry.stored_bytes()).sum::<u64>() + database.pages.counts.value_bytes
 }
 
 impl StoredValues {
     /// The memory of the lists of values that wait to be deleted from the store.
     pub fn reclaim_bytes(&self) -> usize {
         let ids = self.reclaim.sweep.as_ref().map_or(0, |sweep| sweep.spared.capacity() + sweep.dead.capacity());
-        ids * size_of::<u64>() + self.reclaim.released.capacity() * size_of::<Reference>()
+        let trees = self.reclaim.sweep.as_ref().map_or(0, |sweep| sweep.trees.heap_bytes());
+        trees + ids * size_of::<u64>() + self.reclaim.released.capacity() * size_of::<Reference>()
     }
 
     /// Makes a sweep due. One that is running starts over, because its result could not be trusted.
@@ -103,8 +117,16 @@ impl StoredValues {
         self.reclaim.cut_id = self.last_id;
     }
 
+    /// Keeps a running sweep from missing the value of a key that has left its page.
+    pub(in crate::keyspace) fn spare_taken(&mut self, reference: Reference) {
+        if self.reclaim.sweep.as_mut().is_some_and(|sweep| sweep.trees.add(reference).is_none()) {
+            self.request_sweep();
+        }
+        self.spare_from_sweep(reference.id());
+    }
+
     /// Keeps a running sweep from deleting an ID.
-    pub(in crate::keyspace) fn spare_from_sweep(&mut self, id: u64) {
+    fn spare_from_sweep(&mut self, id: u64) {
         let sweep = self.reclaim.sweep.as_mut().filter(|sweep| id <= sweep.began_with.last_id);
         if sweep.is_some_and(|sweep| push_sparing(&mut sweep.spared, id).is_none()) {
             self.request_sweep();
@@ -221,13 +243,25 @@ impl Keyspace {
         if let Some(disk) = self.stored.disk().filter(|_| self.stored.is_staged(reference.id())) {
             // A sweep follows staging, and deletes the value if this fails.
             _ = disk.store.delete(reference.id());
-            return self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.length().into()));
+            return self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.weight()));
         }
         if self.replays {
             return;
         }
-        self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.length().into()));
+        self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(reference.weight()));
         self.delete_later(reference);
+    }
+
+    /// The same for a value that has become resident. A root keeps its parts, which have `part_bytes`.
+    pub(super) fn release_opened(&mut self, mut reference: Reference, part_bytes: u64) {
+        reference.set_read_by_log();
+        self.release(reference);
+        if part_bytes > 0 && !self.replays {
+            self.stored.update(|ledger| {
+                ledger.live += part_bytes;
+                ledger.orphaned -= reference.weight() - u64::from(reference.length());
+            });
+        }
     }
 
     /// Records that a page or a directory has been replaced.
@@ -247,7 +281,7 @@ impl Keyspace {
     fn delete_later(&mut self, reference: Reference) {
         let stored = &mut self.stored;
         if reference.is_read_by_log() || push_sparing(&mut stored.reclaim.released, reference).is_none() {
-            stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+            stored.update(|ledger| ledger.orphaned += reference.weight());
         }
         stored.spare_from_sweep(reference.id());
     }
@@ -264,7 +298,7 @@ impl Keyspace {
     }
 
     /// Deletes all values that no key refers to. All keys must be loaded, and no snapshot or log may be left in the store.
-    pub fn delete_unused_now(&mut self, list_ids: ListIds) {
+    pub fn delete_unused_now(&mut self, reader: SweepReader) {
         if self.tracker.has_other_cuts() {
             self.give_up_cuts();
         }
@@ -272,14 +306,14 @@ impl Keyspace {
         self.stored.reclaim.sweep = None;
         self.begin_sweep(0);
         self.stored.end_snapshot(0, true);
-        self.finish_sweep(list_ids);
+        self.finish_sweep(reader);
     }
 
     /// Runs the remaining steps of a sweep whose snapshot is stored, and returns the size of its orphans.
-    pub fn finish_sweep(&mut self, list_ids: ListIds) -> u64 {
+    pub fn finish_sweep(&mut self, reader: SweepReader) -> u64 {
         let before = self.stored.orphaned_bytes();
         while self.stored.is_sweeping() {
-            if self.sweep_some(list_ids).is_err() {
+            if self.sweep_some(reader).is_err() {
                 self.stored.request_sweep();
             }
         }
@@ -315,6 +349,7 @@ impl Keyspace {
             return;
         }
         self.count_stored();
+        let Some(trees) = Marking::begin(self) else { return };
         self.stored.reclaim.sweep = Some(Sweep {
             snapshot,
             is_stored: false,
@@ -323,11 +358,37 @@ impl Keyspace {
             next: Some(0),
             dead: Vec::new(),
             marking: None,
+            trees,
         });
     }
 
+    /// Marks the values that some page tables or trees refer to. After the last ones, only dead IDs are left.
+    fn mark_some(&self, sweep: &mut Sweep, reader: SweepReader) -> Result<(), String> {
+        let Sweep { dead, trees, spared, marking, .. } = sweep;
+        let first = marking.unwrap_or(0);
+        let mut positions = self.page_tables().map(|(position, _)| position).filter(|&position| position >= first);
+        let mut has_memory = true;
+        for position in positions.by_ref().take(MARKED_TABLES) {
+            (reader.list_paged)(self, position, &mut |reference| {
+                mark(dead, reference.id());
+                has_memory &= trees.add_paged(reference).is_some();
+            })?;
+        }
+        has_memory.then_some(()).ok_or("not enough memory")?;
+        let is_walked = trees.step(self, reader.load_value, &mut |id| mark(dead, id));
+        let is_walked = is_walked.map_err(|error| format!("cannot read a collection: {}", error.reason()))?;
+        *marking = positions.next().or((!is_walked).then_some(usize::MAX));
+        if marking.is_none() {
+            spared.iter().for_each(|&id| mark(dead, id));
+            dead.retain(|&id| id > 0.0);
+            dead.reverse();
+            dead.shrink_to_fit();
+        }
+        Ok(())
+    }
+
     /// Runs a step of the sweep, and returns whether that has ended it. After an error, it must begin again.
-    pub fn sweep_some(&mut self, list_ids: ListIds) -> Result<bool, String> {
+    pub fn sweep_some(&mut self, reader: SweepReader) -> Result<bool, String> {
         let (Some(disk), Some(mut sweep)) = (self.stored.disk().cloned(), self.stored.reclaim.sweep.take()) else {
             return Ok(false);
         };
@@ -344,19 +405,10 @@ impl Keyspace {
             entries.filter_map(|entry| entry.reference()).for_each(|reference| mark(&mut ids, reference.id()));
             sweep.marking = (!ids.is_empty()).then_some(0);
             sweep.dead = ids;
+            sweep.trees.rewind();
         }
-        if let Some(first) = sweep.marking {
-            let mut positions = self.page_tables().map(|(position, _)| position).filter(|&position| position >= first);
-            for position in positions.by_ref().take(MARKED_TABLES) {
-                list_ids(self, position, &mut |id| mark(&mut sweep.dead, id))?;
-            }
-            sweep.marking = positions.next();
-            if sweep.marking.is_none() {
-                sweep.spared.iter().for_each(|&id| mark(&mut sweep.dead, id));
-                sweep.dead.retain(|&id| id > 0.0);
-                sweep.dead.reverse();
-                sweep.dead.shrink_to_fit();
-            }
+        if sweep.marking.is_some() {
+            self.mark_some(&mut sweep, reader)?;
         }
         for _ in 0..if sweep.marking.is_none() { DELETIONS } else { 0 } {
             let Some(id) = sweep.dead.pop() else { break };

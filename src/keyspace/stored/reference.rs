@@ -6,6 +6,9 @@
 //!
 //! `memory` is eight times the binary logarithm of the memory that the value takes, rounded up. The lowest three bits of
 //! the flags are the value's [`Type`].
+//!
+//! The root of a collection in parts has two sizes in place of its length: its own, and that with all its parts. Each is a
+//! u16 LE with an exponent of 5 bits and a mantissa of 11, rounded up. The stored root is padded to its rounded size.
 
 use crate::keyspace::ValueRef;
 
@@ -25,6 +28,23 @@ pub(super) const REUSED: u8 = 1 << 5;
 
 /// The running command has loaded the value.
 pub(super) const FRESH: u8 = 1 << 6;
+
+/// The value is the root of a collection in parts.
+const PARTS: u8 = 1 << 7;
+
+const MANTISSA_BITS: u32 = 11;
+
+/// Encodes the least size of 16 bits that is at least `bytes`.
+fn pack_size(bytes: u64) -> u16 {
+    let exponent = (u64::BITS - bytes.leading_zeros()).saturating_sub(MANTISSA_BITS);
+    let mantissa = bytes.div_ceil(1 << exponent);
+    let carry = (mantissa >> MANTISSA_BITS) as u32;
+    u16::try_from(u64::from(exponent + carry) << MANTISSA_BITS | mantissa >> carry).unwrap_or(u16::MAX)
+}
+
+fn unpack_size(size: u16) -> u64 {
+    (u64::from(size) % (1 << MANTISSA_BITS)) << (size >> MANTISSA_BITS)
+}
 
 /// The type of a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,7 +73,31 @@ impl Reference {
         let shift = memory.max(16).ilog2() - 3;
         let class = 8 * (shift as usize + 2) + memory.div_ceil(1 << shift);
         bytes[9..].copy_from_slice(&[rdb_type, class.min(255) as u8, Self::flags_of(value)]);
+        if value.has_parts() {
+            bytes[5..7].copy_from_slice(&pack_size(length.into()).to_le_bytes());
+            bytes[7..9].copy_from_slice(&pack_size(u64::from(length) + value.part_bytes()).to_le_bytes());
+            bytes[11] |= PARTS;
+        }
         Reference(bytes).noted()
+    }
+
+    /// The length to which a stored root of `length` bytes must be padded.
+    pub fn padded_length(length: usize) -> usize {
+        unpack_size(pack_size(length as u64)) as usize
+    }
+
+    /// Whether the value is the root of a collection in parts. Its stored bytes then are not valid RDB.
+    #[inline]
+    pub fn has_parts(self) -> bool {
+        super::IS_BUILT && self.has(PARTS)
+    }
+
+    /// The space that the value takes in the store, including any parts.
+    pub fn weight(self) -> u64 {
+        if self.has_parts() {
+            return unpack_size(u16::from_le_bytes([self.0[7], self.0[8]]));
+        }
+        self.length().into()
     }
 
     /// The flags for the type and the encoding of a value.
@@ -115,6 +159,9 @@ impl Reference {
     /// The value's length in the store.
     pub fn length(self) -> u32 {
         let [_, _, _, _, _, a, b, c, d, ..] = self.0;
+        if self.has_parts() {
+            return unpack_size(u16::from_le_bytes([a, b])) as u32;
+        }
         u32::from_le_bytes([a, b, c, d])
     }
 
@@ -148,8 +195,9 @@ impl Reference {
         self.has(COMPACT)
     }
 
+    /// Whether only a sweep may delete the value. That is so for a root, because a running sweep may have yet to read it.
     pub(in crate::keyspace) fn is_read_by_log(self) -> bool {
-        self.has(READ_BY_LOG)
+        self.has(READ_BY_LOG) || self.has_parts()
     }
 
     pub(super) fn set_read_by_log(&mut self) {

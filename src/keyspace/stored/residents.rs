@@ -49,11 +49,21 @@ impl Keyspace {
     pub fn note_written(&mut self, db: usize, key: &[u8]) {
         let handle @ Handle { place, .. } = self.handle(db, key);
         let Some(entry) = self.databases[db].find(place, key) else { return };
+        let may_have_grown = entry.root().is_some_and(|root| root.may_be_untidy());
         let Search { scan, listed, .. } = &mut self.stored.residents;
-        if entry.reference().is_some() {
+        if entry.reference().is_some() || entry.value().has_parts() {
             self.stored.evictable.flag(place.segment);
-        } else if !scan.is_flagged(place.segment) && entry.is_storable() && !listed.contains(&Some(handle)) {
+        }
+        if entry.reference().is_none()
+            && !scan.is_flagged(place.segment)
+            && entry.is_storable()
+            && !listed.contains(&Some(handle))
+        {
             scan.flag(place.segment);
+        }
+        // The command may have created it, so that it was not in use.
+        if may_have_grown {
+            self.settle_root(handle);
         }
     }
 
@@ -148,7 +158,13 @@ impl Keyspace {
         let handle = self.handle(db, key);
         self.keys(db).will_write(handle.place, key);
         let Some(entry) = self.databases[db].find_mut(handle.place, key) else { return };
+        // The reference's weight includes them.
+        let part_bytes = entry.value().part_bytes();
         entry.store_as(reference);
+        if part_bytes > 0 {
+            self.stored.update(|ledger| ledger.live = ledger.live.saturating_sub(part_bytes));
+        }
+        let Some(entry) = self.databases[db].find_mut(handle.place, key) else { return };
         self.stored.evictable.flag(handle.place.segment);
         match is_kept {
             true => self.enqueue(handle, reference, false),
@@ -160,10 +176,12 @@ impl Keyspace {
     pub fn take_back(&mut self, db: usize, key: &[u8]) {
         let place = self.handle(db, key).place;
         self.keys(db).will_write(place, key);
-        let Some(entry) = self.databases[db].find_mut(place, key) else { return };
-        let mut reference = entry.make_resident();
+        let Some(entry) = self.databases[db].find_mut(place, key).filter(|entry| entry.reference().is_some()) else {
+            return;
+        };
+        let reference = entry.make_resident();
+        let part_bytes = entry.value().part_bytes();
         // The change is not logged, so the store refers to the value until the next snapshot.
-        reference.set_read_by_log();
-        self.release(reference);
+        self.release_opened(reference, part_bytes);
     }
 }

@@ -29,7 +29,7 @@ impl StoredValues {
 
     /// Counts a value that has just been stored for a key.
     pub fn count_new(&mut self, reference: Reference) {
-        self.update(|ledger| ledger.live += u64::from(reference.length()));
+        self.update(|ledger| ledger.live += reference.weight());
         self.staging.iter_mut().for_each(|staging| staging.has_values = true);
     }
 

@@ -174,8 +174,10 @@ impl KeyLoader {
             let kind = reader.byte()?;
             self.key.set(key, reader)?;
             self.key.hold_place(1, space.database(self.db).unallocated_bytes(), reader)?;
-            let (decoder, is_stored) =
-                (Decoder::new(kind, reader), kind == types::STORED && space.stored.disk().is_some());
+            let (decoder, is_stored) = (
+                Decoder::new(kind, reader).with_parts(space.stored.part_store()),
+                kind == types::STORED && space.stored.disk().is_some(),
+            );
             self.partial = Some(PartialKey { expire_at, access, decoder, is_stored, cost: 0 });
             return Ok(());
         };

@@ -677,7 +677,7 @@ fn take_ledger(ledger: Option<Ledger>, object: &str, target: &mut dyn Target) ->
 }
 
 fn newer(object: String, offset: u64, version: u8) -> Damaged {
-    if matches!(version, super::STORED_VERSION | super::PAGED_VERSION) {
+    if matches!(version, super::STORED_VERSION..=super::PARTS_VERSION) {
         return lacking(object, offset, "values of maxstorage");
     }
     unsupported(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))

@@ -43,8 +43,11 @@ pub fn measure_snapshot(space: &Keyspace) -> Option<u64> {
             total += header.len() + entry.key().len();
             if entry.reference().is_some() {
                 total += 1 + REFERENCE_BYTES;
+            } else if entry.value().has_parts() {
+                // A root takes no more in a snapshot than in memory.
+                total += entry.value_bytes(0);
             } else {
-                dump_in_pieces(entry.value(), &mut |piece| total += piece.len())?;
+                dump_in_pieces(entry.value(), &mut |piece| total += piece.len()).ok()?;
                 total -= DUMP_FOOTER;
             }
         }
@@ -95,6 +98,7 @@ impl ChunkWriter {
     /// Adds the next frame of a segment. Returns `None` if a frame was lost for lack of memory.
     pub(super) fn write_frame(&mut self, space: &Keyspace, position: usize, done: &mut Vec<Object>) -> Option<Piece> {
         let ChunkWriter { writer, cursor, summary, is_extended, .. } = self;
+        writer.keeps_parts = true;
         writer.buffer().clear();
         frame::begin(writer.buffer(), Kind::Segment);
         let continues = cursor.is_inside_value() as u32;

@@ -206,7 +206,7 @@ impl Persistence {
         if space.stored.ledger().is_some() {
             // Their values were in the store.
             space.forget_pages();
-            space.drop_where(&|entry| entry.reference().is_some());
+            space.drop_where(&|entry| entry.stored_bytes() > 0);
         }
         self.rewrite_objects(space);
         space.stored.reset();
@@ -223,7 +223,7 @@ impl Persistence {
         let interrupted = self.snapshots.running.as_ref().map(|running| (running.reason, running.plan.origin));
         self.rewrite_objects(space);
         if space.stored.is_active() {
-            space.delete_unused_now(crate::rdb::pages::list_ids);
+            space.delete_unused_now(crate::rdb::SWEEP_READER);
         }
         if let Some((reason, origin)) = interrupted {
             self.snapshots.queued = None;

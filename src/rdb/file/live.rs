@@ -156,7 +156,7 @@ impl LiveWriter {
         self.keys.write(&mut self.writer, space, db, entry);
         // The size is only an estimate.
         let limit = self.writer.bytes().len() + UNIT / 2;
-        let is_whole = self.writer.value_piece(entry.value(), &mut Progress::default(), limit);
+        let is_whole = self.writer.value_piece(entry.value(), &mut Progress::default(), limit).unwrap_or(false);
         if !is_whole {
             self.writer.buffer().truncate(start);
             self.keys = keys;

@@ -4,10 +4,10 @@ use super::directory::{Directory, PageInfo};
 use super::Outcome;
 use crate::bytes::SlotSet;
 use crate::keyspace::ValueRef;
-use crate::keyspace::{Entry, Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{Entry, Keyspace, Reference, ORDER_END, SEGMENTS, SLOT_SHIFT};
 use crate::memory::{note_shortage, Need, RESERVE};
 use crate::rdb::StoredError;
-use crate::rdb::{describe_unreadable, ValueLoader, VALUES_TOO_LARGE};
+use crate::rdb::{describe_unreadable, load_value, VALUES_TOO_LARGE};
 use crate::resp::Fault;
 use crate::structures::cursor;
 use crate::structures::dict::CURSOR_BITS;
@@ -64,8 +64,7 @@ pub fn visit_while(space: &Keyspace, db: usize, needs_more: &dyn Fn() -> bool, v
 /// a data command returns the error, and runs again once the engine has made room.
 pub fn with_value<T>(space: &Keyspace, entry: &Entry, work: impl FnOnce(ValueRef) -> T) -> Result<T, Fault> {
     let Some(reference) = entry.reference().filter(|_| entry.is_unloaded()) else { return Ok(work(entry.value())) };
-    let disk = space.stored.disk().ok_or(StoredError::Corrupt);
-    match disk.and_then(|disk| ValueLoader::new(reference).resume(disk, &space.limits)) {
+    match load_value(space, reference) {
         Ok(value) => Ok(work(value.view())),
         Err(StoredError::NoMemory(_)) => {
             let mut need = Need::default();
@@ -182,17 +181,17 @@ pub fn random_key(space: &mut Keyspace, db: usize) -> Outcome<Option<Box<[u8]>>>
     Ok(None)
 }
 
-/// Visits the IDs of a segment's directory, of its pages, and of the values that those refer to.
-pub fn list_ids(space: &Keyspace, position: usize, visit: &mut dyn FnMut(u64)) -> Result<(), String> {
+/// Visits a segment's directory, its pages, and the values that those refer to.
+pub fn list_paged(space: &Keyspace, position: usize, visit: &mut dyn FnMut(Reference)) -> Result<(), String> {
     let Some(table) = space.page_table(position) else { return Ok(()) };
     let describe = |error| super::describe(&error);
     let directory = Directory::of(space, table).map_err(describe)?;
-    visit(table.directory.id);
+    visit(Reference::to_blob(table.directory));
     for page in directory.all() {
-        visit(page.blob.id);
+        visit(Reference::to_blob(page.blob));
         if page.has_references {
             let bytes = directory.read_page(space, &page).map_err(describe)?;
-            directory.live(&page, &bytes).filter_map(|live| live.record.reference()).for_each(|one| visit(one.id()));
+            directory.live(&page, &bytes).filter_map(|live| live.record.reference()).for_each(&mut *visit);
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! Iteration over a list's elements, across its nodes.
 
-use super::quick::Node;
 use super::End;
 use crate::structures::listpack::{self, Item, Listpack};
+use crate::structures::parts::{not_unfolded, Node};
 use std::collections::VecDeque;
 
 /// Iterator over a list's elements in one direction; see [`List::iter_from`](super::List::iter_from).
@@ -36,12 +36,18 @@ impl<'a> Iter<'a> {
         Iter { inner, plain: None, rest: None, from }
     }
 
-    /// Starts inside node `node`, at its element `offset`.
-    pub(super) fn of_nodes(nodes: &'a VecDeque<Node>, node: usize, offset: usize, from: End) -> Self {
-        let mut iter = match &nodes[node] {
+    /// Covers one node, from its element `offset`.
+    pub(super) fn of_node(node: &'a Node, offset: usize, from: End) -> Self {
+        match node {
             Node::Pack(pack) => Iter::of_pack(pack, offset, from),
             Node::Plain(bytes) => Iter { plain: Some(bytes), from, ..Iter::empty() },
-        };
+            Node::Part(_) => not_unfolded(),
+        }
+    }
+
+    /// Starts inside node `node`, at its element `offset`.
+    pub(super) fn of_nodes(nodes: &'a VecDeque<Node>, node: usize, offset: usize, from: End) -> Self {
+        let mut iter = Iter::of_node(&nodes[node], offset, from);
         iter.rest = Some((nodes, iter.beyond(node)));
         iter
     }
@@ -75,6 +81,7 @@ impl<'a> Iterator for Iter<'a> {
                 Node::Pack(pack) if self.from == End::Front => self.inner = Inner::Forward(pack.iter()),
                 Node::Pack(pack) => self.inner = Inner::Back(pack.rev()),
                 Node::Plain(bytes) => self.plain = Some(bytes),
+                Node::Part(_) => not_unfolded(),
             }
             self.rest = Some((nodes, self.beyond(node)));
         }

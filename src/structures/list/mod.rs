@@ -7,16 +7,22 @@
 //!
 //! The node limit ([`Fill`]) is passed to each write, because `CONFIG SET` can change it at any time. Existing nodes
 //! keep their size until they are modified.
+//!
+//! With `maxstorage`, a node can be a part in the store. Such a list is read through the methods of `parts.rs`. The others
+//! panic if they need an element of a part.
 
 mod iter;
+mod parts;
 mod quick;
 #[cfg(test)]
 mod tests;
 
 use super::block::PackedBox;
 use super::listpack::{Item, Listpack, Needle};
+use super::parts::Read;
 use crate::memory::{Mover, Relocate};
 pub use iter::Iter;
+pub(super) use parts::remove_offsets;
 pub use quick::NodeRef;
 use quick::Quick;
 
@@ -324,9 +330,15 @@ impl List {
     }
 
     /// Index of the first element equal to `element`. O(n).
-    pub fn position(&self, element: &[u8]) -> Option<usize> {
+    pub fn position(&self, element: &[u8]) -> Read<Option<usize>> {
         let needle = Needle::new(element);
-        self.iter().position(|item| item.matches(&needle))
+        let mut index = 0;
+        self.visit(0, End::Front, |item| {
+            let differs = !item.matches(&needle);
+            index += usize::from(differs);
+            differs
+        })?;
+        Ok((index < self.len()).then_some(index))
     }
 
     /// Removes up to `limit` (0: all) elements equal to `element`, starting at end `from`. Returns their number. O(n).

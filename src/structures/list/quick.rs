@@ -5,19 +5,11 @@
 use super::{discard_pack, peek_pack, remove_from_pack, End, Fill, Iter};
 use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack, Needle};
+use crate::structures::parts::{not_unfolded, Node, Part, Totals};
 use std::collections::VecDeque;
 
 /// The encoding overhead per element, as Redis estimates it.
 const OVERHEAD: usize = 8;
-
-/// A run of elements in one allocation.
-#[derive(Clone, Debug)]
-pub(super) enum Node {
-    /// At least one element.
-    Pack(Listpack),
-    /// One element that is too large for a listpack node.
-    Plain(Box<[u8]>),
-}
 
 impl Node {
     fn of(element: &[u8], fill: Fill) -> Node {
@@ -31,18 +23,11 @@ impl Node {
     }
 
     #[inline]
-    fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         match self {
             Node::Pack(pack) => pack.len(),
             Node::Plain(_) => 1,
-        }
-    }
-
-    #[inline]
-    fn heap_bytes(&self) -> usize {
-        match self {
-            Node::Pack(pack) => pack.heap_bytes(),
-            Node::Plain(bytes) => bytes.len(),
+            Node::Part(part) => part.count() as usize,
         }
     }
 
@@ -53,7 +38,7 @@ impl Node {
             Node::Pack(pack) => {
                 !fill.needs_plain_node(bytes) && !fill.exceeded(pack.byte_len() + bytes + OVERHEAD, pack.len() + 1)
             }
-            Node::Plain(_) => false,
+            Node::Plain(_) | Node::Part(_) => false,
         }
     }
 
@@ -73,6 +58,7 @@ impl Node {
         match self {
             Node::Pack(pack) => pack.seek(offset as i64).map(|at| pack.get(at)),
             Node::Plain(bytes) => Some(Item::Bytes(bytes)),
+            Node::Part(_) => not_unfolded(),
         }
     }
 }
@@ -84,6 +70,18 @@ pub enum NodeRef<'a> {
     Pack(&'a Listpack),
     /// One element that is too large for a listpack node.
     Plain(&'a [u8]),
+    /// Nodes that are in the store.
+    Part(&'a Part),
+}
+
+impl<'a> From<&'a Node> for NodeRef<'a> {
+    fn from(node: &'a Node) -> Self {
+        match node {
+            Node::Pack(pack) => NodeRef::Pack(pack),
+            Node::Plain(bytes) => NodeRef::Plain(bytes),
+            Node::Part(part) => NodeRef::Part(part),
+        }
+    }
 }
 
 /// The number of nodes that a search by index skips at once. Summing their counts takes a third of the time of
@@ -106,21 +104,17 @@ fn sum(counts: &[u32]) -> usize {
 /// A deque of nodes, with cached element counts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quick {
-    nodes: VecDeque<Node>,
+    pub(super) nodes: VecDeque<Node>,
     /// The number of elements in each node, so that a search by index does not read the nodes.
     counts: VecDeque<u32>,
     /// Elements in all nodes.
     len: usize,
+    pub(super) totals: Totals,
 }
 
 impl Relocate for Quick {
     fn relocate(&mut self, mover: &mut Mover) {
-        for node in &mut self.nodes {
-            match node {
-                Node::Pack(pack) => pack.relocate(mover),
-                Node::Plain(bytes) => mover.bytes(bytes),
-            }
-        }
+        self.nodes.iter_mut().for_each(|node| node.relocate(mover));
         mover.deque(&mut self.nodes);
         mover.deque(&mut self.counts);
     }
@@ -149,10 +143,7 @@ impl Quick {
     }
 
     pub(super) fn node(&self, at: usize) -> NodeRef<'_> {
-        match &self.nodes[at] {
-            Node::Pack(pack) => NodeRef::Pack(pack),
-            Node::Plain(bytes) => NodeRef::Plain(bytes),
-        }
+        NodeRef::from(&self.nodes[at])
     }
 
     #[inline]
@@ -178,18 +169,20 @@ impl Quick {
                 pack.set_backlens(true);
                 Some(pack)
             }
-            Node::Plain(_) => None,
+            _ => None,
         }
     }
 
-    fn add_node(&mut self, at: usize, node: Node) {
+    pub(super) fn add_node(&mut self, at: usize, node: Node) {
+        self.totals.add(&node);
         self.len += node.len();
         self.counts.insert(at, node.len() as u32);
         self.nodes.insert(at, node);
     }
 
-    fn drop_node(&mut self, at: usize) -> Node {
+    pub(super) fn drop_node(&mut self, at: usize) -> Node {
         let node = self.nodes.remove(at).expect("a node");
+        self.totals.remove(&node);
         self.counts.remove(at);
         self.len -= node.len();
         if self.nodes.capacity() > 64 && self.nodes.capacity() / 4 > self.nodes.len() {
@@ -206,7 +199,7 @@ impl Quick {
 
     /// Changes a node and updates the cached counts.
     #[inline]
-    fn change<R>(&mut self, at: usize, change: impl FnOnce(&mut Node) -> R) -> R {
+    pub(super) fn change<R>(&mut self, at: usize, change: impl FnOnce(&mut Node) -> R) -> R {
         let node = &mut self.nodes[at];
         let len = node.len();
         let result = change(node);
@@ -251,6 +244,7 @@ impl Quick {
         match self.nodes.get(self.end(end))? {
             Node::Pack(pack) => peek_pack(pack, end),
             Node::Plain(bytes) => Some(Item::Bytes(bytes)),
+            Node::Part(_) => not_unfolded(),
         }
     }
 
@@ -265,13 +259,14 @@ impl Quick {
                 pack.set_backlens(true);
                 discard_pack(pack, end);
             }
+            Some(Node::Part(part)) if part.count() > 1 => not_unfolded(),
             Some(_) => drop(self.drop_node(at)),
         }
         true
     }
 
     /// The node that holds element `index` and the element's offset in it.
-    fn locate(&self, index: usize) -> Option<(usize, usize)> {
+    pub(super) fn locate(&self, index: usize) -> Option<(usize, usize)> {
         if index >= self.len {
             return None;
         }
@@ -341,6 +336,7 @@ impl Quick {
                 pack.exceeds(2 * fill.bytes)
             }
             Node::Plain(_) => false,
+            Node::Part(_) => not_unfolded(),
         });
         // Replacing small elements by larger ones must not grow a node without bound.
         if is_large {
@@ -355,9 +351,10 @@ impl Quick {
     }
 
     /// Splits a listpack node in two. `offset` becomes the first element of the second node.
-    fn split(&mut self, at: usize, offset: usize) {
+    pub(super) fn split(&mut self, at: usize, offset: usize) {
         let tail = self.change(at, |node| match node {
             Node::Pack(pack) if offset > 0 && offset < pack.len() => Some(pack.split_off(offset)),
+            Node::Part(_) if offset > 0 => not_unfolded(),
             _ => None,
         });
         if let Some(tail) = tail {
@@ -430,16 +427,22 @@ impl Quick {
                 removed += self.change(at, |node| match node {
                     Node::Pack(pack) => remove_from_pack(pack, needle, limit - removed, from),
                     Node::Plain(_) => 0,
+                    Node::Part(_) => not_unfolded(),
                 });
             }
             emptied |= self.nodes[at].len() == 0;
         }
         if emptied {
-            self.nodes.retain(|node| node.len() > 0);
-            self.counts.retain(|&count| count > 0);
-            self.shrink();
+            self.drop_empty_nodes();
         }
         removed
+    }
+
+    pub(super) fn drop_empty_nodes(&mut self) {
+        self.nodes.iter().filter(|node| node.len() == 0).for_each(|node| self.totals.remove(node));
+        self.nodes.retain(|node| node.len() > 0);
+        self.counts.retain(|&count| count > 0);
+        self.shrink();
     }
 
     pub(super) fn remove_range(&mut self, index: usize, count: usize) {
@@ -460,6 +463,7 @@ impl Quick {
             0 => {}
             1 => drop(self.drop_node(at)),
             _ => {
+                self.nodes.range(at..stop).for_each(|node| self.totals.remove(node));
                 self.nodes.drain(at..stop);
                 self.len -= self.counts.drain(at..stop).sum::<u32>() as usize;
                 self.shrink();
@@ -471,10 +475,10 @@ impl Quick {
     }
 
     fn shorten(&mut self, at: usize, offset: usize, count: usize) {
-        self.change(at, |node| {
-            if let Node::Pack(pack) = node {
-                pack.delete_range(offset as i64, count);
-            }
+        self.change(at, |node| match node {
+            Node::Pack(pack) => pack.delete_range(offset as i64, count),
+            Node::Plain(_) => {}
+            Node::Part(_) => not_unfolded(),
         });
     }
 
@@ -497,7 +501,7 @@ impl Quick {
     pub(super) fn largest_node(&self) -> usize {
         let size = |node: &Node| match node {
             Node::Pack(pack) => pack.byte_len(),
-            Node::Plain(bytes) => bytes.len(),
+            node => node.heap_bytes(),
         };
         self.nodes.iter().map(size).max().unwrap_or(0)
     }

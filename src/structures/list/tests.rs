@@ -86,7 +86,7 @@ fn behaves_as_a_deque() {
                     model = model.into_iter().skip(index).take(count).collect();
                 }
                 9 => {
-                    let seen = list.position(&element);
+                    let seen = list.position(&element).unwrap();
                     assert_eq!(seen, matching(&model, &element).first().copied());
                     assert_eq!(list.get(index).map(|item| item.to_vec()), model.get(index).cloned());
                 }

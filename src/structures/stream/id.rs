@@ -5,7 +5,7 @@ use crate::bytes::number::parse_i64;
 use std::ops::Deref;
 
 /// An entry ID, ordered by milliseconds and then by sequence number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct StreamId {
     /// Milliseconds, usually Unix time.
     pub ms: u64,
@@ -21,6 +21,8 @@ impl StreamId {
     pub const MIN: StreamId = StreamId { ms: 0, seq: 0 };
     /// The largest possible ID.
     pub const MAX: StreamId = StreamId { ms: u64::MAX, seq: u64::MAX };
+    /// Every ID.
+    pub const ALL: std::ops::RangeInclusive<StreamId> = StreamId::MIN..=StreamId::MAX;
 
     /// The ID `ms-seq`.
     pub const fn new(ms: u64, seq: u64) -> Self {

@@ -1,10 +1,13 @@
-//! The entries of a stream: listpack nodes keyed by their base ID, and the stream's counters.
+//! The entries of a stream: listpack nodes keyed by their base ID, and the stream's counters. With `maxstorage`, a node
+//! can be a part in the store: `parts.rs` has the reads, and the checks that must precede a write.
 
 use super::id::StreamId;
 use super::ids::IdMap;
 use super::node::{self, Entry, Mark};
+use super::parts::References;
 use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::Listpack;
+use crate::structures::parts::{not_unfolded, Kind, Node, PieceRef, Read, Totals};
 use std::cell::Cell;
 
 /// A node above this size holds a very large entry. It keeps its backlens, because removing them would copy it.
@@ -30,16 +33,17 @@ pub enum Trim {
 
 impl Trim {
     /// Whether it removes a whole node from a log of `len` entries.
-    fn covers(self, len: u64, base: StreamId, pack: &Listpack) -> bool {
-        match self {
-            Trim::MaxLen(max) => len.saturating_sub(node::counts(pack).0) >= max,
+    pub(super) fn covers(self, len: u64, base: StreamId, node: &Node) -> bool {
+        match (self, node) {
+            (Trim::MaxLen(max), _) => len.saturating_sub(node.count(Kind::Stream)) >= max,
             // As in Redis, the last ID counts even if its entry is deleted.
-            Trim::MinId(min) => node::last_id(base, pack) < min,
+            (Trim::MinId(min), Node::Pack(pack)) => node::last_id(base, pack) < min,
+            (Trim::MinId(min), _) => node.part().is_some_and(|part| part.highest() < min),
         }
     }
 
     /// Whether it stops at this entry, with `len` entries left.
-    fn is_done(self, len: u64, id: StreamId) -> bool {
+    pub(super) fn is_done(self, len: u64, id: StreamId) -> bool {
         match self {
             Trim::MaxLen(max) => len <= max,
             Trim::MinId(min) => id >= min,
@@ -53,10 +57,11 @@ const MAX_ENTRY: usize = 1 << 30;
 /// The entries of a stream, oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    nodes: IdMap<Listpack>,
+    pub(super) nodes: IdMap<Node>,
+    pub(super) totals: Totals,
     /// The result of [`Log::radix_nodes`], or 0 if a node has been added or removed since.
     radix_nodes: Cell<usize>,
-    len: u64,
+    pub(super) len: u64,
     /// The ID of the last entry ever added, or the ID that XSETID set.
     pub last: StreamId,
     /// The ID of the first live entry, or `0-0` if there is none.
@@ -89,24 +94,40 @@ impl Log {
         self.first
     }
 
-    /// The nodes with their base IDs, oldest first.
-    pub fn nodes(&self) -> impl Iterator<Item = (StreamId, &Listpack)> {
-        self.nodes.iter()
+    /// The nodes and parts from a base ID on, oldest first. O(log nodes) to the first one.
+    pub fn pieces_from(&self, start: StreamId) -> impl Iterator<Item = PieceRef<'_>> {
+        self.nodes.iter_from(start)
     }
 
-    /// The nodes with live entries whose base ID is `start` or later. O(log nodes) to the first one.
-    pub fn live_nodes_from(&self, start: StreamId) -> impl Iterator<Item = (StreamId, &Listpack)> {
-        self.nodes.iter_from(start).filter(|(_, pack)| node::counts(pack).0 > 0)
+    pub(super) fn add_node(&mut self, base: StreamId, node: Node) {
+        self.totals.add(&node);
+        self.nodes.insert(base, node);
+        self.radix_nodes.take();
     }
 
-    /// The number of nodes. O(1).
+    pub(super) fn remove_node(&mut self, base: StreamId) {
+        self.nodes.remove(base).iter().for_each(|node| self.totals.remove(node));
+        self.radix_nodes.take();
+    }
+
+    fn last_pack(&mut self) -> Option<(StreamId, &mut Listpack)> {
+        match self.nodes.last_mut()? {
+            (base, Node::Pack(pack)) => Some((base, pack)),
+            _ => None,
+        }
+    }
+
+    /// The number of nodes in memory, including parts. O(1).
     pub fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
     /// The largest allocation that appending an entry of `bytes` may cause, apart from a new node. O(1).
     pub fn largest_growth(&self, limits: NodeLimits, bytes: usize) -> usize {
-        let last = self.nodes.last().map_or(0, |(_, pack)| pack.byte_len());
+        let last = match self.nodes.last() {
+            Some((_, Node::Pack(pack))) => pack.byte_len(),
+            _ => 0,
+        };
         // The last node is copied as it grows, and when it loses its backlens.
         let is_open = limits.bytes == 0 || last < limits.bytes;
         self.node_count() + 2 * if is_open { last + bytes.min(limits.bytes) } else { last.min(HUGE_NODE) }
@@ -133,7 +154,7 @@ impl Log {
             0 => MAX_ENTRY,
             max => max.min(MAX_ENTRY),
         };
-        let open = self.nodes.last_mut().filter(|(_, pack)| {
+        let open = self.last_pack().filter(|(_, pack)| {
             let (live, deleted) = node::counts(pack);
             let full = limits.entries > 0 && live + deleted >= limits.entries as u64;
             !full && pack.byte_len() + bytes < max && pack.fits(bytes, items)
@@ -145,11 +166,10 @@ impl Log {
             }
             None => {
                 // Copying a huge node would cost more memory than its few backlens do.
-                if let Some((_, full)) = self.nodes.last_mut().filter(|(_, full)| !full.exceeds(HUGE_NODE)) {
+                if let Some((_, full)) = self.last_pack().filter(|(_, full)| !full.exceeds(HUGE_NODE)) {
                     full.set_backlens(false);
                 }
-                self.nodes.insert(id, node::create(pairs));
-                self.radix_nodes.take();
+                self.add_node(id, Node::Pack(node::create(pairs)));
             }
         }
         self.len += 1;
@@ -161,45 +181,46 @@ impl Log {
         true
     }
 
-    /// Live entries from `start` to `end`, inclusive. O(log nodes + node) to the first one.
+    /// Live entries from `start` to `end`, inclusive, none of which may be in a part. O(log nodes + node) to the first one.
     pub fn range(&self, start: StreamId, end: StreamId) -> impl Iterator<Item = Entry<'_>> {
         let from = self.nodes.floor(start).map_or(start, |(base, _)| base);
         self.nodes
             .iter_from(from)
-            .flat_map(move |(base, pack)| node::Forward::starting_at(base, pack, start))
+            .flat_map(move |(base, node)| match node {
+                Node::Pack(pack) => node::Forward::starting_at(base, pack, start),
+                _ => not_unfolded(),
+            })
             .take_while(move |entry| entry.id <= end)
     }
 
-    /// Live entries from `end` back to `start`, inclusive. O(log nodes + node) to the first one.
-    pub fn range_back(&self, start: StreamId, end: StreamId) -> impl Iterator<Item = Entry<'_>> {
-        self.nodes
-            .iter_back(end)
-            .flat_map(|(base, pack)| node::Backward::new(base, pack))
-            .skip_while(move |entry| entry.id > end)
-            .take_while(move |entry| entry.id >= start)
-    }
-
-    /// The live entry with this ID. O(log nodes + node).
+    /// The live entry with this ID, which may not be in a part. O(log nodes + node).
     pub fn get(&self, id: StreamId) -> Option<Entry<'_>> {
         self.range(id, id).next()
     }
 
-    /// The ID of the last live entry. It differs from [`Log::last`] if that entry was deleted.
-    pub fn last_live(&self) -> Option<StreamId> {
-        self.range_back(StreamId::MIN, StreamId::MAX).next().map(|entry| entry.id)
-    }
-
-    /// Deletes an entry, and returns whether it existed. O(log nodes + node).
+    /// Deletes an entry, and returns whether it existed. The caller must know that it did if the ID lies in a part, and must
+    /// have asked [`Log::part_in_way_of_deletion`]. O(log nodes + node).
     pub fn delete(&mut self, id: StreamId) -> bool {
-        let Some((base, pack)) = self.nodes.floor(id) else { return false };
-        let (live, _) = node::counts(pack);
-        let Some(pack) = self.nodes.get_mut(base) else { return false };
-        let Some(at) = node::position(base, pack, id) else { return false };
-        if live > 1 {
-            node::delete(pack, at);
-        } else {
-            self.nodes.remove(base);
-            self.radix_nodes.take();
+        let Some((base, _)) = self.nodes.floor(id) else { return false };
+        let Some(node) = self.nodes.get_mut(base) else { return false };
+        let is_last = node.count(Kind::Stream) == 1;
+        match node {
+            Node::Pack(pack) => match node::position(base, pack, id) {
+                Some(_) if is_last => {}
+                Some(at) => node::delete(pack, at),
+                None => return false,
+            },
+            Node::Part(part) => {
+                if !part.remove_id(id) {
+                    return false;
+                }
+                self.totals.note_edit();
+                self.radix_nodes.take();
+            }
+            Node::Plain(_) => return false,
+        }
+        if is_last {
+            self.remove_node(base);
         }
         self.len -= 1;
         self.max_deleted = self.max_deleted.max(id);
@@ -212,7 +233,11 @@ impl Log {
     }
 
     fn find_first(&mut self) {
-        let first = self.range(StreamId::MIN, StreamId::MAX).next().map(|entry| entry.id);
+        let first = self.nodes.iter().find_map(|(base, node)| match node {
+            Node::Pack(pack) => node::first_id(base, pack),
+            Node::Part(part) => Some(part.first().unwrap_or_else(|| not_unfolded())),
+            Node::Plain(_) => None,
+        });
         self.first = first.unwrap_or_default();
     }
 
@@ -220,22 +245,21 @@ impl Log {
     /// and at most `limit` entries unless `limit` is 0. O(removed).
     pub fn trim(&mut self, trim: Trim, whole_nodes: bool, limit: u64) -> u64 {
         let mut removed = 0;
-        while let Some((base, pack)) = self.nodes.first_mut() {
+        while let Some((base, node)) = self.nodes.first_mut() {
             if matches!(trim, Trim::MaxLen(max) if self.len <= max) {
                 break;
             }
-            let (live, _) = node::counts(pack);
+            let live = node.count(Kind::Stream);
             if limit > 0 && removed + live > limit {
                 break;
             }
-            if trim.covers(self.len, base, pack) {
-                self.nodes.remove(base);
-                self.radix_nodes.take();
+            if trim.covers(self.len, base, node) {
+                self.remove_node(base);
                 self.len -= live.min(self.len);
                 removed += live;
                 continue;
             }
-            if !whole_nodes {
+            if let (Node::Pack(pack), false) = (node, whole_nodes) {
                 let mut left = self.len;
                 let marked = node::mark(base, pack, |id, deleted| {
                     let stop = trim.is_done(left, id);
@@ -257,38 +281,48 @@ impl Log {
         removed
     }
 
-    /// Like [`Log::trim`], but entry by entry, and only those up to `end` that `may_remove` accepts. As in Redis, it
-    /// stops after the first node that `trim` would not remove entirely. O(entries visited).
+    /// Like [`Log::trim`], but entry by entry, and only those that the `references` allow. It reports their IDs, or
+    /// the highest ID of a whole part. As in Redis, it stops after the first node that `trim` would not remove entirely.
+    /// O(entries visited).
     pub fn trim_some(
         &mut self,
         trim: Trim,
         limit: u64,
-        end: StreamId,
-        may_remove: &mut dyn FnMut(StreamId) -> bool,
+        references: &References,
+        report: &mut dyn FnMut(StreamId),
     ) -> u64 {
-        let (before, mut from) = (self.len, Some(StreamId::MIN));
+        let (before, mut from, end) = (self.len, Some(StreamId::MIN), references.end);
         while let Some((base, _)) = from.and_then(|from| self.nodes.iter_from(from).next()) {
-            let Some(pack) = self.nodes.get_mut(base).filter(|_| base <= end) else { break };
-            let (live, _) = node::counts(pack);
+            let next = base.next().and_then(|after| self.nodes.iter_from(after).next()).map(|(next, _)| next);
+            let Some(node) = self.nodes.get_mut(base).filter(|_| base <= end) else { break };
+            let live = node.count(Kind::Stream);
             if limit > 0 && before - self.len + live > limit {
                 break;
             }
-            let whole = trim.covers(self.len, base, pack);
-            let marked = node::mark(base, pack, |id, deleted| {
-                if trim.is_done(self.len, id) || id > end {
-                    Mark::Stop
-                } else if deleted || !may_remove(id) {
-                    Mark::Keep
-                } else {
-                    self.len -= 1;
-                    Mark::Delete
+            let whole = trim.covers(self.len, base, node);
+            let marked = match node {
+                Node::Pack(pack) => node::mark(base, pack, |id, deleted| {
+                    if trim.is_done(self.len, id) || id > end {
+                        Mark::Stop
+                    } else if deleted || references.keeps(id) {
+                        Mark::Keep
+                    } else {
+                        report(id);
+                        self.len -= 1;
+                        Mark::Delete
+                    }
+                }),
+                Node::Part(part) if whole && references.allow_dropping(base, part, next) => {
+                    report(part.highest());
+                    self.len -= live;
+                    live
                 }
-            });
+                _ => 0,
+            };
             if whole && marked == live {
-                self.nodes.remove(base);
-                self.radix_nodes.take();
+                self.remove_node(base);
             }
-            from = base.next().filter(|_| whole);
+            from = next.filter(|_| whole);
         }
         if self.len < before {
             self.find_first();
@@ -308,8 +342,7 @@ impl Log {
         note_element(pack.heap_bytes());
         self.len += node::counts(&pack).0;
         self.last = ends.map_or(self.last, |(_, last)| last);
-        self.nodes.insert(base, pack);
-        self.radix_nodes.take();
+        self.add_node(base, Node::Pack(pack));
         true
     }
 
@@ -356,20 +389,21 @@ impl Log {
 
     /// The number of nodes that Redis' radix tree would have for these base IDs, for `XINFO STREAM`. O(nodes) after
     /// they have changed, and otherwise O(1).
-    pub fn radix_nodes(&self) -> usize {
+    pub fn radix_nodes(&self) -> Read<usize> {
         if self.radix_nodes.get() == 0 {
-            self.radix_nodes.set(self.count_radix_nodes());
+            self.radix_nodes.set(self.count_radix_nodes()?);
         }
-        self.radix_nodes.get()
+        Ok(self.radix_nodes.get())
     }
 
-    fn count_radix_nodes(&self) -> usize {
-        let mut ids = self.nodes.iter().map(|(id, _)| u128::from(id.ms) << 64 | u128::from(id.seq));
-        let Some(mut before) = ids.next() else { return 1 };
+    fn count_radix_nodes(&self) -> Read<usize> {
         // Depths of the branches above the current leaf. A chain of bytes without a branch is one node.
         let (mut branches, mut nodes) = (Vec::<usize>::with_capacity(16), 1);
         let chain = |from: Option<&usize>, to: usize| usize::from(to > from.map_or(0, |depth| depth + 1));
-        for key in ids {
+        let mut previous = None;
+        self.visit_bases(&mut |id| {
+            let key = u128::from(id.ms) << 64 | u128::from(id.seq);
+            let Some(before) = previous.replace(key) else { return };
             let shared = (key ^ before).leading_zeros() as usize / 8;
             let mut below = 16;
             while let Some(depth) = branches.last().copied().filter(|depth| *depth >= shared) {
@@ -382,19 +416,21 @@ impl Log {
             }
             branches.push(shared);
             nodes += 1;
-            before = key;
+        })?;
+        if previous.is_none() {
+            return Ok(1);
         }
         let mut below = 16;
         while let Some(depth) = branches.pop() {
             nodes += chain(Some(&depth), below);
             below = depth;
         }
-        nodes + chain(None, below)
+        Ok(nodes + chain(None, below))
     }
 
     /// Heap bytes. O(nodes).
     pub(super) fn heap_bytes(&self) -> usize {
-        self.nodes.heap_bytes() + self.nodes.iter().map(|(_, pack)| pack.heap_bytes()).sum::<usize>()
+        self.nodes.heap_bytes() + self.nodes.iter().map(|(_, node)| node.heap_bytes()).sum::<usize>()
     }
 
     /// Drops the last node of a log that is being discarded, without maintaining the counters. Returns false if there

@@ -9,7 +9,8 @@ mod id;
 mod idempotency;
 mod ids;
 mod log;
-mod node;
+pub(super) mod node;
+mod parts;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ pub use idempotency::{Idempotency, Producer, Record, Retention};
 pub(in crate::structures) use ids::IdMap;
 pub use log::{Log, NodeLimits, Trim, HUGE_NODE};
 pub use node::{Entry, Fields};
+pub use parts::{Order, References};
 
 /// A stream.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +89,13 @@ impl Groups {
     /// Whether any group has the entry pending or has not read it yet. O(groups · log pending).
     pub fn need(&self, id: StreamId) -> bool {
         self.list.iter().any(|group| group.last < id || group.delivery(id).is_some())
+    }
+
+    /// Whether any group has an entry of this range pending. O(groups · log pending).
+    pub fn have_pending(&self, range: std::ops::RangeInclusive<StreamId>) -> bool {
+        self.list
+            .iter()
+            .any(|group| group.pending_from(*range.start()).next().is_some_and(|(id, _)| id <= *range.end()))
     }
 
     /// The groups, sorted by name.

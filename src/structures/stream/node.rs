@@ -256,7 +256,7 @@ fn skip_entry(items: &mut Iter, shared: usize) -> Option<usize> {
 }
 
 /// The numbers of live and deleted entries in a node.
-pub(super) fn counts(pack: &Listpack) -> (u64, u64) {
+pub(in crate::structures) fn counts(pack: &Listpack) -> (u64, u64) {
     let mut items = pack.iter();
     let mut next = || int(items.next()).and_then(|value| u64::try_from(value).ok()).unwrap_or(0);
     (next(), next())
@@ -271,8 +271,13 @@ fn set_counts(pack: &mut Listpack, live: u64, deleted: u64) {
     }
 }
 
+/// The ID of the first live entry.
+pub(in crate::structures) fn first_id(base: StreamId, pack: &Listpack) -> Option<StreamId> {
+    Forward::new(base, pack).next().map(|entry| entry.id)
+}
+
 /// The ID of the last entry, even if it is deleted.
-pub(super) fn last_id(base: StreamId, pack: &Listpack) -> StreamId {
+pub(in crate::structures) fn last_id(base: StreamId, pack: &Listpack) -> StreamId {
     Backward::new(base, pack).next_raw().map_or(base, |raw| raw.entry.id)
 }
 
@@ -319,7 +324,11 @@ pub(super) fn append<'f>(
 
 /// Calls `wanted` with the ID and deleted flag of each entry, in order, and marks entries as deleted as it directs.
 /// Returns the number of newly marked entries.
-pub(super) fn mark(base: StreamId, pack: &mut Listpack, mut wanted: impl FnMut(StreamId, bool) -> Mark) -> u64 {
+pub(in crate::structures) fn mark(
+    base: StreamId,
+    pack: &mut Listpack,
+    mut wanted: impl FnMut(StreamId, bool) -> Mark,
+) -> u64 {
     let (live, deleted) = counts(pack);
     let shared = master(pack).map_or(0, |master| master.fields);
     let mut at = pack.seek(4 + shared as i64);
@@ -363,7 +372,7 @@ pub(super) fn delete(pack: &mut Listpack, at: usize) {
 }
 
 /// The action that [`mark`] takes on an entry.
-pub(super) enum Mark {
+pub(in crate::structures) enum Mark {
     Delete,
     Keep,
     Stop,

@@ -22,6 +22,12 @@ fn owned(entry: Entry) -> (StreamId, Pairs) {
     (entry.id, entry.fields.map(|(name, value)| (name.to_vec(), value.to_vec())).collect())
 }
 
+fn newest_first(log: &Log, range: std::ops::RangeInclusive<StreamId>) -> Vec<(StreamId, Pairs)> {
+    let mut entries = Vec::new();
+    log.visit(range, Order::NewestFirst, usize::MAX, &mut |entry| entries.push(owned(entry))).unwrap();
+    entries
+}
+
 /// A copy rebuilt from the serialized nodes.
 fn rebuilt(log: &Log) -> Log {
     let mut copy = Log::default();
@@ -88,14 +94,14 @@ fn a_log_behaves_as_a_map() {
             }
             assert_eq!(log.len(), model.len() as u64);
             assert_eq!(log.first(), model.first_key_value().map_or(StreamId::MIN, |(id, _)| *id));
-            assert_eq!(log.last_live(), model.last_key_value().map(|(id, _)| *id));
+            assert_eq!(log.last_live().unwrap(), model.last_key_value().map(|(id, _)| *id));
             assert_eq!(log.get(some).map(owned), model.get(&some).cloned().map(|pairs| (some, pairs)));
             if turn % 50 == 0 {
                 let other = id(rng.below(700) as u64, 0);
                 let (start, end) = (some.min(other), some.max(other));
                 let expected: Vec<_> = model.range(start..=end).map(|(id, pairs)| (*id, pairs.clone())).collect();
                 assert!(log.range(start, end).map(owned).eq(expected.iter().cloned()));
-                assert!(log.range_back(start, end).map(owned).eq(expected.iter().rev().cloned()));
+                assert!(newest_first(&log, start..=end).into_iter().eq(expected.iter().rev().cloned()));
                 assert!(log.nodes().all(|(_, pack)| empty_nodes || pack.get(pack.first().unwrap()).as_i64() > Some(0)));
                 let copy = rebuilt(&log);
                 assert_eq!((copy.len(), copy.first(), copy.added), (log.len(), log.first(), log.added));
@@ -180,7 +186,7 @@ fn mutated_nodes_are_rejected_or_valid() {
         if copy.push_node(base, pack.clone()) {
             accepted += 1;
             let forward: Vec<_> = copy.range(StreamId::MIN, StreamId::MAX).map(owned).collect();
-            let mut backward: Vec<_> = copy.range_back(StreamId::MIN, StreamId::MAX).map(owned).collect();
+            let mut backward = newest_first(&copy, StreamId::ALL);
             backward.reverse();
             assert_eq!(forward, backward);
             assert_eq!(forward.len() as u64, copy.len());
@@ -225,7 +231,7 @@ fn radix_node_count_matches_a_compressed_trie() {
             }
         }
         let keys: Vec<_> = log.nodes().map(|(id, _)| id.to_key()).collect();
-        assert_eq!(log.radix_nodes(), if keys.is_empty() { 1 } else { count(&keys, 0) });
+        assert_eq!(log.radix_nodes().unwrap(), if keys.is_empty() { 1 } else { count(&keys, 0) });
     }
 }
 
@@ -316,4 +322,14 @@ fn an_entry_too_large_changes_nothing() {
     let mut log = Log::default();
     assert!(!log.append(LIMITS, id(1, 0), [(&b"f"[..], &huge[..])].into_iter()));
     assert_eq!((log.len(), log.node_count(), log.last), (0, 0, StreamId::MIN));
+}
+
+impl Log {
+    /// The nodes of a log without parts.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (StreamId, &Listpack)> {
+        self.pieces_from(StreamId::MIN).map(|(base, node)| match node {
+            crate::structures::parts::Node::Pack(pack) => (base, pack),
+            _ => panic!("not a listpack"),
+        })
+    }
 }

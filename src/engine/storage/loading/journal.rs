@@ -49,7 +49,7 @@ fn words_of<'a>(args: Args<'a>, range: Range<usize>) -> Vec<&'a [u8]> {
 /// With `for_patch`, it also refuses an effect that computes a value from other keys, as SUNIONSTORE does. A patch
 /// could run when the database has grown and no longer has that memory.
 fn divide(table: &Table, db: usize, args: Args, for_patch: bool) -> Option<Vec<Piece>> {
-    let command = table.resolve(args.at(0), args).ok()?;
+    let command = table.resolve_effect(args).ok()?;
     let spec = command.spec;
     let reaches_further = spec.is_marked(marks::WHOLE_KEYSPACE | marks::OTHER_DATABASE);
     if !matches!(command.run, Run::Data(_)) || reaches_further || !spec.takes(args.len()) {
@@ -239,7 +239,7 @@ impl Engine {
             session.db = db;
         }
         let command =
-            self.table.find_checked(&mut self.metrics, args).map_err(|_| match omitted_family(args.at(0)) {
+            self.table.find_effect(&mut self.metrics, args).map_err(|_| match omitted_family(args.at(0)) {
                 Some(family) => Failure::Lacks(family),
                 None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
             })?;

@@ -157,7 +157,7 @@ impl Target for Engine {
     }
 
     fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool {
-        let Ok(command) = self.table.find_checked(&mut self.metrics, args) else { return true };
+        let Ok(command) = self.table.find_effect(&mut self.metrics, args) else { return true };
         command.spec.visit_keys(args, &mut |index, kind| {
             if let Some(key) = args.get(index) {
                 visit(key, !kind.starts_with("RO"), &mut self.keyspace);

@@ -1,0 +1,165 @@
+//! Runs the steps that keep the roots of large lists and streams small, and logs every splice. `structures::parts` has the
+//! design.
+//!
+//! Steps run between commands, once all changes are logged. A write pays for about as many as it may have caused, and ticks run
+//! the rest.
+
+use crate::commands::parts::{EFFECT, SPLICE};
+use crate::engine::memory::MAX_KEY;
+use crate::engine::Engine;
+use crate::keyspace::{Entry, Handle, Unfolded, Words};
+use crate::memory::copy_sparing;
+use crate::resp::{Args, Fault};
+use crate::structures::parts::{next_step, ForKey, Step, StoredError};
+
+/// The steps that any write or tick may run. Each takes a fraction of a millisecond.
+const MIN_STEPS: usize = 16;
+
+/// A bound on the record of a step that writes a part.
+const STEP_RECORD: usize = 2 << 10;
+
+/// The unfolded nodes of a transaction may take this fraction of the memory limit in the log.
+const LOGGED_SHARE: usize = 8;
+
+/// How a series of steps has ended.
+#[derive(PartialEq, Eq)]
+enum Progress {
+    Tidy,
+    /// The steps are used up.
+    Paused,
+    /// The store or memory has refused one.
+    Stuck,
+}
+
+impl Engine {
+    /// Allows more steps for a write that may have added many nodes or tombstones.
+    pub(super) fn allow_steps_for(&mut self, args: Args) {
+        if self.keyspace.stored.next_untidy().is_some() {
+            let leaves = args.size() / self.keyspace.stored.part_sizes().leaf_bytes();
+            self.residency.extra_steps = self.residency.extra_steps.saturating_add(2 * (args.len() + leaves));
+        }
+    }
+
+    /// Whether a root waits for steps that could run now.
+    #[inline]
+    pub(in crate::engine) fn has_roots_to_tidy(&self) -> bool {
+        let stored = &self.keyspace.stored;
+        // Splices would take the room that a transaction has reserved in the log.
+        let may_run = || self.may_move_out() && !self.memory.running.is_in_transaction() && !stored.is_staging();
+        stored.next_untidy().is_some() && may_run()
+    }
+
+    /// Runs some steps on the roots that commands have written.
+    #[inline(never)]
+    pub(in crate::engine) fn tidy_roots(&mut self) {
+        let mut steps = MIN_STEPS.saturating_add(std::mem::take(&mut self.residency.extra_steps));
+        while let Some(key) = self.keyspace.stored.next_untidy().filter(|_| self.has_roots_to_tidy()) {
+            if self.tidy_root(key, &mut steps) == Progress::Paused {
+                return;
+            }
+            self.keyspace.stored.pop_untidy();
+        }
+    }
+
+    /// Folds some nodes of a collection that is too large to be stored whole, and returns whether that has freed any. Returns
+    /// `None` for any other value.
+    pub(super) fn fold_for_memory(&mut self, db: usize, key: &[u8]) -> Option<bool> {
+        let sizes = self.keyspace.stored.folding_sizes()?;
+        let foldable_bytes = |engine: &Engine| {
+            engine.keyspace.find(db, key).filter(|entry| entry.is_foldable(sizes)).map(|entry| entry.value_bytes(1))
+        };
+        let before = foldable_bytes(self)?;
+        self.tidy_root(self.keyspace.handle(db, key), &mut { MIN_STEPS * MIN_STEPS });
+        Some(foldable_bytes(self).is_none_or(|after| after < before))
+    }
+
+    fn tidy_root(&mut self, key: Handle, steps: &mut usize) -> Progress {
+        let mut name = None;
+        let mut follows_fold = false;
+        loop {
+            let entry = self.keyspace.entry_of(key, |entry| entry.root().is_some() && entry.key().len() <= MAX_KEY);
+            let sizes = self.keyspace.stored.part_sizes();
+            let Some(step) = entry.and_then(Entry::root).and_then(|root| next_step(root, sizes, follows_fold)) else {
+                self.keyspace.note_tidy(key);
+                return Progress::Tidy;
+            };
+            if *steps == 0 {
+                return Progress::Paused;
+            }
+            *steps -= 1;
+            name = name.or_else(|| copy_sparing(entry?.key()));
+            let Some(name) = name.as_deref() else { return Progress::Stuck };
+            follows_fold = matches!(step, Step::FoldParts(_));
+            match self.run_step(key.db(), name, step) {
+                Ok(()) => self.memory.is_store_full = false,
+                Err(StoredError::NoMemory(_)) => return Progress::Stuck,
+                Err(error) => {
+                    self.config.log(3, format!("Cannot move a part of a collection: {}", error.reason()).as_bytes());
+                    if matches!(error, StoredError::Store(_)) {
+                        self.note_store_failure();
+                    }
+                    return Progress::Stuck;
+                }
+            }
+        }
+    }
+
+    fn run_step(&mut self, db: usize, key: &[u8], step: Step) -> Result<(), StoredError> {
+        debug_assert!(self.keyspace.changes.is_recorded(), "a splice names positions in the logged collection");
+        let has_room = self.persist.is_room_in_log(2 * key.len() + STEP_RECORD);
+        has_room.then_some(()).ok_or(StoredError::NoMemory(STEP_RECORD))?;
+        let id = step.writes().then(|| self.keyspace.stored.next_id());
+        let space = &self.keyspace;
+        let (root, store) =
+            space.find(db, key).and_then(Entry::root).zip(space.stored.part_store()).ok_or(StoredError::Corrupt)?;
+        let prepared =
+            step.prepare(root, store, id.unwrap_or(0)).map_err(StoredError::from).and_then(|(splice, bytes)| {
+                let record = splice
+                    .encode(root, SPLICE)
+                    .filter(|record| self.persist.is_room_in_log(key.len() + record.len() + 64));
+                Ok((record.ok_or(StoredError::NoMemory(splice.max_size()))?, splice, bytes))
+            });
+        let (record, splice, written) =
+            prepared.inspect_err(|_| id.into_iter().for_each(|id| self.keyspace.stored.delete_now(id)))?;
+        self.keyspace.keys(db).splice(key, splice, written.into());
+        self.log_splice(db, key, &record);
+        Ok(())
+    }
+
+    fn log_splice(&mut self, db: usize, key: &[u8], record: &[u8]) {
+        if !self.persist.log.is_on() {
+            return;
+        }
+        let words = Words::Borrowed(&[EFFECT, key, record]);
+        self.persist.file_move(&mut self.keyspace, &self.table, db, words);
+        // Otherwise the measurements include the running command's changes, and are logged with those.
+        if self.persist.on_demand.is_some() && self.keyspace.changes.is_recorded() {
+            self.persist.file_changes(&mut self.keyspace, &self.table, db, None, false);
+        }
+        self.effects.record_for_log(&mut self.persist, self.keyspace.now(), db, words);
+    }
+
+    /// Logs the splices of a handler, ahead of its effects. Without room for one, a replay reads that part instead.
+    #[inline(never)]
+    pub(in crate::engine) fn log_unfolded(&mut self, args: Args) {
+        let own_effects = 3 * args.size() + 32 * args.len() + STEP_RECORD;
+        for Unfolded { db, key, record } in std::mem::take(&mut self.keyspace.changes.unfolded) {
+            let is_crowded =
+                self.effects.is_in_unit() && self.persist.buffer_bytes() > self.memory.hard_limit() / LOGGED_SHARE;
+            if !is_crowded && self.persist.is_room_in_log(own_effects + record.len()) {
+                self.log_splice(db, &key, &record);
+            } else {
+                self.keyspace.count_replay_reads(record.len() as u64);
+            }
+        }
+    }
+
+    /// Loads all parts of a resident key for good, because `maxstorage` has been turned off. The change is not logged, so the
+    /// store has them until the next snapshot.
+    pub(super) fn take_parts_back(&mut self, db: usize, key: &[u8]) -> Result<(), Fault> {
+        if self.keyspace.find(db, key).is_some_and(|entry| entry.value().has_parts()) {
+            self.keyspace.keys(db).reshape(key, 0, |root| root.unfold_all()).transpose().for_key(key)?;
+        }
+        Ok(())
+    }
+}

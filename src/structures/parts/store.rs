@@ -1,0 +1,232 @@
+//! Reads and writes parts, and caches the few that were read last.
+//!
+//! ```text
+//! stored part:  pieces (see `codec.rs`) | their XXH3 hash, XOR the part's ID, u64 LE
+//! ```
+
+use super::{codec, Address, Built, PartError, Piece, PieceRef, Read, StoredError};
+use crate::bytes::xxh3::xxh3_128;
+use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
+use crate::structures::stream::StreamId;
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+const CHECKSUM: usize = 8;
+
+/// The memory of the cache: enough for the paths to a few leaves.
+const CACHE_BYTES: usize = 192 << 10;
+
+/// A decoded index page takes at most this many times its size.
+const INDEX_EXPANSION: usize = 12;
+
+/// The store that has the parts. An error is its message.
+pub trait Blobs {
+    /// Fills `buffer` with a value. Returns false if that is missing or too short.
+    fn read(&self, id: u64, buffer: &mut [u8]) -> Result<bool, String>;
+
+    /// Writes a new value.
+    fn write(&self, id: u64, bytes: &[u8]) -> Result<(), String>;
+}
+
+/// The contents of a part, after these tombstones have been applied.
+struct Cached {
+    id: u64,
+    removed: Vec<StreamId>,
+    pieces: Rc<Vec<Piece>>,
+    bytes: usize,
+}
+
+struct Shared {
+    blobs: Rc<dyn Blobs>,
+    /// The most recently used comes first.
+    cache: RefCell<VecDeque<Cached>>,
+    cached_bytes: Cell<usize>,
+    pins: Cell<u32>,
+    holds: Cell<u32>,
+    is_used: Cell<bool>,
+    reads: Cell<u64>,
+    writes: Cell<u64>,
+}
+
+/// A handle to the store and its cache. Every part has one.
+#[derive(Clone)]
+pub struct PartStore(Rc<Shared>, Built);
+
+/// While it lives, nothing leaves the cache. A command that has read some parts can then read them again without failing.
+pub struct Pin(PartStore);
+
+/// While it lives, no sweep runs. The clone of a root therefore stays readable, whatever happens to its key.
+pub struct Hold(PartStore);
+
+impl Drop for Pin {
+    fn drop(&mut self) {
+        let pins = &self.0 .0.pins;
+        pins.set(pins.get() - 1);
+        self.0.shrink_cache(CACHE_BYTES);
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        let holds = &self.0 .0.holds;
+        holds.set(holds.get() - 1);
+    }
+}
+
+fn checksum(id: u64, bytes: &[u8]) -> [u8; CHECKSUM] {
+    (xxh3_128(bytes)[0] ^ id).to_le_bytes()
+}
+
+impl PartStore {
+    /// Returns `None` in a build without parts.
+    #[cfg(not(feature = "on-demand"))]
+    pub fn new(_: Rc<dyn Blobs>) -> Option<Self> {
+        None
+    }
+
+    /// Returns `None` in a build without parts.
+    #[cfg(feature = "on-demand")]
+    pub fn new(blobs: Rc<dyn Blobs>) -> Option<Self> {
+        let shared = Shared {
+            blobs,
+            cache: RefCell::default(),
+            cached_bytes: Cell::new(0),
+            pins: Cell::new(0),
+            holds: Cell::new(0),
+            is_used: Cell::new(false),
+            reads: Cell::new(0),
+            writes: Cell::new(0),
+        };
+        Some(PartStore(Rc::new(shared), ()))
+    }
+
+    /// Whether any part has been in memory.
+    #[inline]
+    pub fn is_used(&self) -> bool {
+        self.0.is_used.get()
+    }
+
+    pub(super) fn note_use(&self) {
+        self.0.is_used.set(true);
+    }
+
+    /// The numbers of parts that have been read from the store, and written to it.
+    pub fn traffic(&self) -> (u64, u64) {
+        (self.0.reads.get(), self.0.writes.get())
+    }
+
+    /// See [`Pin`].
+    pub fn pin(&self) -> Pin {
+        self.0.pins.set(self.0.pins.get() + 1);
+        Pin(self.clone())
+    }
+
+    /// See [`Hold`].
+    pub fn hold(&self) -> Hold {
+        self.0.holds.set(self.0.holds.get() + 1);
+        Hold(self.clone())
+    }
+
+    /// Whether a [`Hold`] lives.
+    pub fn is_held(&self) -> bool {
+        self.0.holds.get() > 0
+    }
+
+    /// The memory of the cache.
+    pub fn cached_bytes(&self) -> usize {
+        self.0.cached_bytes.get()
+    }
+
+    /// Empties the cache, and returns whether that has freed anything.
+    pub fn drop_cached(&self) -> bool {
+        let before = self.cached_bytes();
+        self.shrink_cache(0);
+        self.cached_bytes() < before
+    }
+
+    fn shrink_cache(&self, max_bytes: usize) {
+        let mut cache = self.0.cache.borrow_mut();
+        while self.0.pins.get() == 0 && self.cached_bytes() > max_bytes {
+            let Some(oldest) = cache.pop_back() else { break };
+            self.0.cached_bytes.set(self.cached_bytes() - oldest.bytes);
+        }
+        if cache.is_empty() {
+            *cache = VecDeque::new();
+        }
+    }
+
+    pub(super) fn fail(&self, error: StoredError) -> PartError {
+        PartError(Box::new(error), self.1)
+    }
+
+    /// Fails unless `bytes` can be allocated beside the memory that the running command relies on.
+    pub(super) fn check_memory(&self, bytes: usize) -> Read<()> {
+        if can_reserve(bytes + promised() + UNCHECKED) {
+            return Ok(());
+        }
+        Err(self.lack(bytes))
+    }
+
+    /// A command that has pinned parts cannot tell how many more it needs, so it asks for twice as much.
+    pub(super) fn lack(&self, bytes: usize) -> PartError {
+        let pinned = if self.0.pins.get() > 0 { self.cached_bytes() } else { 0 };
+        self.fail(StoredError::NoMemory(bytes + promised() + UNCHECKED + 2 * pinned))
+    }
+
+    /// Removes a part's contents from the cache, and returns them.
+    pub(super) fn take_cached(&self, id: u64, removed: &[StreamId]) -> Option<Rc<Vec<Piece>>> {
+        let mut cache = self.0.cache.borrow_mut();
+        let at = cache.iter().position(|cached| cached.id == id && cached.removed == removed)?;
+        let cached = cache.remove(at)?;
+        self.0.cached_bytes.set(self.cached_bytes() - cached.bytes);
+        Some(cached.pieces)
+    }
+
+    /// A part's contents, if they are cached.
+    pub(super) fn cached(&self, id: u64, removed: &[StreamId]) -> Option<Rc<Vec<Piece>>> {
+        let mut cache = self.0.cache.borrow_mut();
+        let at = cache.iter().position(|cached| cached.id == id && cached.removed == removed)?;
+        let cached = cache.remove(at)?;
+        let pieces = cached.pieces.clone();
+        cache.push_front(cached);
+        Some(pieces)
+    }
+
+    pub(super) fn cache(&self, id: u64, removed: &[StreamId], pieces: Rc<Vec<Piece>>) {
+        let nodes: usize = pieces.iter().map(|(_, node)| node.heap_bytes()).sum();
+        let bytes = nodes + size_of_val(removed) + pieces.capacity() * size_of::<Piece>() + 2 * size_of::<Cached>();
+        self.0.cache.borrow_mut().push_front(Cached { id, removed: removed.to_vec(), pieces, bytes });
+        self.0.cached_bytes.set(self.cached_bytes() + bytes);
+        self.shrink_cache(CACHE_BYTES);
+    }
+
+    /// Reads and decodes a part, past the cache.
+    pub fn read(&self, address: Address) -> Read<Vec<Piece>> {
+        let length = address.length as usize;
+        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { 2 * length };
+        let mut bytes = room_for(length).ok_or_else(|| self.lack(length + decoded))?;
+        self.check_memory(decoded).map_err(|_| self.lack(length + decoded))?;
+        crate::bytes::append_zeros(&mut bytes, length);
+        self.0.reads.set(self.0.reads.get() + 1);
+        let is_read = self.0.blobs.read(address.id, &mut bytes).map_err(|text| self.fail(StoredError::Store(text)))?;
+        let body = bytes.split_last_chunk().filter(|(body, sum)| is_read && **sum == checksum(address.id, body));
+        body.and_then(|(body, _)| codec::decode(self, body)).ok_or_else(|| self.fail(StoredError::Corrupt))
+    }
+
+    /// Stores pieces under a new ID, and returns their size. After an error, the caller must delete that ID.
+    pub(super) fn write(&self, id: u64, pieces: &[PieceRef]) -> Read<u32> {
+        let size = pieces.iter().map(|&piece| codec::max_size(piece)).sum::<usize>() + CHECKSUM;
+        let mut bytes = room_for(size).ok_or_else(|| self.lack(size))?;
+        pieces.iter().for_each(|&piece| codec::encode(&mut bytes, piece));
+        let sum = checksum(id, &bytes);
+        bytes.extend_from_slice(&sum);
+        self.0.writes.set(self.0.writes.get() + 1);
+        self.0.blobs.write(id, &bytes).map_err(|text| self.fail(StoredError::Store(text)))?;
+        Ok(bytes.len() as u32)
+    }
+
+    pub(super) fn built(&self) -> Built {
+        self.1
+    }
+}
