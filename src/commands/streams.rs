@@ -338,8 +338,8 @@ fn unfold(ctx: &mut Context, key: &[u8], in_way: impl Fn(&Stream) -> Read<Option
     super::parts::unfold(ctx, key, |value| if let ValueRef::Stream(stream) = value { in_way(stream) } else { Ok(None) })
 }
 
-/// The entries that a command may delete.
-struct Deletable(Option<Vec<StreamId>>);
+/// The entries that a command may delete, each with whether it still exists. A part cannot tell that without a read.
+struct Deletable(Option<Vec<(StreamId, bool)>>);
 
 impl Deletable {
     /// Finds those of `ids` that exist, if the stream has parts, and unfolds what is in the way of deleting them.
@@ -350,22 +350,28 @@ impl Deletable {
             return Ok(Deletable(None));
         };
         // In order, so that each leaf is read once.
-        let mut sorted = list_arguments(ids.iter().copied().map(Ok))?;
-        sort_by_key(&mut sorted, |&id| id);
+        let mut sorted = list_arguments(ids.iter().map(|&id| Ok((id, true))))?;
+        sort_by_key(&mut sorted, |&(id, _)| id);
+        sorted.dedup();
         let mut result = Ok(());
-        sorted.retain(|&id| {
+        sorted.retain(|&(id, _)| {
             result.is_ok() && log.contains(id, is_certain).map_err(|error| result = Err(error)) == Ok(true)
         });
         result.for_key(key)?;
         // Each becomes a tombstone, in a list that doubles.
         ctx.room.reserve(crate::memory::Need::default().blocks(2 * size_of_val(&sorted[..]), 0))?;
-        unfold(ctx, key, |stream| Ok(stream.log.part_in_way_of_deletion(&|id| sorted.binary_search(&id).is_ok())))?;
+        let is_deleted = |id| sorted.binary_search(&(id, true)).is_ok();
+        unfold(ctx, key, |stream| Ok(stream.log.part_in_way_of_deletion(&is_deleted)))?;
         Ok(Deletable(Some(sorted)))
     }
 
     /// Deletes an entry, and returns whether it existed.
-    fn delete(&self, log: &mut Log, id: StreamId) -> bool {
-        self.0.as_ref().is_none_or(|ids| ids.binary_search(&id).is_ok()) && log.delete(id)
+    fn delete(&mut self, log: &mut Log, id: StreamId) -> bool {
+        if let Some(entries) = &mut self.0 {
+            let Ok(at) = entries.binary_search(&(id, true)) else { return false };
+            entries[at].1 = false;
+        }
+        log.delete(id)
     }
 }
 
@@ -385,7 +391,7 @@ fn xdel(ctx: &mut Context, args: Args) -> Handled {
     let mut deleted = 0;
     if ctx.keys.stream_mut(key)?.is_some() {
         let mut ids = read_ids(args, 2)?;
-        let deletable = Deletable::find(ctx, key, &ids)?;
+        let mut deletable = Deletable::find(ctx, key, &ids)?;
         // A replay takes every ID in a part for an entry.
         let is_resolved = ctx.keys.may_have_parts() && ctx.keys.records_effects();
         if is_resolved {

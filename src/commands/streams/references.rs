@@ -79,7 +79,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::DelRef)?;
     }
-    let deletable = Deletable::find(ctx, key, &ids)?;
+    let mut deletable = Deletable::find(ctx, key, &ids)?;
     let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
     let (mut deleted, mut changed) = (0, 0);
