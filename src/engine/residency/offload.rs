@@ -4,6 +4,7 @@
 //! Moving a value out is logged as a RESTORE of its reference. Only the log gets that effect: replicas have the value. A
 //! command that only overwrites keys with large values is logged in the same way, so that the values are written once.
 
+use super::state::is_within;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::memory::Memory;
 use crate::engine::memory::{CACHE_SHARE, MAX_KEY};
@@ -28,9 +29,6 @@ const SEARCH_PAUSE_MS: i64 = 100;
 /// In a burst of writes, that pause ends once the data has grown by this much.
 const SEARCH_PAUSE_BYTES: usize = 16 << 10;
 
-/// Milliseconds without moving values out, after the store has failed.
-const RETRY_MS: i64 = 1000;
-
 /// Which unloaded chunks are searched for values to move out.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::engine) enum Search {
@@ -46,11 +44,6 @@ pub(in crate::engine) enum Goal {
     LessData,
     /// To make an allocation fit.
     FreeMemory,
-}
-
-/// Whether `now` is within `duration` milliseconds after an event. The clock may have been set back.
-fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
-    event.is_some_and(|at| (at..at + duration).contains(&now))
 }
 
 impl Memory {
@@ -349,18 +342,6 @@ impl Engine {
             self.log_reference(db, key);
         }
         is_moved
-    }
-
-    /// The effects of a change must be logged before its result, or a replay would apply them twice.
-    pub(in crate::engine) fn may_move_out(&self) -> bool {
-        self.keyspace.changes.is_recorded() && self.keyspace.paging.taken.is_empty() && self.is_store_writable()
-    }
-
-    fn is_store_writable(&self) -> bool {
-        let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
-        self.keyspace.stored.limit() > 0
-            && (is_open || self.keyspace.stored.is_staging())
-            && !is_within(self.residency.store_failed_at, RETRY_MS, self.keyspace.now())
     }
 
     /// Stores the value of a key. If it `is_kept`, it stays cached. Returns whether that has worked.

@@ -7,6 +7,14 @@ use crate::rdb::{Decoder, Input};
 /// Milliseconds until the background work on pages continues after a failure.
 const PAGES_RETRY_MS: i64 = 10_000;
 
+/// Milliseconds without moving values out, after the store has failed.
+const RETRY_MS: i64 = 1000;
+
+/// Whether `now` is within `duration` milliseconds after an event. The clock may have been set back.
+pub(super) fn is_within(event: Option<i64>, duration: i64, now: i64) -> bool {
+    event.is_some_and(|at| (at..at + duration).contains(&now))
+}
+
 /// The progress of searches and background work, and the buffers of the value that is being loaded.
 #[derive(Default)]
 pub struct Residency {
@@ -90,6 +98,18 @@ impl Engine {
             persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size()),
             "unloaded chunks count towards maxmemory"
         );
+    }
+
+    /// The effects of a change must be logged before its result, or a replay would apply them twice.
+    pub(in crate::engine) fn may_move_out(&self) -> bool {
+        self.keyspace.changes.is_recorded() && self.keyspace.paging.taken.is_empty() && self.is_store_writable()
+    }
+
+    pub(super) fn is_store_writable(&self) -> bool {
+        let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
+        self.keyspace.stored.limit() > 0
+            && (is_open || self.keyspace.stored.is_staging())
+            && !is_within(self.residency.store_failed_at, RETRY_MS, self.keyspace.now())
     }
 
     /// Pauses moving data out, because the store has refused some.
