@@ -18,6 +18,8 @@
 //!
 //! `keyspace::stored::parts` accounts for the space, and `engine::residency::folding` decides when steps run.
 
+#![cfg_attr(not(feature = "on-demand"), allow(unreachable_code, unused_variables, reason = "see `Built`"))]
+
 mod codec;
 mod error;
 mod fold;
