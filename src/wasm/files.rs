@@ -104,7 +104,7 @@ impl Inner {
                 self.reply.clear();
                 if let Some((db, key)) = scratch(&self.request, &self.fast_path, count).split_first_chunk() {
                     let db = u32::from_le_bytes(*db) as usize;
-                    self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply);
+                    self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply)?;
                 }
                 return Ok(());
             }

@@ -42,6 +42,7 @@ use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
+use crate::structures::parts::StoredError;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
 const MAX_SCANNED_KEYS: usize = 10_000;
@@ -92,8 +93,8 @@ struct Export {
     wasted_batches: u32,
 }
 
-/// Appends commands to a batch, or nothing if memory is short. Returns the number of bytes needed in that case.
-fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), usize> {
+/// Appends commands to a batch, or nothing if memory is short.
+fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), StoredError> {
     let size = commands.iter().map(|words| 16 + words.iter().map(|word| word.len() + 16).sum::<usize>()).sum();
     if out.capacity() - out.len() < size {
         let more = size.max(out.len() / 2);
@@ -101,7 +102,7 @@ fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), usize> {
             ..=SMALL_BATCH => reserve_urgently(out, more),
             _ => leaving(more, || out.try_reserve_exact(more).ok()).is_some(),
         };
-        has_room.then_some(()).ok_or(size)?;
+        has_room.then_some(()).ok_or(StoredError::NoMemory(size))?;
     }
     for words in commands {
         super::migrate::write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
@@ -135,9 +136,14 @@ impl ClusterNode {
         Ok(id)
     }
 
-    /// Appends a key's next commands, and returns whether the key is complete. If memory is short, nothing changes and
-    /// the error is the number of bytes needed.
-    fn write_key(&mut self, keyspace: &Keyspace, export: usize, key: &[u8], out: &mut Vec<u8>) -> Result<bool, usize> {
+    /// Appends a key's next commands, and returns whether the key is complete. After an error, nothing has changed.
+    fn write_key(
+        &mut self,
+        keyspace: &Keyspace,
+        export: usize,
+        key: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<bool, StoredError> {
         let (now, saved) = (keyspace.now(), &mut self.handover.exports[export].cursor);
         let delete = || vec![b"DEL".into(), key.into()];
         let entry = keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
@@ -145,12 +151,12 @@ impl ClusterNode {
         let Some(mut cursor) = saved.or_else(|| KeyCursor::begin(entry)) else {
             // The payload's buffer doubles as it grows.
             let needed = 3 * entry.footprint(0).max(entry.dump_bytes());
-            is_room_for(needed).then_some(()).ok_or(needed)?;
+            is_room_for(needed).then_some(()).ok_or(StoredError::NoMemory(needed))?;
             let (ttl, payload) = (entry.expire_at().unwrap_or(0).to_string(), crate::rdb::dump(entry.value()));
             let words: [&[u8]; 6] = [b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
             return append(out, &[words.map(Into::into).into()]).map(|()| true);
         };
-        let Some(mut commands) = cursor.next(entry) else { return Ok(true) };
+        let Some(mut commands) = cursor.next(entry)? else { return Ok(true) };
         if saved.is_none() {
             commands.insert(0, delete());
         }
@@ -328,15 +334,18 @@ impl Engine {
                 Err(_) if out.len() > start => break,
                 Err(fault) => return Err(fault),
             }
-            match key.and_then(|key| self.cluster.write_key(&self.keyspace, index, &key, out)) {
+            let written = key.as_ref().map_err(|&needed| StoredError::NoMemory(needed));
+            match written.and_then(|key| self.cluster.write_key(&self.keyspace, index, key, out)) {
                 Ok(true) => {
                     self.keyspace.exported_key(id);
                     self.cluster.handover.exports[index].inner_batches = 0;
                 }
                 Ok(false) => {}
                 Err(_) if out.len() > start => break,
-                Err(needed) if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
-                Err(_) => return Err(NO_MEMORY),
+                Err(StoredError::NoMemory(needed))
+                    if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
+                Err(StoredError::NoMemory(_)) => return Err(NO_MEMORY),
+                Err(error) => return Err(error.for_key(&key.unwrap_or_default())),
             }
         }
         self.cluster.handover.exports[index].batches = arrived + 1;

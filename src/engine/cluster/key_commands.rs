@@ -9,14 +9,15 @@
 use super::record_commands::RecordCursor;
 use crate::bytes::number::push_f64;
 use crate::keyspace::{Entry, StrRef, ValueRef};
-use crate::memory::allocated;
+use crate::memory::{allocated, copy_sparing};
 use crate::structures::dict::{Dict, Keyed, SEGMENT_ITEMS};
 use crate::structures::hash::Hash;
-use crate::structures::list::End;
+use crate::structures::list::{End, List};
 use crate::structures::listpack::Item;
 use crate::structures::pair::Pair;
+use crate::structures::parts::StoredError;
 use crate::structures::set::Set;
-use crate::structures::stream::{Fields, Group, Stream, StreamId};
+use crate::structures::stream::{Entry as LogEntry, Fields, Group, Log, Order, Stream, StreamId};
 use std::borrow::Cow;
 
 /// Values that take more memory than this are split.
@@ -32,6 +33,9 @@ const ARGUMENT: usize = 64;
 const WINDOW: usize = 4096;
 
 pub(super) type Words<'e> = Vec<Cow<'e, [u8]>>;
+
+/// The next command, if the stage has one.
+type NextCommand<'e> = Result<Option<Words<'e>>, StoredError>;
 
 /// The one or two arguments for an element of a collection.
 type Element<'e> = (Cow<'e, [u8]>, Option<Cow<'e, [u8]>>);
@@ -105,6 +109,48 @@ fn xadd<'e>(key: Cow<'e, [u8]>, id: StreamId, fields: Option<Fields<'e>>) -> Wor
     words
 }
 
+/// Copies a word that was read from a part, which may leave the cache.
+fn copy(word: Cow<[u8]>) -> Result<Cow<'static, [u8]>, StoredError> {
+    match word {
+        Cow::Borrowed(bytes) => copy_sparing(bytes).map(Cow::from).ok_or(StoredError::NoMemory(4 * bytes.len())),
+        Cow::Owned(bytes) => Ok(bytes.into()),
+    }
+}
+
+/// The XADD commands for the entries from an ID on, as long as they pass a test.
+fn xadds<'e>(
+    key: &'e [u8],
+    log: &'e Log,
+    from: StreamId,
+    is_wanted: &mut dyn FnMut(&LogEntry) -> bool,
+) -> Result<Vec<Words<'e>>, StoredError> {
+    if !log.has_parts() {
+        let entries = log.range(from, StreamId::MAX).take_while(|entry| is_wanted(entry));
+        return Ok(entries.map(|entry| xadd(key.into(), entry.id, Some(entry.fields))).collect());
+    }
+    let mut commands = Vec::new();
+    log.visit_while(from..=StreamId::MAX, Order::OldestFirst, &mut |entry| {
+        let goes_on = is_wanted(&entry);
+        if goes_on {
+            commands.push(xadd(key.into(), entry.id, Some(entry.fields)).into_iter().map(copy).collect());
+        }
+        goes_on
+    })?;
+    commands.into_iter().collect()
+}
+
+/// Copies of the elements for one RPUSH, from an index on.
+fn copy_elements(list: &List, index: usize) -> Result<Words<'static>, StoredError> {
+    let mut elements = Vec::new();
+    let mut size = 0;
+    list.visit(index, End::Front, |item| {
+        size += item.len() + ARGUMENT;
+        elements.push(copy(word(item)));
+        size < PIECE
+    })?;
+    elements.into_iter().collect()
+}
+
 impl KeyCursor {
     /// The remaining work, as a number of small keys.
     pub(super) fn weight(&self) -> usize {
@@ -113,10 +159,11 @@ impl KeyCursor {
 
     /// Starts a large key, whose first command must directly follow a DEL. Returns `None` for a small key.
     pub(super) fn begin(entry: &Entry) -> Option<Self> {
-        let bytes_left = entry.footprint(0) - allocated(entry.block_bytes());
+        let in_parts = usize::try_from(entry.value().part_bytes()).unwrap_or(usize::MAX);
+        let bytes_left = (entry.footprint(0) - allocated(entry.block_bytes())).saturating_add(in_parts);
         let is_blank = matches!(entry.value(), ValueRef::Stream(one) if one.log.is_empty() && one.groups.is_empty());
         let has_records = matches!(entry.value(), ValueRef::Stream(one) if one.idempotency.is_some());
-        if bytes_left <= LARGE_KEY || is_blank && !has_records {
+        if bytes_left <= LARGE_KEY && in_parts == 0 || is_blank && !has_records {
             return None;
         }
         let elements_left = match entry.value() {
@@ -143,29 +190,50 @@ impl KeyCursor {
         (self.stage, self.position, self.group, self.id) = (stage, 0, 0, Some(StreamId::MIN));
     }
 
-    /// The next commands, or `None` when the key is complete.
-    pub(super) fn next<'e>(&mut self, entry: &'e Entry) -> Option<Vec<Words<'e>>> {
-        let mut commands = vec![self.next_command(entry)?];
-        if let (Stage::Elements, ValueRef::Stream(stream)) = (self.stage, entry.value()) {
-            self.add_entries(entry.key(), stream, &mut commands);
+    /// The next commands, or `None` when the key is complete. After an error, the cursor has not moved.
+    pub(super) fn next<'e>(&mut self, entry: &'e Entry) -> Result<Option<Vec<Words<'e>>>, StoredError> {
+        let mut moved = *self;
+        let Some(first) = moved.next_command(entry)? else { return Ok(None) };
+        let mut commands = vec![first];
+        if let (Stage::Elements, ValueRef::Stream(stream)) = (moved.stage, entry.value()) {
+            commands.extend(moved.following_entries(entry.key(), stream)?);
         }
-        Some(commands)
+        *self = moved;
+        Ok(Some(commands))
     }
 
-    /// Adds a stream's following entries, up to the next placeholder. Searching for each one separately is slow.
-    fn add_entries<'e>(&mut self, key: &'e [u8], stream: &'e Stream, commands: &mut Vec<Words<'e>>) {
+    /// A stream's following entries, up to the next placeholder. Searching for each one separately is slow.
+    fn following_entries<'e>(&mut self, key: &'e [u8], stream: &'e Stream) -> Result<Vec<Words<'e>>, StoredError> {
+        let Some(from) = self.id else { return Ok(Vec::new()) };
         let mut size = 0;
-        for entry in self.id.into_iter().flat_map(|from| stream.log.range(from, StreamId::MAX)) {
+        xadds(key, &stream.log, from, &mut |entry| {
             let lengths = entry.fields.clone().map(|(name, value)| name.len() + value.len());
             let (count, bytes) = lengths.fold((0, key.len()), |(count, bytes), length| (count + 1, bytes + length));
             size += bytes + (2 * count + 1) * ARGUMENT;
             if size > PIECE || self.next_pending(stream).is_some_and(|id| id < entry.id) {
-                return;
+                return false;
             }
             self.pass(entry.id);
             self.bytes_left = self.bytes_left.saturating_sub(bytes);
-            commands.push(xadd(key.into(), entry.id, Some(entry.fields)));
-        }
+            true
+        })
+    }
+
+    /// The XADD for a stream's next entry or placeholder.
+    fn next_entry<'e>(&mut self, key: &'e [u8], stream: &'e Stream) -> NextCommand<'e> {
+        let Some(from) = self.id else { return Ok(None) };
+        let pending = self.next_pending(stream);
+        let mut found = None;
+        let mut commands = xadds(key, &stream.log, from, &mut |entry| {
+            let is_next = found.is_none() && pending.is_none_or(|id| entry.id <= id);
+            if is_next {
+                found = Some(entry.id);
+            }
+            is_next
+        })?;
+        let Some(id) = found.or(pending) else { return Ok(None) };
+        self.pass(id);
+        Ok(commands.pop().or_else(|| Some(xadd(key.into(), id, None))))
     }
 
     /// The first ID from the cursor on that is pending in any group.
@@ -173,16 +241,20 @@ impl KeyCursor {
         stream.groups.iter().filter_map(|group| Some(group.pending_from(self.id?).next()?.0)).min()
     }
 
-    fn next_command<'e>(&mut self, entry: &'e Entry) -> Option<Words<'e>> {
+    fn next_command<'e>(&mut self, entry: &'e Entry) -> NextCommand<'e> {
         let key = Cow::from(entry.key());
         loop {
             let words = match (self.stage, entry.value()) {
-                (Stage::Done, _) => return None,
+                (Stage::Done, _) => return Ok(None),
                 (Stage::Ttl, _) => {
                     self.enter(Stage::Done);
                     entry.expire_at().map(|at| vec![text("PEXPIREAT"), key.clone(), number(at)])
                 }
-                (_, ValueRef::Stream(stream)) if cfg!(feature = "streams") => self.stream(key.clone(), stream),
+                (_, ValueRef::Stream(stream)) if cfg!(feature = "streams") => self.stream(entry.key(), stream)?,
+                (_, ValueRef::List(list)) if list.has_parts() && self.position < list.len() as u64 => {
+                    let mut elements = copy_elements(list, self.position as usize)?.into_iter().map(|one| (one, None));
+                    self.fill(vec![text("RPUSH"), key.clone()], &mut elements)
+                }
                 #[cfg(feature = "json")]
                 (_, ValueRef::Json(document)) => self.json.next(entry.key(), document.root()).or_else(|| {
                     self.enter(Stage::Ttl);
@@ -192,7 +264,7 @@ impl KeyCursor {
             };
             if let Some(words) = words {
                 self.bytes_left = self.bytes_left.saturating_sub(words.iter().map(|word| word.len()).sum());
-                return Some(words);
+                return Ok(Some(words));
             }
         }
     }
@@ -303,9 +375,10 @@ impl KeyCursor {
     }
 
     /// XCLAIM needs an entry to exist, so pending entries that were deleted get placeholders until they are claimed.
-    fn stream<'e>(&mut self, key: Cow<'e, [u8]>, stream: &'e Stream) -> Option<Words<'e>> {
+    fn stream<'e>(&mut self, name: &'e [u8], stream: &'e Stream) -> NextCommand<'e> {
+        let key = Cow::from(name);
         let log = &stream.log;
-        match self.stage {
+        Ok(match self.stage {
             Stage::Records => {
                 let words = stream.idempotency.as_ref().and_then(|state| self.records.next(&key, state));
                 if words.is_none() {
@@ -314,14 +387,11 @@ impl KeyCursor {
                 words
             }
             Stage::Elements => {
-                let entry = self.id.and_then(|from| log.range(from, StreamId::MAX).next());
-                let pending = self.next_pending(stream).into_iter();
-                let Some(id) = pending.chain(entry.as_ref().map(|entry| entry.id)).min() else {
+                let words = self.next_entry(name, stream)?;
+                if words.is_none() {
                     self.enter(Stage::Groups);
-                    return None;
-                };
-                self.pass(id);
-                Some(xadd(key, id, entry.filter(|entry| entry.id == id).map(|entry| entry.fields)))
+                }
+                words
             }
             Stage::Window => {
                 self.enter(Stage::Deliveries);
@@ -362,19 +432,34 @@ impl KeyCursor {
                         Stage::Placeholders => Stage::Counters,
                         _ => Stage::Ttl,
                     });
-                    return None;
+                    return Ok(None);
                 };
-                let words = self.group(key, stream, group);
+                let words = match stage {
+                    Stage::Placeholders => self.delete_placeholder(key, log, group)?,
+                    _ => self.group(key, group),
+                };
                 if words.is_none() || matches!(stage, Stage::Groups | Stage::GroupIds) {
                     (self.group, self.position, self.id) = (self.group + 1, 0, Some(StreamId::MIN));
                 }
                 words
             }
+        })
+    }
+
+    /// The XDEL for a group's next placeholder that has not been trimmed.
+    fn delete_placeholder<'e>(&mut self, key: Cow<'e, [u8]>, log: &Log, group: &Group) -> NextCommand<'e> {
+        let Some(from) = self.id.filter(|_| !log.is_empty()) else { return Ok(None) };
+        for (id, _) in group.pending_from(from.max(log.first())) {
+            if !log.contains(id, false)? {
+                self.pass(id);
+                return Ok(Some(vec![text("XDEL"), key, id_word(id)]));
+            }
         }
+        Ok(None)
     }
 
     /// The next command for a consumer group, or `None` if it has no more in this stage.
-    fn group<'e>(&mut self, key: Cow<'e, [u8]>, stream: &Stream, group: &'e Group) -> Option<Words<'e>> {
+    fn group<'e>(&mut self, key: Cow<'e, [u8]>, group: &'e Group) -> Option<Words<'e>> {
         let name = Cow::from(group.name());
         Some(match self.stage {
             Stage::Groups => vec![text("XGROUP"), text("CREATE"), key, name, text("0"), text("MKSTREAM")],
@@ -401,13 +486,6 @@ impl KeyCursor {
                 let mut words = vec![text("XNACK"), key, name, text("FAIL"), text("IDS"), text("1"), id_word(id)];
                 words.extend([text("RETRYCOUNT"), number(delivery.count), text("FORCE")]);
                 words
-            }
-            Stage::Placeholders => {
-                let log = &stream.log;
-                let mut pending = group.pending_from(self.id.filter(|_| !log.is_empty())?.max(log.first()));
-                let (id, _) = pending.find(|&(id, _)| log.get(id).is_none())?;
-                self.pass(id);
-                vec![text("XDEL"), key, id_word(id)]
             }
             _ => {
                 let read = number(group.entries_read.unwrap_or(-1).max(-1));
