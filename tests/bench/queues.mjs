@@ -6,8 +6,8 @@
 //
 //   CACHELET_BENCH_SIZES=200000,5000000           the numbers of jobs
 //   CACHELET_BENCH_TYPES=list,stream              the types of queue
-//   CACHELET_BENCH_ROWS='cpu|wake'                some of: space, cpu, rows, wake, slowest and resident
-//   CACHELET_BENCH_REQUESTS=12000                 the jobs that `cpu`, `rows` and `slowest` measure, for each row
+//   CACHELET_BENCH_ROWS='cpu|wake'                some of: space, cpu, inside, rows, wake, slowest and resident
+//   CACHELET_BENCH_REQUESTS=12000                 the jobs that each row of `cpu`, `inside`, `rows` and `slowest` measures
 import { join } from "node:path";
 import { withWorkerd } from "./maxstorage/workerd.mjs";
 import { isSelected, table } from "./measure.mjs";

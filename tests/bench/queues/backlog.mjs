@@ -2,7 +2,7 @@
 import { sampleRequests, slowestRow } from "../maxstorage/slowest.mjs";
 import { count, inTurns, metered, sum, verdict } from "../maxstorage/workerd.mjs";
 import { median, ratio } from "../measure.mjs";
-import { JOB_BYTES, targetOf, TRIM_INTERVAL } from "./data.mjs";
+import { higherPeaks, JOB_BYTES, JOBS_PER_TURN, NO_PEAKS, targetOf, TRIM_INTERVAL } from "./data.mjs";
 
 /**
  * @typedef {import("./data.mjs").Target} Target
@@ -35,12 +35,14 @@ const cycleName = (type) => CYCLE.map((step) => COMMANDS[type][step]).join(", ")
 /** @param {Target} target */
 const labelOf = (target, title) => `${count(target.jobs)}: ${title}`;
 
-/** Returns the largest size of the database. */
+/** @returns {Promise<import("./data.mjs").Peaks>} */
 async function inBatches({ call }, target, steps, jobs) {
-  let peak = 0;
-  for (let done = 0; done < jobs; done += JOBS_PER_REQUEST)
-    peak = Math.max(peak, await call("inBatches", target, { steps, jobs: Math.min(JOBS_PER_REQUEST, jobs - done) }));
-  return peak;
+  let peaks = NO_PEAKS;
+  for (let done = 0; done < jobs; done += JOBS_PER_REQUEST) {
+    const options = { steps, jobs: Math.min(JOBS_PER_REQUEST, jobs - done) };
+    peaks = higherPeaks(peaks, await call("inBatches", target, options));
+  }
+  return peaks;
 }
 
 /**
@@ -52,26 +54,38 @@ async function* space(workerd, { pairs }) {
     const jobs = REPLACEMENTS * stored.jobs;
     const live = stored.jobs * JOB_BYTES;
     const start = workerd.mainThreadMs();
-    let peak;
-    const replace = async () => (peak = await inBatches(workerd, stored, CYCLE, jobs));
+    let peaks;
+    const replace = async () => (peaks = await inBatches(workerd, stored, CYCLE, jobs));
     const { rowsWritten, rowsRead } = await metered(workerd, stored, replace);
     const micros = (1_000 * (workerd.mainThreadMs() - start)) / jobs;
     // SQLite reuses the pages of deleted rows, so replacing the plain object's jobs would change little.
     const base = await workerd.call("size", plain);
     const own = await workerd.call("size", stored);
     const label = labelOf(stored, `space after ${REPLACEMENTS} replacements, × live data`);
-    yield [label, ratio(base, live), ratio(own, live), `peak ${ratio(peak, live)}`, verdict("2", own <= 2 * live)];
+    yield [
+      label,
+      ratio(base, live),
+      ratio(own, live),
+      `peak ${ratio(peaks.bytes, live)}`,
+      verdict("2", own <= 2 * live),
+    ];
     const cost = [micros.toFixed(1), (rowsRead / jobs).toFixed(3), (rowsWritten / jobs).toFixed(3)].join(" / ");
     yield [labelOf(stored, "a job replaced in a batch, µs / rows read / written"), "", cost, "", ""];
+    const most = `${count(peaks.rowsRead)} / ${count(peaks.rowsWritten)}`;
+    yield [labelOf(stored, `most rows read / written for a batch of ${count(JOBS_PER_TURN)}`), "", most, "", ""];
   }
 }
+
+/** The options of `inTurns()` for microseconds per job. A median would leave out the checkpoints. */
+const meanOf = (jobs) => ({
+  rounds: Math.ceil(jobs / TRIM_INTERVAL),
+  warmUp: 3,
+  summarize: (samples) => (1_000 * sum(samples)) / samples.length / TRIM_INTERVAL,
+});
 
 /** @param {Setup} setup */
 async function* cpu(workerd, { type, pairs, jobs }) {
   const times = TRIM_INTERVAL;
-  // A median would leave out the checkpoints.
-  const summarize = (samples) => (1_000 * sum(samples)) / samples.length / times;
-  const options = { rounds: Math.ceil(jobs / times), warmUp: 3, summarize };
   const targets = pairs.flat();
   const samplersOf = (step) => targets.map((target) => () => workerd.time("repeat", target, { steps: [step], times }));
   function* report(step, results) {
@@ -85,11 +99,26 @@ async function* cpu(workerd, { type, pairs, jobs }) {
     if (pairs.length > 1) yield [`${title}, last size ÷ first size`, ...growth, "", "the same"];
   }
   // Producers and consumers alternate, so the queues keep their lengths.
-  const measure = (take) => inTurns(workerd, [...samplersOf("add"), ...samplersOf(take)], options);
+  const measure = (take) => inTurns(workerd, [...samplersOf("add"), ...samplersOf(take)], meanOf(jobs));
   const results = await measure("take");
   yield* report("add", results.slice(0, targets.length));
   yield* report("take", results.slice(targets.length));
   if (type === "stream") yield* report("takeAndDelete", (await measure("takeAndDelete")).slice(targets.length));
+}
+
+/**
+ * RPC costs both objects more than the work itself, which brings the ratios of `cpu` closer to 1.
+ * @param {Setup} setup
+ */
+async function* inside(workerd, { type, pairs, jobs }) {
+  const work = { steps: CYCLE, times: TRIM_INTERVAL };
+  const samplers = pairs.flat().map((target) => () => workerd.time("repeatInside", target, work));
+  const results = await inTurns(workerd, samplers, meanOf(jobs));
+  for (const [index, [, stored]] of pairs.entries()) {
+    const [base, own] = results.slice(2 * index);
+    const label = labelOf(stored, `${cycleName(type)} without RPC, µs`);
+    yield [label, Math.round(base), Math.round(own), `${ratio(own, base)} ×`, ""];
+  }
 }
 
 /** @param {Setup} setup */
@@ -156,7 +185,7 @@ async function* slowest(workerd, { type, pairs, jobs }) {
 }
 
 /** `space` is first, so that the others measure queues that have been replaced. */
-export const BACKLOG_MEASURES = [space, cpu, rows, wake, slowest];
+export const BACKLOG_MEASURES = [space, cpu, inside, rows, wake, slowest];
 
 /** Yields the rows of the table for one type of queue. */
 export async function* measureBacklogs(workerd, { type, sizes, jobs, measures }) {

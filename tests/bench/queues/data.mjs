@@ -14,6 +14,26 @@ export const JOB_BYTES = 100;
 /** A stream's consumer removes acknowledged jobs with one XTRIM for this many. */
 export const TRIM_INTERVAL = 200;
 
+/** The jobs that share a log record while a queue is being filled or replaced. */
+export const JOBS_PER_TURN = 1_000;
+
+/**
+ * @typedef {object} Peaks The maxima over turns, each with the background work that follows it.
+ * @property {number} bytes The size of the database.
+ * @property {number} rowsRead
+ * @property {number} rowsWritten
+ */
+
+/** @type {Peaks} */
+export const NO_PEAKS = { bytes: 0, rowsRead: 0, rowsWritten: 0 };
+
+/** @type {(first: Peaks, second: Peaks) => Peaks} */
+export const higherPeaks = (first, second) => ({
+  bytes: Math.max(first.bytes, second.bytes),
+  rowsRead: Math.max(first.rowsRead, second.rowsRead),
+  rowsWritten: Math.max(first.rowsWritten, second.rowsWritten),
+});
+
 const NUMBER_BYTES = 10;
 const TEXT_BYTES = JOB_BYTES - NUMBER_BYTES;
 

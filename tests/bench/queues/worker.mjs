@@ -1,15 +1,12 @@
 // The Worker of the `queues` benchmark. A request names one of `actions`, a queue and the action's options.
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
-import { countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
-import { jobOf, TRIM_INTERVAL } from "./data.mjs";
+import { counts, countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { higherPeaks, jobOf, JOBS_PER_TURN, NO_PEAKS, TRIM_INTERVAL } from "./data.mjs";
 
 const KEY = "jobs";
 const GROUP = "workers";
 const RANGE_LENGTH = 10;
-
-/** The jobs that share a log record while a queue is being filled or replaced. */
-const JOBS_PER_TURN = 1_000;
 
 /** Applies to objects that start from now on. Metering costs CPU time, so it is off while that is measured. */
 let isMetered = false;
@@ -129,19 +126,26 @@ const measured = (Base) =>
       if (isMetered) meterStorage(ctx.storage);
       super(ctx, env);
     }
-    /** Runs steps for a number of jobs, `batch` at a time. Returns the largest size of the database between two turns. */
+    /**
+     * Runs steps for a number of jobs, `batch` at a time.
+     * @returns {Promise<import("./data.mjs").Peaks>}
+     */
     async inBatches(target, { steps, jobs, batch = JOBS_PER_TURN }) {
       const ends = endsOf(target);
-      let peak = 0;
+      let peaks = NO_PEAKS;
+      let before = { ...counts };
       for (let done = 0; done < jobs;) {
         const count = Math.min(batch, jobs - done);
         for (const step of steps) this.runBatch(target.type, step, ends, count);
         done += count;
         if (done % JOBS_PER_TURN !== 0) continue;
         await scheduler.wait(1);
-        peak = Math.max(peak, this.size());
+        const rowsRead = counts.rowsRead - before.rowsRead;
+        const rowsWritten = counts.rowsWritten - before.rowsWritten;
+        peaks = higherPeaks(peaks, { bytes: this.size(), rowsRead, rowsWritten });
+        before = { ...counts };
       }
-      return peak;
+      return peaks;
     }
     /** Stores each write separately, as with one request per write, but saves the time for RPC. */
     async repeat(target, { steps, times }) {
