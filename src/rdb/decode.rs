@@ -79,8 +79,9 @@ impl Decoder {
     }
 
     /// Accepts references to the parts in a store.
+    #[inline(always)]
     pub fn with_parts(self, store: Option<&PartStore>) -> Self {
-        Decoder { store: store.cloned(), ..self }
+        Decoder { store: store.filter(|_| parts::IS_BUILT).cloned(), ..self }
     }
 
     /// Reads to the end of the value. After [`Kind::Truncated`] or [`Kind::NoMemory`], call it again with input that
@@ -348,7 +349,7 @@ fn list_element(
         types::LIST_QUICKLIST => list.push_pack(reader.nested("ziplist", old::ziplist)?),
         _ => match (reader.length()?, store) {
             (PACKED, _) => list.push_pack(reader.listpack()?),
-            (PART, Some(store)) => list.push_part(read_part(reader, store, parts::Kind::List)?),
+            (PART, Some(store)) if parts::IS_BUILT => list.push_part(read_part(reader, store, parts::Kind::List)?),
             (PLAIN, _) => match reader.element()?.into_boxed() {
                 element if element.is_empty() => return reader.damage_at(at, Kind::Nested("quicklist")),
                 element => list.push_plain(element),

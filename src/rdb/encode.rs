@@ -14,7 +14,7 @@ use crate::structures::list::{List, NodeRef};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by;
 use crate::structures::pair::Pair;
-use crate::structures::parts::{Kind, Read};
+use crate::structures::parts::{Kind, Read, IS_BUILT};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::StreamId;
@@ -265,6 +265,7 @@ impl Encoder<'_> {
         match node {
             NodeRef::Pack(pack) => self.unit(&[Part::Length(PACKED), Part::Pack(pack)]),
             NodeRef::Plain(bytes) => self.unit(&[Part::Length(PLAIN), Part::Text(Item::Bytes(bytes))]),
+            NodeRef::Part(_) if !IS_BUILT => Ok(()),
             NodeRef::Part(part) => self.unit(&[Part::Length(PART), Part::Text(Item::Bytes(&part.encode()))]),
         }
     }

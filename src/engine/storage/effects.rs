@@ -268,7 +268,7 @@ impl Engine {
         let has_pages =
             self.keyspace.changes.whole && self.keyspace.stored.ledger().is_some_and(|ledger| ledger.has_pages);
         let muted = if has_pages { muted & !LOG } else { muted };
-        let resolved = self.keyspace.changes.resolved.take().filter(|_| crate::keyspace::STORES_VALUES);
+        let resolved = if crate::keyspace::STORES_VALUES { self.keyspace.changes.resolved.take() } else { None };
         let changes = &mut self.keyspace.changes;
         if muted == LOG | REPLICAS {
             changes.effects.clear();
@@ -295,7 +295,7 @@ impl Engine {
         let now = self.keyspace.now();
         let (changes, stream) = (&mut self.keyspace.changes, &mut self.effects);
         let mut begun = stream.begun;
-        let mut for_log = self.persist.log.buffer.as_ref().and(logged);
+        let mut for_log = logged.filter(|_| resolved.is_some() && self.persist.log.is_on());
         for (group, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
             // The log is the first reader.
             let args = for_log.take().or(args);

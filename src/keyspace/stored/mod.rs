@@ -204,7 +204,7 @@ impl StoredValues {
     /// Takes the host's store, before recovery.
     pub fn attach(&mut self, store: Box<dyn ValueStore>) {
         let disk = Rc::new(Disk { store, ledger: Cell::new(None), failure: RefCell::new(None) });
-        self.parts.iter_mut().for_each(|parts| parts.store = PartStore::new(disk.clone()));
+        self.parts.iter_mut().filter(|_| IS_BUILT).for_each(|parts| parts.store = PartStore::new(disk.clone()));
         self.disk = Some(disk);
         self.set_ledger(None);
     }

@@ -103,7 +103,7 @@ impl StoredValues {
     /// The store of the parts, if the host has provided one for values.
     #[inline]
     pub fn part_store(&self) -> Option<&PartStore> {
-        self.parts.first()?.store.as_ref()
+        self.parts.first().filter(|_| IS_BUILT)?.store.as_ref()
     }
 
     /// Whether any key may have parts.

@@ -98,7 +98,7 @@ impl StoredValues {
     /// The memory of the lists of values that wait to be deleted from the store.
     pub fn reclaim_bytes(&self) -> usize {
         let ids = self.reclaim.sweep.as_ref().map_or(0, |sweep| sweep.spared.capacity() + sweep.dead.capacity());
-        let trees = self.reclaim.sweep.as_ref().map_or(0, |sweep| sweep.trees.heap_bytes());
+        let trees = self.reclaim.sweep.as_ref().filter(|_| super::IS_BUILT).map_or(0, |sweep| sweep.trees.heap_bytes());
         trees + ids * size_of::<u64>() + self.reclaim.released.capacity() * size_of::<Reference>()
     }
 

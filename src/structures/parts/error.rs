@@ -29,8 +29,11 @@ impl StoredError {
     }
 
     /// See [`ForKey::for_key`].
-    #[cold]
+    #[inline]
     pub fn for_key(&self, key: &[u8]) -> Fault {
+        if !super::IS_BUILT {
+            return Fault::NO_MEMORY;
+        }
         let StoredError::NoMemory(bytes) = *self else {
             return Fault::made(format!("IOERR {}", describe_unreadable(key, self)));
         };
