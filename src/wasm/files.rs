@@ -104,7 +104,11 @@ impl Inner {
                 self.reply.clear();
                 if let Some((db, key)) = scratch(&self.request, &self.fast_path, count).split_first_chunk() {
                     let db = u32::from_le_bytes(*db) as usize;
-                    self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply)?;
+                    let written = self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply);
+                    written.map_err(|fault| match fault.text().strip_prefix("IOERR ") {
+                        Some(reason) => ExportError::Unreadable(reason.into()),
+                        None => ExportError::NoMemory,
+                    })?;
                 }
                 return Ok(());
             }
