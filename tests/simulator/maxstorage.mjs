@@ -134,6 +134,8 @@ async function eventually({ simulation, replica }, holds) {
 
 /** Checks that a checkpoint leaves exactly the values and pages in use, and that pages are at least half full. */
 async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
+  const mayHaveParts = world.statistics["parts written"] > 0 || world.replica?.disk === disk;
+  const overcount = mayHaveParts ? await world.residency.overcountOfParts() : 0;
   let state;
   const isClean = await eventually(world, async (round) => {
     const info = await infoOf(control, "persistence");
@@ -154,9 +156,8 @@ async function checkNoLeak(world, what, { control, disk }, mustBeEmpty) {
       stored: disk.valueBytes,
       space: disk.valueSpace,
     };
-    return (
-      isIdle && orphaned === 0 && state.stored === live && pages <= maxPages && (!mustBeEmpty || state.space === 0)
-    );
+    const hasOnlyLive = state.stored <= live && live <= state.stored + overcount;
+    return isIdle && orphaned === 0 && hasOnlyLive && pages <= maxPages && (!mustBeEmpty || state.space === 0);
   });
   if (!isClean) throw new Failure(`${what} leaks stored values`, JSON.stringify(state));
 }

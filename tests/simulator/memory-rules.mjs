@@ -161,6 +161,10 @@ export class MemoryRules {
     return Math.max(...this.#paged) > 0 && this.#paged[1] + named + MAXSTORAGE_SLACK > this.#uncountedKeyBytes;
   }
 
+  get hasRecentFault() {
+    return this.#hasRecentFault();
+  }
+
   noteFault(clock) {
     const until = clock.now + STORE_RETRY_MS;
     this.#hasRecentFault = () => clock.now <= until;

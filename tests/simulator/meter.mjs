@@ -27,6 +27,8 @@ function observed(target, observers, properties = {}) {
 }
 
 export class Meter {
+  /** How often the values have been listed, with which each sweep begins. */
+  listings = 0;
   #total = { ...NO_WORK };
 
   /** Returns a storage that counts the work of this one, whose store must be synchronous. */
@@ -63,6 +65,7 @@ export class Meter {
         total.valuesStored += Number(part === 0);
       },
       delete: () => total.deletions++,
+      list: () => this.listings++,
     });
   }
 

@@ -4,6 +4,7 @@ import { contentsOf, targetOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { Disk } from "./disk.mjs";
 import { Failure, kilobytes } from "./failure.mjs";
+import { applyPartSize, nodeSizesOf } from "./parts.mjs";
 import { ask, EngineConnection, infoOf } from "./wire.mjs";
 
 const { Slots } = await built("database/slots.js");
@@ -22,6 +23,7 @@ const SPARE_BYTES = 256 << 10;
 async function migrate(world, options, { batchBytes, during = [], atEnd = [], mustFit = false }, run) {
   const { subject, simulation, model } = world;
   const target = await simulation.open({ databases: DATABASES, ...options });
+  applyPartSize(target, world.settings);
   const control = new EngineConnection(target);
   const source = new Slots(subject.db.instance).export(ALL_SLOTS);
   const sink = new Slots(target.instance).import(ALL_SLOTS);
@@ -72,7 +74,8 @@ export const MIGRATION_STEPS = {
   async migrate(world, step, run) {
     const { memoryLimit, seed } = world.settings;
     const storage = new Disk("packs", seed).storage;
-    await migrate(world, { memoryLimit, storage, config: { maxstorage: "1gb" } }, step, run);
+    const config = { maxstorage: "1gb", ...nodeSizesOf(world.settings) };
+    await migrate(world, { memoryLimit, storage, config }, step, run);
   },
 
   /**

@@ -56,14 +56,14 @@ export class Model {
   #contents;
 
   /** With the seed of the database under test, most replies have the same order, and need no sorting to compare. */
-  constructor(t, now, seed = 1) {
+  constructor(t, now, seed = 1, config = {}) {
     this.now = now;
     this.db = openSync({
       databases: DATABASES,
       seed: [seed, 1],
       now: () => this.now,
       scriptSteps: 2 ** 31,
-      config: { "enable-debug-command": "yes" },
+      config: { "enable-debug-command": "yes", ...config },
       prepared: (instance) => (instance.onSchedule = () => {}),
     });
     t.after(() => this.db.instance.close());

@@ -11,8 +11,9 @@ import {
   tokensOf,
 } from "./commands.mjs";
 import { DATABASES, JSON_SHAPES, ORDERS } from "./data.mjs";
+import { partSettings, withParts } from "./parts.mjs";
 import { Random } from "./random.mjs";
-import { scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./scenarios.mjs";
+import { hasTinyParts, scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./scenarios.mjs";
 
 /**
  * @typedef {object} Settings
@@ -25,6 +26,7 @@ import { scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./s
  * @property {boolean} [replicaHasStore]
  * @property {number} [maxstorage]
  * @property {"packs" | "rows" | "sqlite"} [disk] with `maxstorage`: a store that can fail, see disk.mjs and sqlite-disk.mjs
+ * @property {number} [partSize] the argument of DEBUG PART-SIZE
  * @property {string} [appendfsync]
  * @property {boolean} [replicaHasMaxstorage]
  * @property {"redis" | "redis8" | null} reference
@@ -441,6 +443,11 @@ class MaxstoragePlanner extends Planner {
   }
 }
 
+function plannerClassOf({ maxstorage, partSize }) {
+  if (partSize) return withParts(MaxstoragePlanner);
+  return maxstorage ? MaxstoragePlanner : Planner;
+}
+
 /**
  * @param {number} seed
  * @param {Record<string, { known: Map<string, Set<string>>, adapt?: Function }>} references what each server supports
@@ -456,6 +463,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   const settings = hasMaxstorage ? withMaxstorage(usual, random) : usual;
   const scenario = hasMaxstorage ? scenarioOf(seed) : undefined;
   if (scenario) Object.assign(settings, scenarioSettings(scenario, random));
+  if (hasMaxstorage && hasTinyParts(seed)) Object.assign(settings, partSettings(settings, random));
   const hasTurnover = !hasMaxstorage && startsWithTurnover(seed, settings.memoryLimit);
   const types = Object.keys(KEYS_BY_GROUP);
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
@@ -478,14 +486,9 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   );
   const maxBytes = scenario?.maxBytes ?? Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
   const generator = new CommandGenerator(tokens, adapt, { random, maxBytes, rereads: random.percent(40) });
-  const planner = new (hasMaxstorage ? MaxstoragePlanner : Planner)(
-    random,
-    settings,
-    [...new Set(groups)],
-    generator,
-    isAboutExpiry,
-  );
-  if (scenario) return { settings, steps: planner.withPaging(scenarioSteps(scenario, planner)) };
+  const planner = new (plannerClassOf(settings))(random, settings, [...new Set(groups)], generator, isAboutExpiry);
+  const firstSteps = planner.ordered?.firstSteps() ?? [];
+  if (scenario) return { settings, steps: planner.withPaging([...firstSteps, ...scenarioSteps(scenario, planner)]) };
 
   const hasStore = settings.store !== "none";
   const weights = {
@@ -507,6 +510,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
     ...(hasStore ? [planner[random.pick(["save", "restart", "restart"])]()] : []),
   ];
   const steps = [
+    ...firstSteps,
     ...range(hasTurnover ? 3 : 0, turnover).flat(),
     ...(random.percent(70) ? [planner.populate()] : []),
     ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),

@@ -4,6 +4,7 @@ import { connectReplica } from "../memory/support/link.mjs";
 import { contentsOf } from "./contents.mjs";
 import { Disk } from "./disk.mjs";
 import { Failure } from "./failure.mjs";
+import { applyPartSize } from "./parts.mjs";
 import { limitsOf } from "./subject.mjs";
 import { ask, EngineConnection, infoOf } from "./wire.mjs";
 
@@ -43,6 +44,7 @@ export class Replica {
     const storage = this.disk?.storage ?? (this.#objects && memory(this.#objects));
     const limits = this.#limits();
     const { instance } = (this.#db = await this.#simulation.open({ ...limits, ...(storage && { storage }) }));
+    applyPartSize(this.#db, this.#settings);
     this.control = new EngineConnection(this.#db);
     // The master is a new instance after each restart.
     const master = { connect: (...args) => (this.#connections++, this.#subject.db.instance.connect(...args)) };

@@ -1,6 +1,7 @@
 // Finds the data that cannot leave memory, and the keys whose eviction frees nothing of `maxstorage`.
 import { contentsOf, idOf } from "./contents.mjs";
-import { MAX_RESIDENT_BYTES } from "./memory-rules.mjs";
+import { MAX_RESIDENT_BYTES, sum } from "./memory-rules.mjs";
+import { everywhere } from "./model.mjs";
 
 /** Values are stored from 1 KB on, but the engine only estimates the size of a collection. */
 const MIN_STORED_STRING = 1024;
@@ -16,6 +17,11 @@ const MAX_PAGED_BYTES = 12 << 10;
 /** The pages of one hash tag take at least this many keys, with the smallest `memoryLimit` of any plan. */
 const MAX_TAGGED_KEYS = 10_000;
 
+const TYPES_WITH_PARTS = ["list", "stream"];
+
+/** A stored root rounds by up to a 1,024th. Tiny parts can take four times the memory of their elements. */
+const ROUNDING_SHARE = 4 / 1024;
+
 const hasTag = (key) => /\{.+\}/s.test(key);
 
 /** Whether a command can give a value field TTLs, idempotency IDs or released entries, which keep it in memory. */
@@ -29,6 +35,8 @@ export class Residency {
   #unloaded = new Set();
   /** The names of the keys whose values may have to stay in memory, however large they are. */
   #pinned = new Set();
+  /** The names of the keys that COPY may have given the same parts. */
+  #copied = new Set();
 
   constructor(model) {
     this.#model = model;
@@ -41,12 +49,25 @@ export class Residency {
   /** A command such as RENAME passes a stored value on to another key. */
   noteRequest({ commands, names, keyNames }) {
     for (const [, key] of commands.filter(mayPin)) this.#pinned.add(key);
+    if (names.includes("copy")) for (const key of keyNames) this.#copied.add(key);
     const passOn = (marked, pattern) => {
       if (names.some((name) => pattern.test(name)) && keyNames.some((key) => marked.has(key)))
         for (const key of keyNames) marked.add(key);
     };
     passOn(this.#unloaded, /^(?:rename|copy)/);
     passOn(this.#pinned, /^(?:rename|copy|restore)/);
+    passOn(this.#copied, /^rename/);
+  }
+
+  /** By how much the live data may exceed the store. Shared parts count twice, and a stored root rounds its size up. */
+  async overcountOfParts() {
+    const model = this.#model;
+    const typesOf = (targets) => model.askEach(targets, (key) => ["TYPE", key]);
+    const copies = await typesOf(everywhere([...this.#copied]));
+    if (TYPES_WITH_PARTS.some((type) => copies.indexOf(type) !== copies.lastIndexOf(type))) return Infinity;
+    const targets = await model.targets();
+    const types = await typesOf(targets);
+    return sum(await model.sizes(targets.filter((_, at) => TYPES_WITH_PARTS.includes(types[at])))) * ROUNDING_SHARE;
   }
 
   /** The most memory that each of these keys takes once all data that can move out has done so. */

@@ -1,6 +1,7 @@
 // Plans for the `maxstorage` seeds that concentrate on one situation, which a mix of all steps would rarely reach.
 // A scenario overrides some settings, and generates its steps with the seed's planner from plan.mjs.
 import { MB, range } from "../memory/support/values.mjs";
+import { longCollections } from "./parts.mjs";
 import { PROBE_NAMES } from "./rollbacks.mjs";
 import { STALL_SCENARIOS } from "./stall-scenarios.mjs";
 
@@ -332,8 +333,26 @@ const SCENARIOS = {
 /** From seed 3001 on, these take the remainders from 5 on of another prime. Earlier seeds keep their plans. */
 const stallScenarioOf = (seed) => (seed > 3000 ? STALL_SCENARIOS[(seed % 23) - 5] : undefined);
 
+/** From seed 5001 on, the seeds with these remainders of a third prime have tiny parts. */
+const PARTS_INTERVAL = 19;
+const PARTS_SCENARIOS = {
+  9: longCollections,
+  10: longCollections,
+  11: longCollections,
+  12: longCollections,
+  13: rollbacks,
+  14: changedLimits,
+  15: fullStorage,
+  16: undefined,
+};
+
+export const hasTinyParts = (seed) => seed > 5000 && seed % PARTS_INTERVAL in PARTS_SCENARIOS;
+
 /** Returns undefined for a seed that mixes all steps. */
-export const scenarioOf = (seed) => stallScenarioOf(seed) ?? SCENARIOS[seed % INTERVAL];
+export function scenarioOf(seed) {
+  if (hasTinyParts(seed)) return PARTS_SCENARIOS[seed % PARTS_INTERVAL];
+  return stallScenarioOf(seed) ?? SCENARIOS[seed % INTERVAL];
+}
 
 export const scenarioSettings = (scenario, random) => ({
   store: random.pick(["on demand", "on demand", "memory"]),

@@ -173,7 +173,7 @@ const STEPS = {
     if (!chunks) return world.absorbEvictions("export");
     // An import has no guarantee to fit where the data only just did.
     const fits = settings.maxstorage ? await world.hasOnlySmallKeys() : world.used < settings.memoryLimit / 2;
-    const limits = { memoryLimit: fits ? settings.memoryLimit : 0, hasMaxstorage: settings.maxstorage > 0 };
+    const limits = { memoryLimit: fits ? settings.memoryLimit : 0, settings };
     simulation.now += delay;
     await world.expiry.follow();
     const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, ...limits }) };

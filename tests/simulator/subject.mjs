@@ -6,6 +6,7 @@ import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { Disk } from "./disk.mjs";
+import { applyPartSize } from "./parts.mjs";
 import { SqliteDisk } from "./sqlite-disk.mjs";
 import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";
 
@@ -58,6 +59,7 @@ export class Subject {
   async open() {
     const db = (this.db = await this.#open(this.#options));
     assert.deepEqual(db.recovered?.lost ?? [], []);
+    applyPartSize(db, this.#settings);
     // As in a Durable Object.
     if (this.#settings.store === "on demand" && this.#settings.seed % 3 > 0)
       db.instance.door.rarely((engine) => engine.defer_expiry(true));

@@ -12,6 +12,7 @@ import { excerpt, Failure, kilobytes } from "./failure.mjs";
 import { BYTES_PER_ELEMENT, largestOf, MAX_RESIDENT_BYTES, MemoryRules, NO_COST, sum } from "./memory-rules.mjs";
 import { Meter } from "./meter.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
+import { checkReplay, nodeSizesOf } from "./parts.mjs";
 import { Redis } from "./redis.mjs";
 import { Replica } from "./replica.mjs";
 import { compareReplies } from "./replies.mjs";
@@ -49,6 +50,13 @@ const TINY_KEY = 80;
 /** The default of `zset-max-listpack-entries`. */
 const MAX_LISTPACK_MEMBERS = 128;
 
+/** The statistics that follow fields of INFO. */
+const STORE_COUNTERS = {
+  "loads of paged keys": "stored_keys_storage_hits",
+  "parts read": "stored_parts_reads",
+  "parts written": "stored_parts_writes",
+};
+
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
 const overwrittenBy = ({ keys }) =>
@@ -79,7 +87,8 @@ export class World {
   workload = new Workload(this);
   #buffered = 0;
   #evictions = 0;
-  #keyLoads = 0;
+  /** The latest values of {@link STORE_COUNTERS}. */
+  #counters = {};
   #evictedInClose = [];
   #t;
   #scratch;
@@ -100,7 +109,7 @@ export class World {
       rules: new MemoryRules(settings, report),
     });
     world.#t = t;
-    world.model = new Model(t, simulation.now, settings.seed);
+    world.model = new Model(t, simulation.now, settings.seed, nodeSizesOf(settings));
     world.residency = new Residency(world.model);
     world.expiry = new Expiry(world);
     explainBy([]);
@@ -121,8 +130,10 @@ export class World {
   }
 
   async openSubject() {
+    const { listings } = this.meter;
     await this.subject.open();
     this.#evictions = 0;
+    await checkReplay(this, listings);
     if (!this.isShared) await ask(this.subject.client, "HELLO", this.settings.resp);
     await ask(this.subject.client, "SELECT", this.selected);
     // close() stores the changes that precede it. A key that it evicts to do so may return.
@@ -337,7 +348,7 @@ export class World {
   /** A database without limits that has a copy of the keys that a request uses. */
   async #copyFor(request) {
     const { model } = this;
-    const side = (this.#scratch ??= new Model(this.#t, model.now));
+    const side = (this.#scratch ??= new Model(this.#t, model.now, 1, nodeSizesOf(this.settings)));
     side.now = model.now;
     await askAll(side.client, [
       ["HELLO", this.settings.resp],
@@ -473,8 +484,11 @@ export class World {
     // A large pipeline would make this too slow. The next comparison of all contents covers it.
     if (request.keyNames.length > 8 || this.expiry.affects(request) || this.isShared) return;
     const options = { keys: request.keyNames, hasFieldTtls: await this.model.hasFieldTtls() };
-    const actual = await this.subject.contents(options);
-    if ((await this.absorbEvictions("comparison")) > 0) return;
+    const actual = await this.subject.contents(options).catch((error) => {
+      // While the store fails, no data can move out to make room for reading.
+      if (!(error.message.startsWith("OOM") && this.rules.hasRecentFault)) throw error;
+    });
+    if ((await this.absorbEvictions("comparison")) > 0 || !actual) return;
     const expected = await contentsOf(this.model.control, options);
     assertContents(`refused ${request.label} changed data`, actual, expected);
   }
@@ -511,9 +525,11 @@ export class World {
     this.rules.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_bytes") ?? 0));
     this.workload.noteStored(Number(info("stored_values_bytes")), Number(info("stored_keys_page_bytes") ?? 0));
     this.workload.noteReplicaOutput(Number(info("mem_clients_slaves")));
-    const loads = Number(info("stored_keys_storage_hits") ?? 0);
-    this.count("loads of paged keys", Math.max(0, loads - this.#keyLoads));
-    this.#keyLoads = loads;
+    for (const [name, field] of Object.entries(STORE_COUNTERS)) {
+      const total = Number(info(field) ?? 0);
+      this.count(name, Math.max(0, total - (this.#counters[name] ?? 0)));
+      this.#counters[name] = total;
+    }
   }
 
   async #missingKeys() {
