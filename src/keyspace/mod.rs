@@ -44,7 +44,7 @@ pub use keys::{Expiry, Keys};
 pub use pages::{order_of, Blob, CopyInfo, Counts, Moves, PageTable, TableError, Traits, ORDER_END, SLOT_SHIFT};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
-pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
+pub use readings::{note_unreadable, Part, PartEncoder, ReadCursor, ReadError, Readings};
 pub use stored::{
     Disk, Handle, Ledger, Reference, StoredValues, SweepReader, ValueStore, IS_BUILT as STORES_VALUES, MIN_STORED,
     REFERENCE_BYTES,

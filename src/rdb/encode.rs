@@ -7,6 +7,7 @@
 
 use super::write::{Writer, PACKED, PART, PLAIN};
 use crate::keyspace::{StrRef, ValueRef};
+use crate::memory::{can_reserve, promised, UNCHECKED};
 use crate::structures::dict::{Dict, Keyed, CURSOR_BITS};
 use crate::structures::hash::Hash;
 use crate::structures::intset::Intset;
@@ -14,7 +15,7 @@ use crate::structures::list::{List, NodeRef};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by;
 use crate::structures::pair::Pair;
-use crate::structures::parts::{Kind, Read, IS_BUILT};
+use crate::structures::parts::{Kind, Piece, PieceRef, Read, IS_BUILT};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::StreamId;
@@ -27,6 +28,9 @@ const BLOCK: usize = 32 << 10;
 
 /// Upper bound on the bytes that RDB adds to an element for its lengths, score or expiration time.
 const OVERHEAD: usize = 16;
+
+/// A node of a part is copied if more pieces than this would each have to read it from the store.
+const MAX_REREADS: usize = 4;
 
 /// The size of a piece that holds a long string in LZF form, even if it does not compress.
 pub(super) fn piece_for_string(length: usize) -> usize {
@@ -49,6 +53,8 @@ pub struct Progress {
     pub(super) json: crate::structures::json::Cursor,
     /// Bytes of the current unit that have been written.
     offset: usize,
+    /// That unit, if it is a long node from a part. A build without parts has no room for it.
+    long_node: [Option<Box<Piece>>; IS_BUILT as usize],
     /// The size of the longest unit that had to be split.
     pub largest: usize,
 }
@@ -57,6 +63,9 @@ pub struct Progress {
 pub(super) struct Paused;
 
 pub(super) type Encoded = Result<(), Paused>;
+
+/// Writes a node of a list or a stream, and advances the progress past it.
+type WriteNode = fn(&mut Encoder, PieceRef) -> Encoded;
 
 /// A part of a unit.
 #[derive(Clone, Copy)]
@@ -276,14 +285,41 @@ impl Encoder<'_> {
         if self.progress.stage == 0 {
             encoded = self.stage(0, &[Part::Length(list.count_nodes()?)]);
         }
+        let write = |encoder: &mut Encoder, (_, node): PieceRef| {
+            encoder.list_node(node.into())?;
+            encoder.progress.index += node.count(Kind::List) as usize;
+            Ok(())
+        };
+        encoded = encoded.and_then(|()| self.resume_long_node(write));
         if encoded.is_ok() {
             list.visit_nodes(self.progress.index, &mut |node| {
-                encoded = self.list_node(node.into());
-                self.progress.index += if encoded.is_ok() { node.count(Kind::List) as usize } else { 0 };
+                encoded = self.node_of_part((StreamId::MIN, node), write);
                 encoded.is_ok()
             })?;
         }
         Ok(encoded)
+    }
+
+    /// Writes a node that may come from a part. The cache of parts has no room for a long one, so that is copied at a pause.
+    pub(super) fn node_of_part(&mut self, (base, node): PieceRef, write: WriteNode) -> Encoded {
+        write(self, (base, node)).inspect_err(|Paused| {
+            let bytes = node.heap_bytes();
+            let is_long = self.progress.offset > 0 && bytes / MAX_REREADS > self.limit;
+            // The progress cannot name a position after the highest ID.
+            if is_long && base != StreamId::MAX && can_reserve(2 * bytes + promised() + UNCHECKED) {
+                self.progress.long_node.iter_mut().for_each(|copy| *copy = Some(Box::new((base, node.clone()))));
+            }
+        })
+    }
+
+    /// Continues with such a copy, if there is one.
+    pub(super) fn resume_long_node(&mut self, write: WriteNode) -> Encoded {
+        let Some(copy) = self.progress.long_node.first_mut().and_then(Option::take) else { return Ok(()) };
+        let encoded = write(self, (copy.0, &copy.1));
+        if let (Err(Paused), Some(kept)) = (&encoded, self.progress.long_node.first_mut()) {
+            *kept = Some(copy);
+        }
+        encoded
     }
 
     fn set(&mut self, set: &Set) -> Encoded {

@@ -6,7 +6,7 @@
 
 use super::stored::{StoredBytes, MAX_QUOTED};
 use super::{seal, version_for, Progress, Writer, FOOTER, UNIT};
-use crate::keyspace::{Entry, Keyspace, Part, PartEncoder, ValueRef};
+use crate::keyspace::{note_unreadable, Entry, Keyspace, Part, PartEncoder, ValueRef, STORES_VALUES};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
 
 /// Elements from which the size of a large set is estimated.
@@ -28,12 +28,15 @@ pub(super) fn reserve_piece(out: &mut Vec<u8>, limit: usize) -> Option<()> {
     }
 }
 
-/// An encoder of an entry's value without its type. The value must be the same at every call. If it cannot be read from the
-/// store, the encoder fails as it does without memory, and `StoredValues::take_failure` has the reason.
+/// An encoder of an entry's value without its type. The value must be the same at every call, and a stored root must have been
+/// loaded. If the value cannot be read from the store, the encoder fails as it does without memory, and `StoredValues::take_failure` has the reason.
 pub fn part_encoder(space: &Keyspace, entry: &Entry) -> PartEncoder {
-    if let Some((reference, disk)) = entry.reference().zip(space.stored.disk().cloned()) {
-        let (mut source, key) =
-            (StoredBytes::new(reference), entry.key()[..entry.key().len().min(MAX_QUOTED)].to_vec());
+    let is_stored = entry.reference().is_some();
+    let disk = space.stored.disk().filter(|_| is_stored || entry.value().has_parts());
+    let mut store = disk.map(|disk| (disk.clone(), entry.key()[..entry.key().len().min(MAX_QUOTED)].to_vec()));
+    let copied = entry.reference().filter(|reference| !reference.has_parts());
+    if let Some((reference, (disk, key))) = copied.and_then(|reference| Some((reference, store.take()?))) {
+        let mut source = StoredBytes::new(reference);
         return Box::new(move |_, limit| {
             let mut bytes = Vec::new();
             reserve_piece(&mut bytes, limit.min(source.left()))?;
@@ -42,11 +45,21 @@ pub fn part_encoder(space: &Keyspace, entry: &Entry) -> PartEncoder {
     }
     let (mut progress, mut needs_table) = (Progress::default(), false);
     Box::new(move |value, limit| {
-        let mut writer = Writer::new();
+        // The type of a stored root is the one in its reference.
+        let mut writer = Writer { keeps_active_times: STORES_VALUES && is_stored, ..Writer::new() };
         // A string whose compressed size has been stated cannot continue without compression.
         (!needs_table || writer.compressor.require_table()).then_some(())?;
         reserve_piece(writer.buffer(), limit)?;
-        let is_last = writer.value_piece(value, &mut progress, limit).ok()?;
+        let is_last = match writer.value_piece(value, &mut progress, limit) {
+            Ok(is_last) => is_last,
+            // The progress includes these bytes. The next call meets the error again.
+            Err(_) if !writer.bytes().is_empty() => false,
+            Err(error) => {
+                let (disk, key) = store.as_ref()?;
+                note_unreadable(disk, key, &error.into());
+                return None;
+            }
+        };
         needs_table = matches!(value, ValueRef::Str(_)) && writer.compressor.has_table();
         Some(Part { bytes: writer.into_bytes(), is_last })
     })
@@ -59,16 +72,21 @@ pub fn type_and_version(entry: &Entry) -> (u8, u16) {
     (writer.bytes()[0], version_for(writer.bytes()[0]))
 }
 
-/// About the larger of a value's size in memory and its uncompressed encoding.
+/// About the larger of a value's size in memory and its uncompressed encoding, including any parts.
 pub fn estimated_size(entry: &Entry) -> usize {
     match entry.value() {
         #[cfg(feature = "json")]
         ValueRef::Json(document) => entry.footprint(SAMPLES).max(document.size().text),
+        // A reply has it as a signed number.
+        value if value.has_parts() => {
+            (entry.footprint(SAMPLES) as u64 + value.part_bytes()).min(isize::MAX as u64) as usize
+        }
         _ => entry.footprint(SAMPLES),
     }
 }
 
-/// The DUMP payload of a value, unless it has more than about `limit` bytes or does not fit in memory.
+/// The DUMP payload of a value, unless it has more than about `limit` bytes or does not fit in memory. It is also `None`
+/// if a part cannot be read, which [`part_encoder`] then reports.
 pub fn try_dump(value: ValueRef, limit: usize) -> Option<Vec<u8>> {
     let (mut writer, mut progress) = (Writer::new(), Progress::default());
     writer.kind(value);

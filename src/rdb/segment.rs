@@ -5,8 +5,8 @@
 //! size, and [`SegmentCursor`] can resume between keys or inside a value, after other commands have run.
 
 use super::stored::StoredBytes;
-use super::{describe_unreadable, Progress, StoredError, Writer, UNIT};
-use crate::keyspace::{Cut, Entry, Keyspace};
+use super::{load_value, Progress, StoredError, Writer, UNIT};
+use crate::keyspace::{note_unreadable, Cut, Entry, Keyspace, Reference, Value, STORES_VALUES};
 use crate::memory::{certainly_fits, reserve_urgently};
 use crate::structures::dict::CURSOR_BITS;
 use crate::structures::order::sort_by;
@@ -25,6 +25,8 @@ pub struct SegmentCursor {
     value: Option<Progress>,
     /// The stored value that is being copied.
     stored: Option<StoredBytes>,
+    /// The stored root that is being encoded. A build without parts has no room for it.
+    root: [Option<Box<Value>>; STORES_VALUES as usize],
     /// The size of the longest string or element that had to be split.
     pub largest: usize,
 }
@@ -110,18 +112,14 @@ impl SegmentCursor {
         // Every piece includes the start of the value, even after a long key.
         let limit = limit.max(writer.bytes().len() + 1);
         let progress = self.value.get_or_insert_default();
-        let is_complete = match entry.reference() {
-            None => match writer.value_piece(entry.value(), progress, limit).map_err(StoredError::from) {
-                Ok(is_complete) => is_complete,
-                Err(StoredError::NoMemory(_)) => return Some(Piece::NoMemory),
-                Err(error) => {
-                    space.stored.disk()?.failure.replace(Some(describe_unreadable(entry.key(), &error)));
-                    return Some(Piece::Unreadable);
-                }
-            },
+        let written = match entry.reference() {
+            None => writer.value_piece(entry.value(), progress, limit).map_err(StoredError::from),
             Some(reference) if cut == Cut::SNAPSHOT => {
                 writer.raw(&reference.encode());
-                true
+                Ok(true)
+            }
+            Some(reference) if reference.has_parts() => {
+                write_stored_root((space, reference), self.root.first_mut()?, writer, progress, limit)
             }
             Some(reference) => {
                 let (source, room) =
@@ -133,16 +131,39 @@ impl SegmentCursor {
                 {
                     return Some(Piece::Unreadable);
                 }
-                source.left() == 0
+                Ok(source.left() == 0)
             }
         };
-        if !is_complete {
-            return Some(Piece::Partial);
+        match written {
+            Ok(true) => {}
+            Ok(false) => return Some(Piece::Partial),
+            Err(StoredError::NoMemory(_)) => return Some(Piece::NoMemory),
+            Err(error) => {
+                space.stored.disk().into_iter().for_each(|disk| note_unreadable(disk, entry.key(), &error));
+                return Some(Piece::Unreadable);
+            }
         }
         self.largest = self.largest.max(progress.largest);
         (self.value, self.stored, self.index) = (None, None, self.index + 1);
         is_resumed.then_some(Piece::Partial)
     }
+}
+
+/// Continues to write a collection whose root is stored, and returns whether it is complete. Until then, the root stays `loaded`.
+fn write_stored_root(
+    (space, reference): (&Keyspace, Reference),
+    loaded: &mut Option<Box<Value>>,
+    writer: &mut Writer,
+    progress: &mut Progress,
+    limit: usize,
+) -> Result<bool, StoredError> {
+    let root = loaded.take().map_or_else(|| load_value(space, reference).map(Box::new), Ok)?;
+    // The header has the type in the reference.
+    let kept_active_times = std::mem::replace(&mut writer.keeps_active_times, true);
+    let written = writer.value_piece(root.view(), progress, limit);
+    writer.keeps_active_times = kept_active_times;
+    *loaded = (!matches!(written, Ok(true))).then_some(root);
+    Ok(written?)
 }
 
 /// Allocates the whole piece up front, because encoding cannot handle a failed allocation. A small instance

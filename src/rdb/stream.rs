@@ -79,13 +79,17 @@ impl Encoder<'_> {
         if self.progress.stage != NODES {
             return Ok(encoded);
         }
-        let from = self.progress.id;
         if !reads_parts {
-            return Ok(log.pieces_from(from).filter(is_live).try_for_each(|piece| self.stream_node(piece)));
+            return Ok(log.pieces_from(self.progress.id).filter(is_live).try_for_each(|piece| self.stream_node(piece)));
         }
+        let write = |encoder: &mut Encoder, piece: PieceRef| encoder.stream_node(piece);
+        if let Err(paused) = self.resume_long_node(write) {
+            return Ok(Err(paused));
+        }
+        let from = self.progress.id;
         log.visit_nodes(from..=StreamId::MAX, Order::OldestFirst, &mut |piece| {
             if piece.0 >= from && is_live(&piece) {
-                encoded = self.stream_node(piece);
+                encoded = self.node_of_part(piece, write);
             }
             encoded.is_ok()
         })?;

@@ -14,7 +14,7 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler};
 use crate::keyspace::ReadError;
 use crate::memory::{reserve_urgently, Need};
-use crate::rdb::{estimated_size, part_encoder, try_dump, type_and_version, UNIT};
+use crate::rdb::{estimated_size, load_value, part_encoder, try_dump, type_and_version, UNIT};
 use crate::resp::Fault;
 
 /// The maximum size of a part, and of a payload that DUMPUPTO returns.
@@ -108,7 +108,7 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
         let encoder = part_encoder(&engine.keyspace, engine.keyspace.find(db, key).ok_or(Fault::NoSuchKey)?);
         cursor = engine.keyspace.begin_reading(db, name.into(), encoder).ok_or(Fault::NoSuchKey)?;
     }
-    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of);
+    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit, load_value).map_err(fault_of);
     let part = match read(limit)? {
         None if limit > MIN_PART => read(MIN_PART)?,
         part => part,

@@ -5,7 +5,7 @@
 //! while it is being written.
 
 use super::super::parts::reserve_piece;
-use super::super::{crc64, estimated_size, pages, part_encoder, Progress, StoredError, Writer, UNIT};
+use super::super::{crc64, estimated_size, load_value, pages, part_encoder, Progress, StoredError, Writer, UNIT};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS, STORES_VALUES};
@@ -154,7 +154,7 @@ impl LiveWriter {
         self.reserve(entry)?;
         let (start, keys) = (self.writer.bytes().len(), self.keys.clone());
         self.keys.write(&mut self.writer, space, db, entry);
-        // The size is only an estimate.
+        // The size is only an estimate. A reading also reports a part that cannot be read.
         let limit = self.writer.bytes().len() + UNIT / 2;
         let is_whole = self.writer.value_piece(entry.value(), &mut Progress::default(), limit).unwrap_or(false);
         if !is_whole {
@@ -215,7 +215,7 @@ impl LiveWriter {
         let limit = (limit - self.writer.bytes().len()).min(UNIT);
         let has_room =
             self.writer.bytes().is_empty() || reserve_piece(self.writer.buffer(), limit.max(UNIT / 2)).is_some();
-        let read = has_room.then(|| space.read_part((self.db, &key), cursor, limit)).transpose();
+        let read = has_room.then(|| space.read_part((self.db, &key), cursor, limit, load_value)).transpose();
         let Some((part, next)) = read.map_err(|_| ExportError::Changed)?.flatten() else {
             self.current = Some((key, cursor));
             return Err(space.stored.take_failure().map_or(ExportError::NoMemory, ExportError::Unreadable));
