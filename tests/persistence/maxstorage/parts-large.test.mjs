@@ -205,6 +205,27 @@ test("a reply that exceeds the memory is refused, and removes or delivers nothin
   assert.equal(stream.call("XPENDING", "jobs", "group")[0], 0);
 });
 
+test("a write that needs more leaves than fit in memory changes nothing, and works in steps", () => {
+  const place = placeWith("stream", LARGE);
+  const db = place.wake();
+  const pending = range(LARGE / 2);
+  db.call("XGROUP", "CREATE", "jobs", "group", 0);
+  for (const _ of range(pending.length / 100))
+    db.call("XREADGROUP", "GROUP", "group", "first", "COUNT", 100, "STREAMS", "jobs", ">");
+  const before = db.call("XPENDING", "jobs", "group");
+  for (const command of [
+    ["XDEL", "jobs", ...pending.map(idOf)],
+    ["XTRIM", "jobs", "DELREF", "MAXLEN", 0],
+    ["XAUTOCLAIM", "jobs", "group", "second", 0, "-", "COUNT", pending.length],
+  ]) {
+    assert.throws(() => db.call(...command), /OOM/, command[0]);
+    assert.deepEqual(db.call("XPENDING", "jobs", "group"), before);
+  }
+  checkJobs(place.copy().wake(), "stream", "jobs", range(LARGE));
+  while (db.call("XTRIM", "jobs", "DELREF", "MAXLEN", "~", 0, "LIMIT", 500) > 0);
+  assert.deepEqual([db.call("XLEN", "jobs"), db.call("XPENDING", "jobs", "group")[0]], [0, 0]);
+});
+
 test("blocked clients are served from parts", async () => {
   const list = placeWith("list", LARGE).wake();
   const popping = new EngineConnection(list, () => list.call("RENAME", "jobs", "awaited"));
