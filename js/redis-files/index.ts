@@ -109,7 +109,6 @@ export class Import {
   #bytes = 0;
   #parts = 0;
   #totalBytes = 0;
-  #hasSuspendedLog = false;
   /** The database's count of evicted keys before the import. */
   readonly #evictions: number;
   #expectsCommands = false;
@@ -206,7 +205,7 @@ export class Import {
   feed(bytes: Uint8Array): void {
     checkChunk(bytes);
     this.#totalBytes += bytes.length;
-    if (this.#totalBytes > MAX_LOGGED_BYTES) this.#hasSuspendedLog ||= this.#step(FILE_SUSPEND_LOG) === 1;
+    if (this.#totalBytes > MAX_LOGGED_BYTES) this.#step(FILE_SUSPEND_LOG);
     for (let at = 0; at < bytes.length; at += BLOCK) {
       this.#feedBlock(bytes.subarray(at, at + BLOCK));
       this.#reportProgress(Math.max(0, bytes.length - at - BLOCK));
@@ -337,10 +336,10 @@ export class Import {
     this.#restoreMaxmemory?.();
     this.instance.work(() => {
       if (!isDone) this.undo();
-      this.#step(FILE_END);
+      const hasSuspendedLog = this.#step(FILE_END) === 1;
       door.end(this.#session);
       // Later writes are not durable before this snapshot is. A synchronous store completes it here.
-      if (this.#hasSuspendedLog) this.instance.persistence?.flush();
+      if (hasSuspendedLog) this.instance.persistence?.flush();
     });
   }
 }

@@ -165,7 +165,7 @@ numbers! {
         CANCEL = 9,
         /// Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name.
         COMMANDS = 10,
-        /// Turns the append-only log off until the import ends. Returns 1 if it was on.
+        /// Turns the append-only log off until the import ends.
         SUSPEND_LOG = 11,
     }
     /// The results of `door_tick` that replace a time.

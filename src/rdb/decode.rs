@@ -15,12 +15,15 @@ use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
-use crate::structures::parts::{self, Part, PartStore};
+use crate::structures::parts::{self, Part, PartStore, Root, StoredError};
 use crate::structures::set::{Limits as SetLimits, Set};
 use crate::structures::sorted_set::{Change, SortedSet};
 
 /// A stated length is allocated only after this fraction of it has arrived, so corrupt input cannot claim gigabytes.
 pub(super) const MAX_PREALLOCATION_RATIO: usize = 128;
+
+/// Moves nodes of an incomplete list or stream to the store.
+pub(super) type Fold<'f> = &'f mut dyn FnMut(&mut dyn Root) -> Result<(), StoredError>;
 
 /// A value that is being decoded.
 #[derive(Default)]
@@ -87,7 +90,36 @@ impl Decoder {
     /// Reads to the end of the value. After [`Kind::Truncated`] or [`Kind::NoMemory`], call it again with input that
     /// starts at the reader's position. O(bytes), or O(n log n) for old encodings that need sorting.
     pub fn resume(&mut self, reader: &mut Reader, limits: &EncodingLimits) -> Read<Value> {
+        self.resume_folding(reader, limits, None)
+    }
+
+    /// The root of an incomplete list or stream.
+    pub(super) fn root(&mut self) -> Option<&mut dyn Root> {
+        match &mut self.partial {
+            Partial::List(list) if list.root().is_some() => Some(list.root_mut()),
+            Partial::Stream(decoder) if parts::IS_BUILT => Some(&mut decoder.stream.log),
+            _ => None,
+        }
+    }
+
+    /// Like [`Decoder::resume`], and calls `fold` whenever a list or a stream has gained a node.
+    pub(super) fn resume_folding(
+        &mut self,
+        reader: &mut Reader,
+        limits: &EncodingLimits,
+        mut fold: Option<Fold>,
+    ) -> Read<Value> {
         loop {
+            if let Some(fold) = fold.as_mut().filter(|_| parts::IS_BUILT) {
+                match self.root().filter(|root| root.may_be_untidy()).map_or(Ok(()), fold) {
+                    Ok(()) => {}
+                    Err(StoredError::NoMemory(bytes)) => return reader.out_of_memory(bytes),
+                    Err(error) => {
+                        let reason = format!("cannot store a part of a collection: {}", error.reason());
+                        return reader.damage(Kind::Store(reason.into()));
+                    }
+                }
+            }
             let at = reader.position();
             let has_begun = !matches!(self.partial, Partial::Nothing);
             match if has_begun { self.step(reader, limits) } else { self.begin(reader, limits) } {

@@ -15,6 +15,7 @@ use crate::resp::Reply;
 ///   both reply with an array of the reason and, if a value caused it, its database and key.
 /// - [`step::FOUND`] replies with the RDB version, the numbers of keys, expired keys, empty keys and function libraries, the
 ///   names of modules, and the skipped types with their counts.
+/// - [`step::END`] replies 1 if the import has suspended the log, and otherwise 0.
 /// - If there is no memory for a piece, the length is [`NO_ROOM`], and the step can be repeated.
 ///
 /// # Safety
@@ -89,11 +90,11 @@ impl Inner {
                 return Ok(());
             }
             step::SKIP => engine.loading.skip_unsupported_keys(),
-            step::SUSPEND_LOG => {
-                reply.int(engine.suspend_log_for_import().into());
+            step::SUSPEND_LOG => engine.suspend_log_for_import(),
+            step::END => {
+                reply.int(engine.end_import().into());
                 return Ok(());
             }
-            step::END => engine.end_import(),
             step::EXPORT | step::CANCEL => {
                 let next = (number == step::EXPORT).then(LiveWriter::default);
                 if let Some(previous) = std::mem::replace(&mut self.export, next) {

@@ -7,13 +7,14 @@ import { test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
 import { exportRdb } from "../../dist/rdb.js";
 import { Raw, startServer } from "../clients/_server.mjs";
+import { queueCommands, rdbOf } from "../persistence/backup/queues.mjs";
 import { range, text } from "../persistence/maxstorage/place.mjs";
 
 /** Both the large values and the small keys exceed memory. */
 const KEYS = 16_000;
 const commands = range(KEYS).map((at) => ["SET", `key:${at}`, text(at, at % 8 ? 900 : 20_000)]);
 
-const source = openSync();
+const source = openSync({ config: { "enable-debug-command": "yes" } });
 for (const command of commands) source.call(...command);
 const asResp = (words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 const FILES = { "dump.rdb": Buffer.concat([...exportRdb(source)]), "appendonly.aof": commands.map(asResp).join("") };
@@ -71,3 +72,26 @@ test("without maxstorage, the server reports the keys that it evicts", async (t)
   await server.stop("SIGKILL");
   assert.match(server.output(), /Evicted \d+ keys/);
 });
+
+const queues = queueCommands(12_000, 1000);
+source.call("FLUSHALL");
+for (const command of queues) source.call(...command);
+const QUEUE_FILES = { "dump.rdb": rdbOf(source), "appendonly.aof": queues.map(asResp).join("") };
+
+for (const [name, contents] of Object.entries(QUEUE_FILES)) {
+  test(`a list and a stream in ${name} may exceed maxmemory`, async (t) => {
+    const directory = directoryWith(t, name, contents);
+    const args = ["--dir", directory, "--maxstorage", "1gb", "--maxmemory", "4mb", "--enable-debug-command", "yes"];
+    for (const imports of [true, false]) {
+      const server = await startServer({ args });
+      try {
+        const client = await Raw.open(server.port);
+        assert.ok(Number(/used_memory_peak:(\d+)/.exec(await client.call("INFO", "memory"))[1]) < 8 << 20);
+        assert.equal(await client.call("DEBUG", "DIGEST"), source.call("DEBUG", "DIGEST"));
+        assert.equal(/Loading Redis data/.test(server.output()), imports);
+      } finally {
+        await server.stop("SIGKILL");
+      }
+    }
+  });
+}

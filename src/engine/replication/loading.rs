@@ -9,7 +9,7 @@ use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;
-use crate::keyspace::{Changes, Keyspace};
+use crate::keyspace::{Changes, Keyspace, StoredValues};
 use crate::memory::{Mover, Relocate};
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind, StoredError};
@@ -91,12 +91,15 @@ impl Replication {
 
 impl Engine {
     /// Runs a step of loading. If memory runs out, the old data is dropped and the step is repeated.
-    fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Result<T, String> {
+    fn load_step<T>(
+        &mut self,
+        step: impl Fn(&mut Loading, &mut StoredValues) -> Result<T, Damage>,
+    ) -> Result<T, String> {
         // A step can need several large allocations, which fail one after the other.
         let mut compactions = 0..MAX_COMPACTIONS;
         loop {
             let loading = self.replication.loading()?;
-            let (damage, needed) = match step(loading) {
+            let (damage, needed) = match step(loading, &mut self.keyspace.stored) {
                 Ok(result) => return Ok(result),
                 Err(damage) => (damage, loading.reader.needed()),
             };
@@ -180,8 +183,9 @@ impl Engine {
             let own = input.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             loading.read += own as u64;
             let is_last = loading.length == Some(loading.read);
-            self.load_step(|loading| loading.reader.push(&input[..own]))?;
-            let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
+            self.load_step(|loading, _| loading.reader.push(&input[..own]))?;
+            let behind = self
+                .load_step(|loading, stored| loading.reader.parse_beside(is_last, &mut loading.space, Some(stored)))?;
             self.replication.loading()?.space.changes = Changes::default();
             self.store_loaded_values()?;
             let Some(behind) = behind else { return Ok(rest) };

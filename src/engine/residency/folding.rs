@@ -45,7 +45,8 @@ impl Engine {
     pub(in crate::engine) fn has_roots_to_tidy(&self) -> bool {
         let stored = &self.keyspace.stored;
         // Splices would take the room that a transaction has reserved in the log.
-        let may_run = || self.may_move_out() && !self.memory.running.is_in_transaction() && !stored.is_staging();
+        let may_run =
+            || self.may_move_out() && !self.memory.running.is_in_transaction() && stored.folding_sizes().is_some();
         stored.next_untidy().is_some() && may_run()
     }
 

@@ -81,8 +81,8 @@ impl Memory {
                 break;
             };
             let reference = write_value(owner, Some(staged), db, &key)?;
-            // No key of the current keyspace refers to it.
-            owner.stored.update(|ledger| ledger.orphaned += reference.weight());
+            // No key of the current keyspace refers to it. The parts of a root were counted as they were written.
+            owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
             staged.refer_to_stored(db, &key, reference, false);
         }
         Ok(())

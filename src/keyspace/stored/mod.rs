@@ -203,6 +203,10 @@ impl StoredValues {
 
     /// Takes the host's store, before recovery.
     pub fn attach(&mut self, store: Box<dyn ValueStore>) {
+        // A starting server has provided it for its import already, and the staged parts refer to it.
+        if self.is_staging() && self.disk.is_some() {
+            return;
+        }
         let disk = Rc::new(Disk { store, ledger: Cell::new(None), failure: RefCell::new(None) });
         self.parts.iter_mut().filter(|_| IS_BUILT).for_each(|parts| parts.store = PartStore::new(disk.clone()));
         self.disk = Some(disk);

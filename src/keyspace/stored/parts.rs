@@ -124,7 +124,7 @@ impl StoredValues {
 
     /// The same if collections can be folded now. A recovery folds none, because the rest of its log expects their nodes.
     pub fn folding_sizes(&self) -> Option<Sizes> {
-        (self.part_store().is_some() && !self.is_staging()).then(|| self.part_sizes())
+        (self.part_store().is_some() && !self.is_staging_recovery()).then(|| self.part_sizes())
     }
 
     /// The root that has waited longest for a step.
@@ -144,6 +144,7 @@ impl StoredValues {
             ledger.live += bytes;
             (ledger.has_pages, ledger.has_parts) = (true, true);
         });
+        self.note_staged_parts();
     }
 }
 

@@ -259,7 +259,8 @@ impl Keyspace {
         if part_bytes > 0 && !self.replays {
             self.stored.update(|ledger| {
                 ledger.live += part_bytes;
-                ledger.orphaned -= reference.weight() - u64::from(reference.length());
+                // A staged root has been deleted, and its parts were not counted as orphans.
+                ledger.orphaned = ledger.orphaned.saturating_sub(reference.weight() - u64::from(reference.length()));
             });
         }
     }

@@ -11,6 +11,9 @@ pub(super) struct Staging {
     /// Every value from this ID on is a staged one.
     first_id: u64,
     has_values: bool,
+    has_parts: bool,
+    /// The store's own data is being loaded, and not a file.
+    is_recovery: bool,
 }
 
 impl StoredValues {
@@ -24,19 +27,35 @@ impl StoredValues {
         let disk = self.disk().filter(|_| self.limit > 0 && !self.is_staging());
         let Some(Ok(last)) = disk.map(|disk| disk.store.last()) else { return };
         self.last_id = self.last_id.max(last);
-        self.staging = Some(Staging { first_id: self.last_id + 1, has_values: false });
+        self.staging =
+            Some(Staging { first_id: self.last_id + 1, has_values: false, has_parts: false, is_recovery: false });
+    }
+
+    /// Whether the store's own snapshot and log are being staged.
+    pub(super) fn is_staging_recovery(&self) -> bool {
+        IS_BUILT && self.staging.is_some_and(|staging| staging.is_recovery)
+    }
+
+    pub(super) fn note_staged_parts(&mut self) {
+        self.note_staged();
+        self.staging.iter_mut().for_each(|staging| staging.has_parts = true);
+    }
+
+    /// Records that something has been stored which staging, if it is on, must commit.
+    fn note_staged(&mut self) {
+        self.staging.iter_mut().for_each(|staging| staging.has_values = true);
     }
 
     /// Counts a value that has just been stored for a key.
     pub fn count_new(&mut self, reference: Reference) {
         self.update(|ledger| ledger.live += reference.weight());
-        self.staging.iter_mut().for_each(|staging| staging.has_values = true);
+        self.note_staged();
     }
 
     /// Records that a merge has stored pages.
     pub fn note_new_pages(&mut self) {
         self.update(|ledger| ledger.has_pages = true);
-        self.staging.iter_mut().for_each(|staging| staging.has_values = true);
+        self.note_staged();
     }
 
     pub(super) fn is_staged(&self, id: u64) -> bool {
@@ -64,18 +83,23 @@ impl Keyspace {
         let was_staging = self.stored.is_staging();
         self.stored.begin_staging();
         if self.stored.is_staging() && !was_staging {
+            self.stored.staging.iter_mut().for_each(|staging| staging.is_recovery = true);
             self.set_page_tables_aside();
         }
     }
 
     /// Ends staging. Returns whether there are staged values, which a snapshot must commit.
     pub fn end_staging(&mut self) -> bool {
-        let has_values = IS_BUILT && self.stored.staging.take().is_some_and(|staging| staging.has_values);
+        let staging = self.stored.staging.take().filter(|_| IS_BUILT);
+        let has_values = staging.is_some_and(|staging| staging.has_values);
         if IS_BUILT {
             self.forget_tables_aside();
         }
         if has_values {
             // Recovery has taken its totals from the log, which does not know these values.
+            if staging.is_some_and(|staging| staging.has_parts) {
+                self.stored.count_parts(0);
+            }
             self.stored.request_sweep();
             self.count_stored();
         }

@@ -20,6 +20,7 @@
 //! most one element. The writer holds one piece of a point-in-time view, or one segment (16 hash slots) of the live
 //! keyspace. [`LiveWriter`] is for exports, and holds one piece whatever the size of a segment or a value.
 
+mod fold;
 mod live;
 mod read;
 #[cfg(test)]

@@ -3,14 +3,18 @@
 //! The file may arrive in pieces that end at any byte. Each key is stored as soon as its value is complete, so the file
 //! is never held in memory, and an error leaves the earlier keys loaded. If changes are being logged or replicated,
 //! each key is recorded as a RESTORE command, except for large values if the caller takes a snapshot instead.
+//!
+//! With `maxstorage`, a large list or stream moves to the store as it arrives: see `fold.rs`.
 
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
 use super::super::{versions, FOOTER, NEWEST, UNIT};
+use super::fold::{fold, orphan};
 use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
-use crate::keyspace::{Changes, Expiry, Keyspace, Value};
+use crate::keyspace::{Changes, Expiry, Keyspace, StoredValues, Value, STORES_VALUES};
 use crate::memory::{can_allocate_block, sparing};
+use crate::structures::parts::Root;
 
 /// The size of the header in bytes.
 const HEADER: u64 = 9;
@@ -137,6 +141,16 @@ impl FileReader {
     /// is set, an incomplete file is an error. After [`Kind::NoMemory`], the call can be repeated, unless effects are
     /// recorded. Other errors are final. O(bytes).
     pub fn parse(&mut self, last: bool, space: &mut Keyspace) -> Result<Option<Vec<u8>>, Damage> {
+        self.parse_beside(last, space, None)
+    }
+
+    /// The same for a keyspace that has no store of its own, and is going to replace the `owner` of one.
+    pub fn parse_beside(
+        &mut self,
+        last: bool,
+        space: &mut Keyspace,
+        mut owner: Option<&mut StoredValues>,
+    ) -> Result<Option<Vec<u8>>, Damage> {
         if !self.input.is_ready() && !last {
             return Ok(None);
         }
@@ -150,7 +164,11 @@ impl FileReader {
         let (damage, start) = loop {
             let start = reader.position();
             reader.version = self.report.version;
-            match self.item(&mut reader, bytes, space) {
+            let read = match self.decoder {
+                Some(_) => self.value(&mut reader, bytes, space, owner.as_deref_mut()).map(|()| false),
+                None => self.item(&mut reader, bytes, space),
+            };
+            match read {
                 Ok(false) => {}
                 Ok(true) => return Ok(Some(bytes[reader.position()..].to_vec())),
                 Err(damage) if !damage.kind.is_resumable() => return Err(damage),
@@ -177,6 +195,22 @@ impl FileReader {
         }
     }
 
+    /// Leaves the parts of an incomplete value to a sweep, because the rest of the file will not be read.
+    pub fn abandon(&mut self, stored: &mut StoredValues) {
+        let bytes = self.part_bytes();
+        if bytes > 0 {
+            self.decoder = None;
+            orphan(stored, bytes);
+            stored.request_sweep();
+        }
+    }
+
+    /// The size of the parts of the incomplete value.
+    pub fn part_bytes(&mut self) -> u64 {
+        let decoder = self.decoder.as_mut().filter(|_| STORES_VALUES);
+        decoder.and_then(Decoder::root).map_or(0, |root| root.totals().stored_bytes())
+    }
+
     /// The number of bytes of the file that have been consumed.
     pub fn offset(&self) -> u64 {
         self.offset
@@ -200,11 +234,8 @@ impl FileReader {
         self.last_string.set(text.bytes(&mut [0; I64_TEXT]), reader)
     }
 
-    /// Reads one item. Returns true at the end of the file.
+    /// Reads one item, up to its value. Returns true at the end of the file.
     fn item(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<bool, Damage> {
-        if self.decoder.is_some() {
-            return self.value(reader, bytes, space).map(|()| false);
-        }
         if let Some(skipper) = &mut self.skipper {
             skipper.resume(reader)?;
             self.skipper = None;
@@ -297,7 +328,13 @@ impl FileReader {
     }
 
     /// Continues to read a value, and stores it once it is complete.
-    fn value(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<(), Damage> {
+    fn value(
+        &mut self,
+        reader: &mut Reader,
+        bytes: &[u8],
+        space: &mut Keyspace,
+        owner: Option<&mut StoredValues>,
+    ) -> Result<(), Damage> {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
         match super::super::pages::load_key(space, self.db, self.last_string.bytes()) {
             Ok(()) => {}
@@ -305,14 +342,21 @@ impl FileReader {
             Err(error) => return reader.damage(Kind::Store(super::super::pages::describe(&error).into())),
         }
         let from = reader.position();
-        let value = decoder.resume(reader, &space.limits);
+        let is_beside = owner.is_some();
+        let stored = owner.unwrap_or(&mut space.stored);
+        // No effect can describe a value with parts.
+        let may_fold = STORES_VALUES && stored.limit() > 0 && (self.may_omit_effects || !space.changes.record_effects);
+        let fold = &mut |root: &mut dyn Root| fold(root, stored, is_beside);
+        let value = decoder.resume_folding(reader, &space.limits, if may_fold { Some(fold) } else { None });
+        let part_bytes = value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().part_bytes());
         let kind = self.payload[0];
         let is_foreign = value.as_ref().is_err_and(|damage| matches!(damage.kind, Kind::Module(_) | Kind::Array));
         if is_foreign && self.skips_unsupported && kind != types::MODULE_PRE_GA {
             reader.rewind(from);
             return self.skip_value(kind, reader).inspect_err(|_| reader.rewind(from));
         }
-        if self.may_omit_effects && !self.is_large && self.payload.len() + reader.position() - from > MAX_EFFECT {
+        let is_long = self.may_omit_effects && self.payload.len() + reader.position() - from > MAX_EFFECT;
+        if !self.is_large && (is_long || part_bytes > 0) {
             (self.is_large, self.payload) = (true, vec![kind]);
         }
         if space.changes.record_effects && !self.is_large {
@@ -332,7 +376,16 @@ impl FileReader {
         };
         self.decoder = None;
         self.last_string.free_place();
-        if self.store(value, space) {
+        let keys = self.report.keys;
+        let is_wanted = self.store(value, space);
+        if part_bytes > 0 && !is_beside {
+            if is_wanted && self.report.keys == keys {
+                // The key has expired.
+                orphan(&mut space.stored, part_bytes);
+            }
+            space.stored.request_sweep();
+        }
+        if is_wanted {
             Ok(())
         } else {
             Err(Damage::new(self.key_offset, Kind::DuplicateKey))

@@ -26,6 +26,7 @@ impl Loading {
         // Engines that share a log must hold the same keys, including expired ones.
         let reader = if shared.is_enabled() { FileReader::for_replicas() } else { FileReader::new(replaces) };
         let has_stopped_log = self.import.as_ref().is_some_and(|import| import.has_stopped_log);
+        self.import.iter_mut().for_each(|import| import.reader.abandon(&mut keyspace.stored));
         self.import = Some(Box::new(Import { replaces, reader, has_stopped_log }));
     }
 
@@ -48,6 +49,7 @@ impl Engine {
         let Some(import) = &mut self.loading.import else { return read };
         let (offset, replaces) = (import.reader.offset(), import.replaces);
         let libraries = std::mem::take(&mut import.reader.libraries);
+        let exceeds_storage = import.reader.part_bytes() > self.keyspace.stored.limit();
         if std::mem::take(&mut import.reader.has_omitted_effect) {
             // The log and the replication stream lack a key, so both continue from a snapshot.
             self.suspend_log_for_import();
@@ -73,7 +75,7 @@ impl Engine {
         // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.
         let current = self.loading.reader().and_then(FileReader::key);
         let is_replacing = current.is_some_and(|(db, key)| self.keyspace.find_in_memory(db, key).is_some());
-        if read.is_ok() && !is_replacing && !self.has_room() {
+        if read.is_ok() && (exceeds_storage || !is_replacing && !self.has_room()) {
             return Err(Damage::new(offset, Kind::NoMemory));
         }
         read
@@ -94,20 +96,22 @@ impl Engine {
         }
     }
 
-    /// Turns the log off until the import ends, and returns whether it was on. It would hold a second copy of the data
+    /// Turns the log off until the import ends. It would hold a second copy of the data
     /// while the host is busy with the file. It restarts with a snapshot, and the store keeps its state until then.
-    pub fn suspend_log_for_import(&mut self) -> bool {
-        let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_on()) else { return false };
+    pub fn suspend_log_for_import(&mut self) {
+        let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_on()) else { return };
         import.has_stopped_log = true;
         self.set_append_log(false);
-        true
     }
 
     /// Ends the import, and deletes the keys that have expired by now. It is harmless if no import is running.
-    pub fn end_import(&mut self) {
-        if let Some(import) = self.loading.import.take() {
+    /// Returns whether the log had been suspended, and now waits for its snapshot.
+    pub fn end_import(&mut self) -> bool {
+        let has_stopped_log = self.loading.import.as_ref().is_some_and(|import| import.has_stopped_log);
+        if let Some(mut import) = self.loading.import.take() {
+            import.reader.abandon(&mut self.keyspace.stored);
             self.metrics.last_rdb_load = Some((import.reader.report.keys, import.reader.report.expired));
-            if import.has_stopped_log {
+            if has_stopped_log {
                 self.set_append_log(true);
             }
         }
@@ -119,5 +123,6 @@ impl Engine {
         self.settle_changes();
         self.serve_waits();
         self.finish();
+        has_stopped_log
     }
 }

@@ -1,0 +1,42 @@
+// A long list and a long stream, for the tests that transfer collections in parts.
+import { createHash } from "node:crypto";
+import { exportRdb } from "../../../dist/rdb.js";
+import { range, text } from "../maxstorage/place.mjs";
+
+export const KEYS = ["list", "stream"];
+
+const PAGE = 200;
+
+/** The commands that create both with about `length` elements of `bytes`. Some elements are removed, and some are pending. */
+export function queueCommands(length, bytes) {
+  const additions = range(length).flatMap((at) => [
+    ["RPUSH", "list", text(at, bytes)],
+    ["XADD", "stream", `${at + 1}-0`, "job", text(at, bytes)],
+  ]);
+  return [
+    ...additions,
+    ["XGROUP", "CREATE", "stream", "workers", "0"],
+    ["XREADGROUP", "GROUP", "workers", "ann", "COUNT", "50", "STREAMS", "stream", ">"],
+    ["XDEL", "stream", "20-0", "500-0"],
+    ["LREM", "list", "1", text(500, bytes)],
+  ];
+}
+
+export function fillQueues(db, length, bytes) {
+  for (const command of queueCommands(length, bytes)) db.call(...command);
+}
+
+export const rdbOf = (db) => Buffer.concat([...exportRdb(db)]);
+
+/** A hash of both, which reads a page at a time. */
+export function digestOf(db) {
+  const hash = createHash("sha1");
+  const add = (reply) => hash.update(JSON.stringify(reply));
+  for (let at = 0; at < db.call("LLEN", "list"); at += PAGE) add(db.call("LRANGE", "list", at, at + PAGE - 1));
+  for (let page, last = "0"; (page = db.call("XRANGE", "stream", `(${last}`, "+", "COUNT", PAGE)).length > 0;) {
+    add(page);
+    [last] = page.at(-1);
+  }
+  if (db.call("EXISTS", "stream")) add(db.call("XPENDING", "stream", "workers"));
+  return hash.digest("hex");
+}
