@@ -30,11 +30,16 @@ export async function shouldDeleteFirst(
     ["MEMORY", "USAGE", item.key, "SAMPLES", 0],
     ["TTL", item.key],
   ]);
-  const info = typeof previous === "number" && (await memoryOfOwner(server, item));
+  const info = typeof previous === "number" && (await infoOfOwner(server, item));
   if (!info) return false;
+  const isOrdered = ["list", "stream"].includes(textOf(await ask(file, item.db, "TYPE", item.key)));
+  // Such a server keeps most of the new value in its store.
+  if (isOrdered && Number(info.get("maxstorage")) > 0 && info.has("stored_parts_writes")) return false;
   const request = Math.max(longestPiece, BATCH_BYTES);
   const maxmemory = Number(info.get("maxmemory")) || Infinity;
-  const size = Number(await ask(file, item.db, "MEMORY", "USAGE", item.key, "SAMPLES", 0));
+  const inMemory = Number(await ask(file, item.db, "MEMORY", "USAGE", item.key, "SAMPLES", 0));
+  // The staging database may do the same. DUMPUPTO reports a size that includes the stored parts.
+  const size = isOrdered ? Math.max(inMemory, Number(await ask(file, item.db, "DUMPUPTO", item.key, 0))) : inMemory;
   const limit = Math.min(
     maxmemory - 2 * request,
     Number(info.get("total_system_memory")) * (1 - UNUSABLE_SHARE) - REQUEST_COPIES * request,
@@ -51,11 +56,11 @@ export async function shouldDeleteFirst(
   );
 }
 
-/** The `memory` section of INFO for the node that has a key, or undefined if it cannot be read. */
-async function memoryOfOwner(server: Target, { db, key }: Item): Promise<Map<string, string> | undefined> {
+/** The INFO of the node that has a key, or undefined if it cannot be read. */
+async function infoOfOwner(server: Target, { db, key }: Item): Promise<Map<string, string> | undefined> {
   const [master] = await server.masters();
-  if ((await infoOf(master!, "cluster")).get("cluster_enabled") !== "1") return infoOf(master!, "memory");
+  if ((await infoOf(master!, "cluster")).get("cluster_enabled") !== "1") return infoOf(master!, "default");
   // A script is routed by its key, also through the Worker of a Durable Object cluster.
-  const [reply] = await server.run(db, [["EVAL_RO", "return redis.call('INFO', 'memory')", 1, key]]);
+  const [reply] = await server.run(db, [["EVAL_RO", "return redis.call('INFO')", 1, key]]);
   return reply instanceof ReplyError ? undefined : parseInfo(textOf(reply));
 }

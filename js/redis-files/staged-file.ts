@@ -6,9 +6,9 @@ import type { Cachelet } from "../client/client.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { checkChunk } from "./arguments.js";
-import { addLibraries, infoOf, LIST_LIBRARIES, readKeys } from "./dump.js";
+import { addLibraries, LIST_LIBRARIES, parseInfo, readKeys } from "./dump.js";
 import { Import, type ImportReport, type Source } from "./index.js";
-import { ask, type Item, type Libraries } from "./items.js";
+import { ask, type Item, type Libraries, textOf } from "./items.js";
 import { streamCommands } from "./large-key.js";
 import { ImportError } from "./log.js";
 import type { Staging } from "./send.js";
@@ -23,6 +23,14 @@ const BLOCK_BYTES = 64 << 10;
 /** The auxiliary field with which Redis announces commands after RDB data. It is within the first `HEADER_BYTES`. */
 const PREAMBLE_FIELD = /aof-(?:base|preamble)(?:\xc0\cA|\cA1)/;
 const HEADER_BYTES = 512;
+
+const headerOf = (start: Uint8Array): string => String.fromCharCode(...start.subarray(0, HEADER_BYTES));
+
+/** Whether a file that starts with these bytes can be decoded in stages. */
+export function isPlainRdb(start: Uint8Array): boolean {
+  const header = headerOf(start);
+  return /^(?:REDIS|VALKEY)/.test(header) && !PREAMBLE_FIELD.test(header);
+}
 
 /** Commands have appeared after keys that they may change were deleted. */
 export class LateCommandsError extends ImportError {
@@ -39,9 +47,11 @@ export class StagedFile implements Staging {
   /** The start of the file, as Latin-1. */
   #header = "";
   #isSplit = false;
+  readonly #onDeleted: (() => void) | undefined;
 
-  /** `db` must be empty. */
-  constructor(db: Cachelet, skipUnsupported: boolean) {
+  /** `db` must be empty. `onDeleted` follows the deletion of each stage's keys. */
+  constructor(db: Cachelet, skipUnsupported: boolean, onDeleted?: () => void) {
+    this.#onDeleted = onDeleted;
     this.#db = db;
     this.#file = new Import(db.instance, { skipUnsupported });
   }
@@ -67,17 +77,18 @@ export class StagedFile implements Staging {
   /** Yields at the end of each stage. The keys of the last stage stay in the database. */
   async *stages(parts: readonly Source[], onBlock?: () => void): AsyncGenerator<void> {
     const file = this.#file;
-    const limit = (await this.#usedMemory()) + STAGED_BYTES;
+    const limit = (await this.#size()) + STAGED_BYTES;
     for (const [at, part] of parts.entries()) {
       file.begin();
       for await (const block of blocksOf(part)) {
         this.#feed(block);
         onBlock?.();
         const mayHaveCommands = parts.length > 1 || file.hasCommands || PREAMBLE_FIELD.test(this.#header);
-        if (mayHaveCommands || file.instance.stats().keys === 0 || (await this.#usedMemory()) < limit) continue;
+        if (mayHaveCommands || file.instance.stats().keys === 0 || (await this.#size()) < limit) continue;
         this.#isSplit = true;
         yield;
         await ask(this, 0, "FLUSHALL", "SYNC");
+        this.#onDeleted?.();
       }
       file.endPart(at + 1 === parts.length);
       this.#checkNoLateCommands();
@@ -107,7 +118,7 @@ export class StagedFile implements Staging {
   }
 
   #feed(block: Uint8Array): void {
-    this.#header += String.fromCharCode(...block.subarray(0, HEADER_BYTES - this.#header.length));
+    this.#header += headerOf(block.subarray(0, HEADER_BYTES - this.#header.length));
     this.bytes += block.length;
     try {
       this.#file.feed(block);
@@ -121,8 +132,9 @@ export class StagedFile implements Staging {
     if (this.#isSplit && this.#file.hasCommands) throw new LateCommandsError();
   }
 
-  async #usedMemory(): Promise<number> {
-    return Number((await infoOf(this, "memory")).get("used_memory"));
+  async #size(): Promise<number> {
+    const info = parseInfo(textOf(await ask(this, 0, "INFO", "memory", "persistence")));
+    return Number(info.get("used_memory")) + Number(info.get("stored_values_bytes") ?? 0);
   }
 }
 

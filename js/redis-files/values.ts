@@ -12,6 +12,8 @@ export interface ReadOptions {
    * again. Default: all of them.
    */
   bufferBytes?: number | undefined;
+  /** Collects a value that exceeds `bufferBytes` outside memory, and returns its parts. */
+  spill?: ((parts: AsyncIterable<Uint8Array>) => Promise<AsyncIterable<Uint8Array>>) | undefined;
 }
 
 /** Yields the keys that still exist, in batches. A large value must be consumed before the next batch is requested. */
@@ -166,10 +168,11 @@ export class PartReader implements ValueReader {
       while (buffered.length > 0) yield buffered.shift()!;
       while (cursor !== "0")
         yield await nextPart().catch((error: unknown) => {
-          throw error instanceof ReplyError ? failure(db, key, error) : error;
+          // Once a part has been passed on, the reading cannot start again.
+          throw error instanceof ReplyError && !options.spill ? failure(db, key, error) : error;
         });
     }
-    const payload = cursor === "0" ? buffered : parts();
+    const payload = cursor === "0" ? buffered : ((await options.spill?.(parts())) ?? parts());
     return { db, key, expireAt: expireAtOf(first[2]), payload: { version: first[3] as number, parts: payload } };
   }
 }

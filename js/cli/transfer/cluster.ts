@@ -3,11 +3,12 @@ import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot, keysOf, Scatter } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
-import { type KeySet, scanKeys, type ScanOptions, SeenKeys } from "../../redis-files/dump.js";
+import { type KeySet, type ScanOptions, SeenKeys } from "../../redis-files/dump.js";
 import { ask, type Item, textOf, TransferError } from "../../redis-files/items.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { Connection, type ConnectionOptions } from "./connection.js";
 import { isMyself, type NodeInfo, parseNodes, slotOwners } from "./nodes.js";
+import { scanSpilling } from "./temporary-values.js";
 
 const POLL_INTERVAL_MS = 250;
 
@@ -72,7 +73,7 @@ export class Cluster {
    * Yields every key once. A key that moves to a master that has already been scanned would be missed, so passes are
    * repeated until no slot moves during one. Later passes only fetch the keys that are still missing.
    */
-  async *keys(seen: KeySet = new SeenKeys(), scan: Scan = scanKeys): AsyncGenerator<Item[]> {
+  async *keys(seen: KeySet = new SeenKeys(), scan: Scan = scanSpilling): AsyncGenerator<Item[]> {
     let deadline: number | undefined;
     for (let before = await this.#observe(); ;) {
       let { problem } = before;

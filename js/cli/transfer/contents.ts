@@ -16,6 +16,7 @@ import { databasesIn, fromDatabase, isUnsupported, librariesIn, listLibraries, s
 import type { InputFile } from "./input.js";
 import { KeyIndex } from "./key-index.js";
 import { warn, watchBytes } from "./report.js";
+import type { StagingDatabase } from "./staging.js";
 
 /** The data of files that have been verified. */
 export interface Contents {
@@ -63,9 +64,14 @@ async function read(
 export const loadInto = (db: Cachelet, files: readonly InputFile[], options: Options): Promise<void> =>
   read(files, options, (parts) => importParts(db, parts, { skipUnsupported: options.skipUnsupported }));
 
-/** Throws if the files are corrupt. `db` is an empty database, which the result goes on to use. */
-export async function verify(files: readonly InputFile[], db: Cachelet, options: Options): Promise<Contents> {
-  const staged = new StagedFile(db, options.skipUnsupported);
+/** Throws if the files are corrupt. `staging` is an empty database, which the result goes on to use. */
+export async function verify(
+  files: readonly InputFile[],
+  staging: StagingDatabase,
+  options: Options,
+): Promise<Contents> {
+  const { db, endStage } = staging;
+  const staged = new StagedFile(db, options.skipUnsupported, endStage);
   const counts = new Map<number, number>();
   try {
     await read(files, options, (parts) => countStages(staged, parts, counts));
@@ -76,7 +82,7 @@ export async function verify(files: readonly InputFile[], db: Cachelet, options:
     return inMemory(db);
   }
   staged.end(true);
-  return staged.isSplit ? inStages(files[0]!, db, counts, options) : inMemory(db);
+  return staged.isSplit ? inStages(files[0]!, staging, counts, options) : inMemory(db);
 }
 
 /** Decodes the file. If it has several stages, this adds their keys to `counts`, by database. */
@@ -114,7 +120,12 @@ function inMemory(db: Cachelet): Contents {
   };
 }
 
-function inStages(file: InputFile, db: Cachelet, counts: Map<number, number>, { skipUnsupported }: Options): Contents {
+function inStages(
+  file: InputFile,
+  { db, endStage }: StagingDatabase,
+  counts: Map<number, number>,
+  { skipUnsupported }: Options,
+): Contents {
   const libraries = listLibraries(db);
   const libraryDump = librariesIn(db);
   db.call("FLUSHALL", "SYNC");
@@ -126,7 +137,7 @@ function inStages(file: InputFile, db: Cachelet, counts: Map<number, number>, { 
     libraries,
     libraryDump,
     async *batches(options) {
-      staged = new StagedFile(db, skipUnsupported);
+      staged = new StagedFile(db, skipUnsupported, endStage);
       try {
         for await (const _ of staged.stages([file.bytes()])) yield* staged.keys(options);
       } finally {

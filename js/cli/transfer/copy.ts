@@ -11,14 +11,14 @@ import {
   type Runner,
   TransferError,
 } from "../../redis-files/items.js";
-import { batchesOf, encodedCommands, expiryCommand, temporaryName } from "../../redis-files/large-key.js";
+import { batchesOf, expiryCommand, streamCommands, temporaryName } from "../../redis-files/large-key.js";
 import { UnknownCommandError } from "../../redis-files/log.js";
 import { loadCommands, restoreCommand } from "../../redis-files/send.js";
 import type { ReadOptions } from "../../redis-files/values.js";
 import { toRdb } from "../../redis-files/writer.js";
 import { isBytes } from "../../resp/bytes.js";
 import { type Arg, encodeCommand, encodeCommands, type Reply } from "../../resp/codec.js";
-import { openStaging } from "./directory.js";
+import { openSpilling } from "./staging.js";
 
 export type { Item };
 
@@ -139,18 +139,23 @@ export async function* toLog(batches: Batches, libraries: Libraries): AsyncGener
 
 /** The key gets its name last, so that a truncated file does not leave a part of it under that name. */
 async function* largeKeyToLog(item: Item): AsyncGenerator<Uint8Array> {
-  const staging = await openStaging(1);
+  // The clock stands still, so that no field expires between two pieces.
+  const startedAt = Date.now();
+  const { db: staging } = await openSpilling(1, () => startedAt);
   try {
     const copy = { ...item, db: 0, expireAt: "0" };
     await importLarge(staging, copy);
-    const pieces = encodedCommands(staging, copy);
-    if (pieces.length === 0) {
+    const name = temporaryName(item.key);
+    let isSplit = false;
+    for (const batch of batchesOf(streamCommands(staging, copy), name)) {
+      isSplit = true;
+      yield encodeCommands(batch);
+    }
+    if (!isSplit) {
       const payload = staging.binary().call("DUMP", item.key) as Uint8Array | null;
       if (payload) yield encodeCommand(restoreCommand(item, payload, false));
       return;
     }
-    const name = temporaryName(item.key);
-    for (const batch of batchesOf(pieces, name)) yield encodeCommands(batch);
     yield encodeCommands([expiryCommand(name, item), ["RENAME", name, item.key]]);
   } finally {
     await staging.close();

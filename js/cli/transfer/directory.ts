@@ -28,11 +28,17 @@ async function open(options: OpenOptions): Promise<Cachelet> {
 export const openStaging = (databases = FILE_DATABASES, now?: () => number): Promise<Cachelet> =>
   open({ databases, ...(now && { now }) });
 
-async function openStore(storage: Storage, minDatabases: number, maxstorage = 0): Promise<Cachelet> {
+export async function openStore(
+  storage: Storage,
+  minDatabases: number,
+  maxstorage = 0,
+  now?: () => number,
+): Promise<Cachelet> {
   const counts = DATABASE_COUNTS.filter((count) => count >= minDatabases);
   for (;;) {
     try {
-      return await open({ storage, databases: counts.shift()!, config: { save: "", appendonly: "no", maxstorage } });
+      const config = { save: "", appendonly: "no", maxstorage } as const;
+      return await open({ storage, databases: counts.shift()!, config, ...(now && { now }) });
     } catch (error) {
       const cause = (error as Error).cause as { tooFewDatabases?: string } | undefined;
       if (!cause?.tooFewDatabases || counts.length === 0) throw error;

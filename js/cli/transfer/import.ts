@@ -13,11 +13,12 @@ import type { Options } from "./arguments.js";
 import type { Connection } from "./connection.js";
 import { type Contents, loadInto, verify } from "./contents.js";
 import { BUFFERED, databasesIn, restoreLibraries, save, toDatabase } from "./copy.js";
-import { clusterIn, openForImport, openStaging, type StoppedCluster } from "./directory.js";
+import { clusterIn, openForImport, type StoppedCluster } from "./directory.js";
 import { Input } from "./input.js";
 import { warn, watchKeys } from "./report.js";
 import { redact } from "./secrets.js";
 import { connectServer, type Server } from "./server.js";
+import { openStagingFor } from "./staging.js";
 
 const DEFAULT_DATABASES = 16;
 
@@ -30,7 +31,12 @@ export async function runImport(options: Options): Promise<number> {
     options,
     input,
     opened: (db) => (opened.push(db), db),
-    read: async () => verify(await input.files(), job.opened(await openStaging()), options),
+    async read() {
+      const files = await input.files();
+      const staging = await openStagingFor(files);
+      job.opened(staging.db);
+      return verify(files, staging, options);
+    },
   };
   try {
     if (!storage) return (await importIntoServer(job)) && !input.isIncomplete ? 0 : 1;

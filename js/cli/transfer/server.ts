@@ -1,9 +1,10 @@
 // The running server that an import or export addresses: a single one, or every master of a cluster.
-import { infoOf, scanKeys } from "../../redis-files/dump.js";
+import { infoOf } from "../../redis-files/dump.js";
 import { ask, type Item, type Target, textOf, TransferError } from "../../redis-files/items.js";
 import type { Reply } from "../../resp/codec.js";
 import { Cluster } from "./cluster.js";
 import { Connection, type ConnectionOptions } from "./connection.js";
+import { scanSpilling } from "./temporary-values.js";
 
 export interface Server extends Target {
   readonly name: string;
@@ -32,7 +33,7 @@ export async function serverAt(connection: Connection, options: ConnectionOption
   return {
     name: connection.name,
     masters: () => Promise.resolve([connection]),
-    keys: () => scanKeys(connection),
+    keys: () => scanSpilling(connection),
     run: (db, commands) => connection.run(db, commands),
     close: () => connection.close(),
   };

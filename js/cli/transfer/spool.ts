@@ -54,11 +54,13 @@ export class Spool {
 
   #grow(size: number): void {
     const written = this.#memory.subarray(0, this.size);
-    if (size > MEMORY_BYTES) this.#file = createFile();
+    const file = size > MEMORY_BYTES ? createFile() : undefined;
+    // The bytes so far stay readable if this fails.
+    if (file !== undefined) writeAll(file, written, 0);
+    this.#file = file;
     // Pages that are never written cost no memory.
-    this.#memory = new Uint8Array(this.#file === undefined ? Math.max(MEMORY_BYTES, 2 * written.length, size) : 0);
-    if (this.#file === undefined) this.#memory.set(written);
-    else writeAll(this.#file, written, 0);
+    this.#memory = new Uint8Array(file === undefined ? Math.max(MEMORY_BYTES, 2 * written.length, size) : 0);
+    if (file === undefined) this.#memory.set(written);
   }
 }
 

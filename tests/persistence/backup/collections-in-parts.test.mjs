@@ -58,6 +58,7 @@ for (const state of Object.keys(STATES)) {
   test(`an export has the elements of collections with ${state} roots`, (t) => {
     const { db, digest } = withParts(t, state);
     assert.equal(digestOf(inMemory(t, rdbOf(db))), digest);
+    for (const key of KEYS) assert.ok(db.call("DUMPUPTO", key, 100_000) > 500_000, "the size includes the parts");
   });
 
   for (const key of KEYS) {
@@ -74,10 +75,6 @@ for (const state of Object.keys(STATES)) {
       assert.equal(digestOf(inMemory(t, [first, ...pieces])), digest);
       place.pass(10_000);
       assert.ok(place.size < size / 20, "the end of the export allows a sweep");
-    });
-
-    test(`DUMPUPTO counts the parts of a ${key} with a ${state} root`, (t) => {
-      assert.ok(withParts(t, state).db.call("DUMPUPTO", key, 100_000) > 500_000);
     });
   }
 }
