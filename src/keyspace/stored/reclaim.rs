@@ -11,7 +11,7 @@
 //! (`marking.rs`).
 
 use super::marking::{LoadValue, Marking};
-use super::{Reference, StoredValues};
+use super::{Disk, Reference, StoredValues};
 use crate::keyspace::{Blob, Database, Keyspace};
 use crate::memory::{push_sparing, room_for, Mover, Relocate};
 
@@ -23,6 +23,9 @@ const OVERDUE_BYTES: u64 = 8 << 20;
 
 /// The most values that one step of a sweep deletes.
 const DELETIONS: usize = 128;
+
+/// The most IDs that one step of a sweep lists.
+const LISTED: usize = 2048;
 
 /// The most page tables whose IDs one step of a sweep reads.
 const MARKED_TABLES: usize = 8;
@@ -67,6 +70,8 @@ struct Sweep {
     next: Option<u64>,
     /// The listed values that remain to be deleted.
     dead: Vec<f64>,
+    /// That list is still being filled.
+    is_listing: bool,
     /// While that list still has live IDs, which are negated as they are found: the position of the next page table.
     marking: Option<usize>,
     trees: Marking,
@@ -358,9 +363,32 @@ impl Keyspace {
             spared: Vec::new(),
             next: Some(0),
             dead: Vec::new(),
+            is_listing: false,
             marking: None,
             trees,
         });
+    }
+
+    /// Adds the next stored IDs to the batch. Once that is complete, it marks those that the keys in memory refer to.
+    fn list_some(&self, sweep: &mut Sweep, disk: &Disk, first: u64) -> Result<(), String> {
+        let (ids, last_id) = (&mut sweep.dead, sweep.began_with.last_id);
+        if !sweep.is_listing {
+            let wanted = usize::try_from(last_id + 2 - first).unwrap_or(usize::MAX);
+            *ids = PAGE_SIZES.into_iter().find_map(|size| room_for(size.min(wanted))).ok_or("not enough memory")?;
+        }
+        let (known, end) = (ids.len(), ids.capacity().min(ids.len() + LISTED));
+        ids.resize(end, 0.0);
+        let count = disk.store.list(first, &mut ids[known..])?;
+        ids.truncate(ids[..known + count].partition_point(|&id| id as u64 <= last_id));
+        sweep.next = ids.last().filter(|_| ids.len() == end).map(|&last| last as u64 + 1);
+        sweep.is_listing = sweep.next.is_some() && end < ids.capacity();
+        if !sweep.is_listing {
+            let entries = self.databases.iter().flat_map(Database::iter);
+            entries.filter_map(|entry| entry.reference()).for_each(|reference| mark(ids, reference.id()));
+            sweep.marking = (!ids.is_empty()).then_some(0);
+            sweep.trees.rewind();
+        }
+        Ok(())
     }
 
     /// Marks the values that some page tables or trees refer to. After the last ones, only dead IDs are left.
@@ -393,25 +421,13 @@ impl Keyspace {
         let (Some(disk), Some(mut sweep)) = (self.stored.disk().cloned(), self.stored.reclaim.sweep.take()) else {
             return Ok(false);
         };
-        if let Some(first) = sweep.next.filter(|_| sweep.dead.is_empty()) {
-            let wanted = usize::try_from(sweep.began_with.last_id + 2 - first).unwrap_or(usize::MAX);
-            let buffer =
-                PAGE_SIZES.into_iter().map(|size| size.min(wanted)).find_map(|size| Some((room_for(size)?, size)));
-            let (mut ids, size) = buffer.ok_or("not enough memory")?;
-            ids.resize(size, 0.0);
-            let count = disk.store.list(first, &mut ids)?;
-            ids.truncate(ids[..count].partition_point(|&id| id as u64 <= sweep.began_with.last_id));
-            sweep.next = ids.last().filter(|_| ids.len() == size).map(|&last| last as u64 + 1);
-            let entries = self.databases.iter().flat_map(Database::iter);
-            entries.filter_map(|entry| entry.reference()).for_each(|reference| mark(&mut ids, reference.id()));
-            sweep.marking = (!ids.is_empty()).then_some(0);
-            sweep.dead = ids;
-            sweep.trees.rewind();
+        if let Some(first) = sweep.next.filter(|_| sweep.dead.is_empty() || sweep.is_listing) {
+            self.list_some(&mut sweep, &disk, first)?;
         }
         if sweep.marking.is_some() {
             self.mark_some(&mut sweep, reader)?;
         }
-        for _ in 0..if sweep.marking.is_none() { DELETIONS } else { 0 } {
+        for _ in 0..if sweep.marking.is_none() && !sweep.is_listing { DELETIONS } else { 0 } {
             let Some(id) = sweep.dead.pop() else { break };
             disk.store.delete(id as u64)?;
         }

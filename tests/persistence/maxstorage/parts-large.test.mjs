@@ -10,6 +10,7 @@ import {
   checkSpace,
   idOf,
   job,
+  JOB_BYTES,
   LARGE,
   placeWith,
   QUEUES,
@@ -66,12 +67,12 @@ const REMOVALS = {
   },
 };
 
-/** The most deletions that one tick makes while some time passes. */
-function mostDeletions(place, milliseconds) {
+/** The most calls of a kind that one tick makes while some time passes. */
+function mostCalls(place, kind, milliseconds) {
   const { instance } = place.db;
   const tick = instance.tick.bind(instance);
   let most = 0;
-  instance.tick = () => (most = Math.max(most, place.counted(tick).delete));
+  instance.tick = () => (most = Math.max(most, place.counted(tick)[kind] ?? 0));
   place.pass(milliseconds);
   return most;
 }
@@ -109,7 +110,7 @@ for (const type of TYPES) {
       const db = place.wake();
       const parts = place.rows.size;
       const { get, delete: deleted } = place.counted(() => remove(db));
-      const most = Math.max(deleted, mostDeletions(place, 30_000));
+      const most = Math.max(deleted, mostCalls(place, "delete", 30_000));
       assert.ok(get < parts / 10 && most < parts / 2, `${get} reads and ${most} deletions for ${parts} parts`);
       assert.notEqual(db.call("TYPE", "jobs"), type);
       assert.ok(place.size < 1000, `${place.size} bytes remain`);
@@ -157,6 +158,20 @@ for (const type of TYPES) {
     checkSpace(place, 21_000);
   });
 }
+
+test("a sweep lists the store in steps", () => {
+  const place = new Place();
+  const db = place.wake();
+  db.call("DEBUG", "PART-SIZE", JOB_BYTES);
+  addJobs(db, "list", "jobs", 12_000);
+  place.pass();
+  const parts = place.rows.size;
+  QUEUES.list.keepLast(db, "jobs", 5000);
+  const most = mostCalls(place, "listed", 30_000);
+  assert.ok(most > 0 && most < parts / 2, `${most} of ${parts} IDs in one step`);
+  assert.ok(place.rows.size < parts / 2, `${place.rows.size} of ${parts} parts remain`);
+  checkJobs(place.wake(), "list", "jobs", range(12_000).slice(-5000));
+});
 
 test("XDEL removes 1,000 scattered entries of a stream that exceeds the memory", () => {
   const place = placeWith("stream", LARGE);

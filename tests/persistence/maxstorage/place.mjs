@@ -26,11 +26,11 @@ function valueTable(place) {
     },
     get: (id, part) => (place.step("get"), rows.get(id)?.[part]),
     delete: (id) => (place.step("delete"), void rows.delete(id)),
-    list: (first, limit) =>
-      [...rows.keys()]
-        .filter((id) => id >= first)
-        .sort((a, b) => a - b)
-        .slice(0, limit),
+    list(first, limit) {
+      const ids = [...rows.keys()].filter((id) => id >= first).sort((a, b) => a - b);
+      place.calls.listed = (place.calls.listed ?? 0) + Math.min(ids.length, limit);
+      return ids.slice(0, limit);
+    },
     last: () => [...rows.keys()].reduce((last, id) => Math.max(last, id), 0),
     size: () => place.size,
     sync() {},
