@@ -9,7 +9,7 @@ use crate::engine::Memory;
 use crate::keyspace::{Entry, Keyspace, ValueRef};
 use crate::resp::Args;
 
-/// Smaller values are cheap to load and store again.
+/// Smaller values are cheap to load and store again. The root of a collection in parts joins at any size, like the whole.
 const MIN_BYTES: usize = 32 << 10;
 
 /// Measuring takes time in proportion to a value's size, so it is repeated only after a change of this fraction.
@@ -31,7 +31,8 @@ impl Member {
             return Some(self);
         }
         let bytes = entry.value_bytes(64);
-        (MIN_BYTES..=max_bytes).contains(&bytes).then_some(Member { bytes, length, written: 0, ..self })
+        let min_bytes = if entry.value().has_parts() { 0 } else { MIN_BYTES };
+        (min_bytes..=max_bytes).contains(&bytes).then_some(Member { bytes, length, written: 0, ..self })
     }
 }
 
