@@ -59,9 +59,11 @@ impl From<Unloadable> for Fault {
     }
 }
 
-/// An extended stream is never stored whole, but can have parts.
-fn is_large(entry: &Entry) -> bool {
-    entry.is_storable() || entry.value().is_extended_stream()
+/// An extended stream is never stored whole, but can have parts. A root that seems small becomes storable if a waiting step
+/// folds it before the command runs.
+fn is_large(space: &Keyspace, entry: &Entry) -> bool {
+    let may_be_folded = || space.stored.next_untidy().is_some() && entry.root().is_some();
+    entry.is_storable() || entry.value().is_extended_stream() || may_be_folded()
 }
 
 /// Protects the large values that a command can access, and returns the memory of those that must be loaded.
@@ -72,7 +74,7 @@ fn begin_use(space: &mut Keyspace, db: usize, spec: &Spec, args: Args) -> Result
         spec.visit_keys(args, &mut |index, usage| {
             let Some(key) = args.get(index).filter(|_| usage != "not_key" && !usage.starts_with("OW")) else { return };
             let is_live = |entry: &&Entry| space.suspends_expiry || entry.expire_at().is_none_or(|at| at > space.now());
-            if space.find(db, key).filter(is_live).is_some_and(is_large) {
+            if space.find(db, key).filter(is_live).is_some_and(|entry| is_large(space, entry)) {
                 is_complete &= push_sparing(&mut keys, space.handle(db, key)).is_some();
             }
         });
