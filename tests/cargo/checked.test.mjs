@@ -9,7 +9,7 @@ import { after, test } from "node:test";
 import { buildWasm } from "../../scripts/build.mjs";
 import { readManifest } from "../../scripts/manifest.mjs";
 import { root } from "../../scripts/shell.mjs";
-import { COMMAND_SEEDS, MAXSTORAGE_SEEDS, PAGING_SEEDS, STALL_SEEDS } from "../simulator/seeds.mjs";
+import { COMMAND_SEEDS, MAXSTORAGE_SEEDS, PAGING_SEEDS, PARTS_SEEDS, STALL_SEEDS } from "../simulator/seeds.mjs";
 import { compileOnly } from "./cargo.mjs";
 
 const BUILD = "target/checked-build";
@@ -29,7 +29,13 @@ const { Supervisor } = await import("../simulator/supervisor.mjs");
 const supervisor = new Supervisor();
 after(() => supervisor.stop());
 
-for (const seed of [...COMMAND_SEEDS.slice(0, 8), ...MAXSTORAGE_SEEDS, ...PAGING_SEEDS, ...STALL_SEEDS]) {
+for (const seed of [
+  ...COMMAND_SEEDS.slice(0, 8),
+  ...MAXSTORAGE_SEEDS,
+  ...PAGING_SEEDS,
+  ...PARTS_SEEDS,
+  ...STALL_SEEDS,
+]) {
   test(`seed ${seed} breaks no assertion`, async () => {
     const { failures, statistics } = await supervisor.run(await supervisor.plan(seed));
     // This build has a larger stack and more static data, so only the release build is held to the memory limits' rules.

@@ -15,6 +15,9 @@ export const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 118
 /** These page keys: among all kinds of steps, at `maxstorage`, in a tight SQLite, and with more sessions than memory. */
 export const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
 
+/** These have tiny parts: in a full SQLite, with rollbacks, with changed limits, and with faults, replicas and a migration. */
+export const PARTS_SEEDS = [5348, 5276, 5771, 6338, 5123];
+
 /** These follow stall-scenarios.mjs. In the first group, a limit refuses the growth of collections, or KEYS. */
 export const REFUSAL_SEEDS = [4421, 4214, 3251, 4674, 4766, 4973];
 export const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089];

@@ -6,7 +6,15 @@ import { after, test } from "node:test";
 import { runsAllCases } from "../memory/support/selection.mjs";
 import { range } from "../memory/support/values.mjs";
 import { DATA_COMMANDS } from "./commands.mjs";
-import { COMMAND_SEEDS, HEAP_SEEDS, MAXSTORAGE_SEEDS, PAGING_SEEDS, REFUSAL_SEEDS, STALL_SEEDS } from "./seeds.mjs";
+import {
+  COMMAND_SEEDS,
+  HEAP_SEEDS,
+  MAXSTORAGE_SEEDS,
+  PAGING_SEEDS,
+  PARTS_SEEDS,
+  REFUSAL_SEEDS,
+  STALL_SEEDS,
+} from "./seeds.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
@@ -18,6 +26,7 @@ const SEEDS = new Set([
   ...HEAP_SEEDS,
   ...MAXSTORAGE_SEEDS,
   ...PAGING_SEEDS,
+  ...PARTS_SEEDS,
   ...STALL_SEEDS,
   ...(runsAllCases ? LONG_FORM_SEEDS : []),
 ]);
@@ -59,6 +68,16 @@ test("the seeds of CI execute every data command without an error", async () => 
 test("the paging seeds read keys from pages", async () => {
   for (const seed of PAGING_SEEDS)
     assert.ok((await outcomeOf(seed)).statistics["loads of paged keys"] > 0, `seed ${seed}`);
+});
+
+test("the seeds with tiny parts read them, but not in a replay", async () => {
+  let replays = 0;
+  for (const seed of PARTS_SEEDS) {
+    const { statistics } = await outcomeOf(seed);
+    assert.ok(statistics["parts read"] > 0, `seed ${seed}`);
+    replays += statistics["replays without reads"] ?? 0;
+  }
+  assert.ok(replays > 0);
 });
 
 test("the seeds with growing collections and with KEYS reach their limit", async () => {
