@@ -10,6 +10,7 @@
 //! A key is sent with the value that it has at that time. So it is recorded once however often it is written, and a
 //! write never copies a value.
 
+use super::entry::{Body, Entry, Scratch, NEVER};
 use super::key_copies::try_copy;
 use super::{Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
 use crate::bytes::{key_slot, SlotSet};
@@ -66,7 +67,13 @@ impl Export {
     /// Records a write to a key.
     pub(super) fn note(&mut self, segment: usize, key: &[u8]) {
         self.current.take_if(|current| **current == *key);
-        if segment > self.walk.0 || self.is_lost || !self.slots.has(key_slot(key)) || self.written.contains(key) {
+        if segment <= self.walk.0 && self.slots.has(key_slot(key)) {
+            self.send_again(key);
+        }
+    }
+
+    fn send_again(&mut self, key: &[u8]) {
+        if self.is_lost || self.written.contains(key) {
             return;
         }
         // The allocator's reserve covers a few recorded keys, so a node that is full can still export.
@@ -94,6 +101,13 @@ impl Relocate for Export {
         self.current.iter_mut().for_each(|key| mover.bytes(key));
         self.written.for_each_mut(&mut |key| mover.bytes(key));
         self.written.relocate_tables(mover);
+    }
+}
+
+impl Entry {
+    /// A copy that never expires and has its value in memory. It shares any parts.
+    pub fn copy_without_ttl(&self) -> Entry {
+        Entry::new(self.key(), Body::value(self.to_value(), &mut Scratch::new()), NEVER, self.access())
     }
 }
 
@@ -169,6 +183,24 @@ impl Keyspace {
     pub fn exported_key(&mut self, id: ExportId) {
         let Some(export) = self.export(id) else { return };
         export.sent.0.extend(export.current.take());
+    }
+
+    /// Treats a key that has been sent as written.
+    pub fn export_again(&mut self, id: ExportId, key: &[u8]) {
+        if let Some(export) = self.export(id) {
+            export.send_again(key);
+        }
+    }
+
+    /// Whether an export is about to start, or to start over.
+    pub fn is_export_emptied(&self, id: ExportId) -> bool {
+        self.tracker.exports.iter().any(|export| export.id == id && export.is_emptied)
+    }
+
+    /// Whether some keys have not been sent even once.
+    pub fn is_export_scanning(&self, id: ExportId) -> bool {
+        let is_scanning = |export: &Export| export.walk.0 < SEGMENTS || !export.found.is_empty();
+        self.tracker.exports.iter().any(|export| export.id == id && is_scanning(export))
     }
 
     /// Whether a key has been sent only in part.

@@ -46,7 +46,7 @@ pub use encode::{Progress, UNIT};
 pub use input::Input;
 pub use libraries::{dump_libraries, read_libraries};
 pub use name::Name;
-pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
+pub use parts::{dump_within, estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
 pub use stored::{

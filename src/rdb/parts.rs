@@ -5,7 +5,7 @@
 //! evict keys for it.
 
 use super::stored::{StoredBytes, MAX_QUOTED};
-use super::{seal, version_for, Progress, Writer, FOOTER, UNIT};
+use super::{seal, version_for, Progress, StoredError, Writer, FOOTER, UNIT};
 use crate::keyspace::{note_unreadable, Entry, Keyspace, Part, PartEncoder, ValueRef, STORES_VALUES};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
 
@@ -88,17 +88,23 @@ pub fn estimated_size(entry: &Entry) -> usize {
 /// The DUMP payload of a value, unless it has more than about `limit` bytes or does not fit in memory. It is also `None`
 /// if a part cannot be read, which [`part_encoder`] then reports.
 pub fn try_dump(value: ValueRef, limit: usize) -> Option<Vec<u8>> {
+    dump_within(value, limit).ok()
+}
+
+/// The same with the reason. A payload above the limit counts as a lack of memory.
+pub fn dump_within(value: ValueRef, limit: usize) -> Result<Vec<u8>, StoredError> {
     let (mut writer, mut progress) = (Writer::new(), Progress::default());
     writer.kind(value);
     loop {
         // The buffer grows by half, so that copying takes linear time.
         let length = writer.bytes().len();
-        let more = (length / 2).max(UNIT).min(limit.checked_sub(length).filter(|&left| left > 0)?);
-        reserve_piece(writer.buffer(), more + FOOTER)?;
-        if writer.value_piece(value, &mut progress, length + more).ok()? {
+        let left = limit.checked_sub(length).filter(|&left| left > 0).ok_or(StoredError::NoMemory(length))?;
+        let more = (length / 2).max(UNIT).min(left);
+        reserve_piece(writer.buffer(), more + FOOTER).ok_or(StoredError::NoMemory(length + more))?;
+        if writer.value_piece(value, &mut progress, length + more)? {
             let mut payload = writer.into_bytes();
             seal(&mut payload);
-            return Some(payload);
+            return Ok(payload);
         }
     }
 }

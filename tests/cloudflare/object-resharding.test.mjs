@@ -31,6 +31,23 @@ export class Small extends Cache {
   memoryLimit = "32mb";
 }
 
+export class Storing extends Cache {
+  memoryLimit = "12mb";
+  config = { maxstorage: "2gb" };
+
+  /** Counts the bytes that this shard sends, and those of them that it sends while it holds slots. */
+  async cacheletCluster(name, call, ...args) {
+    const result = await super.cacheletCluster(name, call, ...args);
+    if (call === "pull" && result) {
+      sent.all += result.bytes.length;
+      if (result.isHeld) sent.held += result.bytes.length;
+    }
+    return result;
+  }
+}
+
+const sent = { all: 0, held: 0 };
+
 export class Evicting extends CacheletObject {
   config = { maxmemory: "4mb", "maxmemory-policy": "allkeys-lru" };
 }
@@ -155,10 +172,39 @@ const scenarios = {
     const { failure, shards } = await idle(cache);
     same([failure, shards.map(({ keys }) => keys), await cache.llen("a")], [undefined, [0, 1], 28_000]);
   },
+
+  async busyQueue(env) {
+    const cache = cluster(env.STORING, { name: "queue", shards: 1 });
+    const length = 48_000;
+    const job = (index) => String(index).padEnd(1_000, "-");
+    let pushed = 0;
+    let taken = 0;
+    const push = (count) => cache.rpush("{a}jobs", Array.from({ length: count }, () => job(pushed++)));
+    while (pushed < length) await push(500);
+    await cache.reshard(2);
+    let isMoving = true;
+    const moved = idle(cache).finally(() => (isMoving = false));
+    while (isMoving) {
+      await push(1);
+      same(await cache.call("LMOVE", "{a}jobs", "{a}active", "LEFT", "RIGHT"), job(taken));
+      same(await cache.lpop("{a}active"), job(taken++));
+    }
+    await moved;
+    const { failure, shards } = await cache.status();
+    same([failure, shards.map(({ keys }) => keys), await cache.llen("{a}jobs")], [undefined, [0, 1], length]);
+    same([taken > 10, sent.all < 1.2 * length * 1_000, sent.held < 100_000], [true, true, true]);
+    for (let at = 0; at < length; at += 500)
+      same(await cache.lrange("{a}jobs", at, at + 499), Array.from({ length: 500 }, (_, index) => job(taken + at + index)));
+  },
 };
 `;
 
-const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", SMALL: "Small", EVICTING: "Evicting" });
+const run = scenarioRunner("object-resharding", source, {
+  CACHE: "Cache",
+  SMALL: "Small",
+  EVICTING: "Evicting",
+  STORING: "Storing",
+});
 
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
@@ -168,3 +214,4 @@ test("a map whose storage was deleted is rebuilt once all shards answer", () =>
   run("deletedMap", "erased", [4, 5, 3, 2]));
 test("a map that was deleted during a move is rebuilt, and finishes the resharding", () => run("deletedDuringMove"));
 test("a 28 MB list moves to its new shard", () => run("largeList"));
+test("a queue of four times the memory limit moves once while it is used, with a short hold", () => run("busyQueue"));

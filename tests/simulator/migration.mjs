@@ -36,12 +36,21 @@ async function migrate(world, options, { batchBytes, during = [], atEnd = [], mu
     }
   };
   try {
-    for (let batches = 0; source.left > 0 || steps.length > 0; batches++) {
+    let batches = 0;
+    for (; source.left > 0 || steps.length > 0; batches++) {
       apply(source.next(batches, batchBytes));
       if (steps.length > 0) await run(steps.shift());
       await world.expiry.settle();
       await world.absorbEvictions("migration");
       if (source.left === 0) steps.push(...lastSteps.splice(0));
+    }
+    // Keys with parts get their TTLs only while the slots are held.
+    const slots = new Slots(subject.db.instance);
+    slots.hold(ALL_SLOTS);
+    try {
+      while (source.left > 0) apply(source.next(batches++, batchBytes));
+    } finally {
+      slots.release(ALL_SLOTS);
     }
     sink.end();
     // A node that does not own the slots yet deletes their old keys in the background.

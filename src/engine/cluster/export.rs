@@ -16,12 +16,12 @@
 //! - **Batches** are RESP commands that must be applied in order. `FLUSHDB` deletes all keys of these slots; it
 //!   starts every export and follows a FLUSHALL. `DEL key` stands for a deleted key, and the commands of
 //!   `key_commands.rs` for an existing one. A large key spans batches, and is sent again from its start if it is
-//!   written meanwhile. Batches are not idempotent.
+//!   written meanwhile, unless it has parts: `following.rs` forwards the writes to those. Batches are not idempotent.
 //! - **Lost batches.** `export_keys` is told how many batches have arrived. If only the last one is missing, it sends
 //!   that batch's keys again, with their current values and each from its start. Any other number is an error, and the
 //!   migration must restart. A call that fails produces no batch and skips no key.
 //! - **Memory.** An export holds the names of the keys that were written after being sent, each once, and the names of
-//!   the keys in the last batch.
+//!   the keys in the last batch. For keys with parts, it also holds a root and the resident chunks of a backlog.
 //! - **Aborting.** Call `end_export` and `hold_slots(slots, false)` on the source, and `end_import` and `drop_slots` on
 //!   the target. Exports and holds do not survive a restart. The host must find out who owns the slots, and hold them
 //!   again if necessary, before it accepts clients.
@@ -33,13 +33,14 @@
 //!
 //! These functions are for the host and for `moves.rs`. Clients cannot call them directly.
 
+use super::following::Following;
 use super::key_commands::{KeyCursor, Words};
 use super::ClusterNode;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, Scripts, Sessions};
-use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
+use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS, STORES_VALUES};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
 use crate::structures::parts::StoredError;
@@ -64,7 +65,7 @@ pub(super) struct Handover {
     /// The slots whose keys are being deleted, and the next segment to process.
     dropped: Option<SlotSet>,
     next: usize,
-    exports: Vec<Export>,
+    pub(super) exports: Vec<Export>,
     /// For each import: its ID, its slots, and how many times databases had been flushed when it began.
     pub(super) imports: Vec<(u32, SlotSet, u32)>,
 }
@@ -82,7 +83,7 @@ impl crate::memory::Relocate for ClusterNode {
     }
 }
 
-struct Export {
+pub(super) struct Export {
     id: ExportId,
     /// The number of batches produced so far.
     batches: u32,
@@ -90,20 +91,53 @@ struct Export {
     cursor: Option<KeyCursor>,
     /// The batches that hold nothing but the middle of the current key, and those of keys that had to start again.
     inner_batches: u32,
-    wasted_batches: u32,
+    pub(super) wasted_batches: u32,
+    pub(super) following: Option<Following>,
+    /// A bound on the size of all parts at the start, which counts as left until the scan has met them.
+    part_bytes: u64,
+}
+
+/// Why a step of an export has added nothing to its batch.
+enum Unsent {
+    /// It needs this many bytes.
+    NoMemory(usize),
+    Failed(Fault),
+}
+
+impl Unsent {
+    fn of(error: StoredError, key: Option<&[u8]>) -> Self {
+        match (error, key) {
+            (StoredError::NoMemory(needed), _) => Unsent::NoMemory(needed),
+            (error, Some(key)) => Unsent::Failed(error.for_key(key)),
+            (error, None) => Unsent::Failed(Fault::made(format!(
+                "IOERR cannot read the backlog of a slot migration: {}",
+                error.reason()
+            ))),
+        }
+    }
+}
+
+/// An upper bound on the size of a command in RESP.
+pub(super) fn encoded_size(words: &mut dyn Iterator<Item = &[u8]>) -> usize {
+    16 + words.map(|word| word.len() + 16).sum::<usize>()
+}
+
+/// Makes room for more bytes in a batch.
+pub(super) fn reserve(out: &mut Vec<u8>, size: usize) -> Result<(), StoredError> {
+    if out.capacity() - out.len() >= size {
+        return Ok(());
+    }
+    let more = size.max(out.len() / 2);
+    let has_room = match out.len() {
+        ..=SMALL_BATCH => reserve_urgently(out, more),
+        _ => leaving(more, || out.try_reserve_exact(more).ok()).is_some(),
+    };
+    has_room.then_some(()).ok_or(StoredError::NoMemory(size))
 }
 
 /// Appends commands to a batch, or nothing if memory is short.
-fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), StoredError> {
-    let size = commands.iter().map(|words| 16 + words.iter().map(|word| word.len() + 16).sum::<usize>()).sum();
-    if out.capacity() - out.len() < size {
-        let more = size.max(out.len() / 2);
-        let has_room = match out.len() {
-            ..=SMALL_BATCH => reserve_urgently(out, more),
-            _ => leaving(more, || out.try_reserve_exact(more).ok()).is_some(),
-        };
-        has_room.then_some(()).ok_or(StoredError::NoMemory(size))?;
-    }
+pub(super) fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), StoredError> {
+    reserve(out, commands.iter().map(|words| encoded_size(&mut words.iter().map(|word| &**word))).sum())?;
     for words in commands {
         super::migrate::write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
     }
@@ -132,7 +166,17 @@ impl ClusterNode {
             return Err(NO_CLUSTER);
         }
         let id = keyspace.begin_export(slots);
-        self.handover.exports.push(Export { id, batches: 0, cursor: None, inner_batches: 0, wasted_batches: 0 });
+        let has_parts = STORES_VALUES && keyspace.stored.ledger().is_some_and(|ledger| ledger.has_parts);
+        let part_bytes = if has_parts { keyspace.stored.live_bytes() } else { 0 };
+        self.handover.exports.push(Export {
+            id,
+            batches: 0,
+            cursor: None,
+            inner_batches: 0,
+            wasted_batches: 0,
+            following: None,
+            part_bytes,
+        });
         Ok(id)
     }
 
@@ -144,10 +188,18 @@ impl ClusterNode {
         key: &[u8],
         out: &mut Vec<u8>,
     ) -> Result<bool, StoredError> {
-        let (now, saved) = (keyspace.now(), &mut self.handover.exports[export].cursor);
+        let Export { id, batches, cursor: saved, following, .. } = &mut self.handover.exports[export];
+        let now = keyspace.now();
         let delete = || vec![b"DEL".into(), key.into()];
         let entry = keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
         let Some(entry) = entry else { return append(out, &[delete()]).map(|()| true) };
+        if let Some(store) = keyspace.stored.part_store().filter(|_| saved.is_none() && entry.value().has_parts()) {
+            let following = following.get_or_insert_with(|| Following::new(store.clone(), *id, *batches, now));
+            // Without memory for a snapshot, the key is sent like any other.
+            if following.follow(entry).is_some() {
+                return Ok(true);
+            }
+        }
         let Some(mut cursor) = saved.or_else(|| KeyCursor::begin(entry)) else {
             // The payload's buffer doubles as it grows.
             let needed = 3 * entry.footprint(0).max(entry.dump_bytes());
@@ -168,6 +220,11 @@ impl ClusterNode {
     /// How many batches of an export were sent in vain, because their key was written before it was complete.
     pub fn wasted_batches(&self, id: ExportId) -> u32 {
         self.handover.exports.iter().find(|export| export.id == id).map_or(0, |export| export.wasted_batches)
+    }
+
+    /// The memory that exports hold for keys with parts.
+    pub(in crate::engine) fn followed_bytes(&self) -> usize {
+        self.handover.exports.iter().filter_map(|export| export.following.as_ref()).map(Following::heap_bytes).sum()
     }
 
     /// Ends an export, whether or not it is complete.
@@ -237,12 +294,19 @@ impl ClusterNode {
         self.handover.dropped.is_some()
     }
 
-    /// Estimates the number of keys that remain to be sent. The rest of a large key counts as several. 0 means that the
-    /// target has all keys once the last batch has arrived.
+    /// Estimates the number of keys that remain to be sent. The rest of a large key counts as several. While the slots are
+    /// held, 0 means that the target has all keys once the last batch has arrived. Before that, it may still lack some TTLs.
     pub fn left_to_export(&self, keyspace: &Keyspace, scripts: &Scripts, id: ExportId) -> usize {
-        let cursor = self.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
+        let export = self.handover.exports.iter().find(|export| export.id == id);
+        let cursor = export.and_then(|export| export.cursor);
         let rest = cursor.filter(|_| keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
-        (keyspace.left_to_export(id) + rest).max(scripts.is_running() as usize)
+        let in_parts = export.filter(|_| STORES_VALUES).map_or(0, |export| {
+            let following = export.following.as_ref();
+            let unmet = export.part_bytes.saturating_sub(following.map_or(0, Following::begun_bytes));
+            let unmet = if keyspace.is_export_scanning(id) { (unmet >> 10) as usize } else { 0 };
+            unmet + following.map_or(0, |following| following.left(self.handover.held.as_ref()))
+        });
+        (keyspace.left_to_export(id) + rest + in_parts).max(scripts.is_running() as usize)
     }
 
     /// The dropped slots that belong to this node again or receive keys. Their old keys must be deleted at once.
@@ -300,6 +364,10 @@ impl Engine {
         self.keyspace.end_batch(id, arrived == made);
         let export = &mut self.cluster.handover.exports[index];
         export.batches = arrived;
+        export.following.take_if(|_| self.keyspace.is_export_emptied(id));
+        if let Some(following) = &mut export.following {
+            following.begin_batch(&mut self.keyspace, arrived, arrived == made);
+        }
         match self.keyspace.is_inside_exported_key(id) {
             true => export.inner_batches += 1,
             false => export.wasted_batches += std::mem::take(&mut export.inner_batches),
@@ -309,47 +377,67 @@ impl Engine {
         let (start, mut budget, mut has_compacted) = (out.len(), MAX_SCANNED_KEYS, false);
         // A script's writes are consistent only once it has ended.
         while out.len() - start < limit && !self.scripts.is_running() {
-            let key = match self.keyspace.next_to_export(id, &mut budget) {
-                None => break,
-                Some(Next::Emptied) => {
-                    out.extend_from_slice(b"*1\r\n$7\r\nFLUSHDB\r\n");
-                    continue;
-                }
-                Some(Next::Key(key)) => {
-                    self.cluster.handover.exports[index].cursor = None;
-                    Ok(key)
-                }
-                Some(Next::Rest(key)) => Ok(key),
-                Some(Next::NoMemory(needed)) => Err(needed),
-                Some(Next::Walk(segment, from)) => match self.walk_for_export(id, segment, from) {
-                    Ok(()) => continue,
-                    Err(_) if out.len() > start => break,
-                    Err(fault) => return Err(fault),
-                },
-            };
-            // A value that takes several batches must outlast the commands between them.
-            let usage = KeyUse::Value { is_bulk: self.cluster.handover.exports[index].cursor.is_none() };
-            match key.as_ref().map_or(Ok(()), |key| self.load_for_key(0, key, usage)) {
-                Ok(()) => {}
+            match self.export_some(index, &mut budget, out) {
+                Ok(true) => {}
+                Ok(false) => break,
                 Err(_) if out.len() > start => break,
-                Err(fault) => return Err(fault),
-            }
-            let written = key.as_ref().map_err(|&needed| StoredError::NoMemory(needed));
-            match written.and_then(|key| self.cluster.write_key(&self.keyspace, index, key, out)) {
-                Ok(true) => {
-                    self.keyspace.exported_key(id);
-                    self.cluster.handover.exports[index].inner_batches = 0;
-                }
-                Ok(false) => {}
-                Err(_) if out.len() > start => break,
-                Err(StoredError::NoMemory(needed))
+                Err(Unsent::NoMemory(needed))
                     if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
-                Err(StoredError::NoMemory(_)) => return Err(NO_MEMORY),
-                Err(error) => return Err(error.for_key(&key.unwrap_or_default())),
+                Err(Unsent::NoMemory(_)) => return Err(NO_MEMORY),
+                Err(Unsent::Failed(fault)) => return Err(fault),
             }
         }
         self.cluster.handover.exports[index].batches = arrived + 1;
         Ok(())
+    }
+
+    /// Takes one step of an export, and returns whether another may follow. `budget` is that of the scan.
+    fn export_some(&mut self, index: usize, budget: &mut usize, out: &mut Vec<u8>) -> Result<bool, Unsent> {
+        let export = &mut self.cluster.handover.exports[index];
+        let id = export.id;
+        if let Some(following) = export.following.as_mut().filter(|following| following.has_commands()) {
+            let written = following.write_commands(out);
+            return written.map(|()| true).map_err(|error| Unsent::of(error, following.current_key()));
+        }
+        let key = match self.keyspace.next_to_export(id, budget) {
+            None => {
+                if let Some(following) = export.following.as_mut().filter(|_| !self.keyspace.is_export_scanning(id)) {
+                    following
+                        .write_ttls(self.cluster.handover.held.as_ref(), out)
+                        .map_err(|error| Unsent::of(error, None))?;
+                }
+                return Ok(false);
+            }
+            Some(Next::Emptied) => {
+                out.extend_from_slice(b"*1\r\n$7\r\nFLUSHDB\r\n");
+                return Ok(true);
+            }
+            Some(Next::Key(key)) => {
+                export.cursor = None;
+                key
+            }
+            Some(Next::Rest(key)) => key,
+            Some(Next::NoMemory(needed)) => return Err(Unsent::NoMemory(needed)),
+            Some(Next::Walk(segment, from)) => {
+                return self.walk_for_export(id, segment, from).map(|()| true).map_err(Unsent::Failed);
+            }
+        };
+        if export.following.as_ref().is_some_and(|following| following.follows(&key)) {
+            self.keyspace.exported_key(id);
+            return Ok(true);
+        }
+        // A value that takes several batches must outlast the commands between them.
+        let usage = KeyUse::Value { is_bulk: export.cursor.is_none() };
+        self.load_for_key(0, &key, usage).map_err(Unsent::Failed)?;
+        if self.cluster.write_key(&self.keyspace, index, &key, out).map_err(|error| Unsent::of(error, Some(&key)))? {
+            self.keyspace.exported_key(id);
+            self.cluster.handover.exports[index].inner_batches = 0;
+        }
+        if self.cluster.handover.exports[index].following.is_some() && !self.effects.is_forwarded {
+            self.effects.is_forwarded = true;
+            self.refresh_listeners();
+        }
+        Ok(true)
     }
 
     /// Pauses or resumes commands on `slots`. Writes without keys, and scripts that may write, are paused as well.

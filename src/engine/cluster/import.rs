@@ -123,7 +123,13 @@ impl Engine {
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
         }
-        match self.replay_effect(batch.session, command, args, &mut Vec::new(), OnWait::Refuse, Margin::Waived) {
+        // A stream's effects have forms that only a replay accepts, such as an idempotent XADD with its ID.
+        let suspends_expiry = self.keyspace.suspends_expiry;
+        self.keyspace.suspends_expiry |= command.spec.group == "stream";
+        let mut reply = Vec::new();
+        let replayed = self.replay_effect(batch.session, command, args, &mut reply, OnWait::Refuse, Margin::Waived);
+        self.keyspace.suspends_expiry = suspends_expiry;
+        match replayed {
             Replayed::NoMemory => Err(Fault::NO_MEMORY),
             Replayed::Failed(error) => Err(Fault::made(error)),
             Replayed::Applied | Replayed::Blocked => Ok(()),

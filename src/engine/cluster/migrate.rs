@@ -17,7 +17,7 @@ use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
 use crate::rdb::pages::{load_key, to_fault};
-use crate::rdb::try_dump;
+use crate::rdb::{dump_within, StoredError};
 use crate::resp::{Args, Fault, Reply, ReplyScanner};
 
 /// The timeout in milliseconds if the command's own is not positive.
@@ -178,7 +178,11 @@ impl Migration {
         let Some(entry) = keys.peek(key) else { return Ok(false) };
         let ttl = entry.expire_at().map_or(0, |at| (at - now).max(1)).to_string();
         // Only a key that was written after it had been sent can be unloaded.
-        let payload = (!entry.is_unloaded()).then(|| try_dump(entry.value(), usize::MAX)).flatten().ok_or(TOO_LARGE)?;
+        (!entry.is_unloaded()).then_some(()).ok_or(TOO_LARGE)?;
+        let payload = dump_within(entry.value(), usize::MAX).map_err(|error| match error {
+            StoredError::NoMemory(_) => TOO_LARGE,
+            error => error.for_key(key),
+        })?;
         let size = payload.len() + key.len() + FRAMING;
         if out.capacity() - out.len() < size {
             let mut grow = |more: usize| leaving(out.len() + more, || out.try_reserve_exact(more).ok());

@@ -5,9 +5,11 @@
 //! mode.
 
 mod answers;
+mod backlog;
 mod bus;
 mod changes;
 mod export;
+mod following;
 mod gate;
 mod import;
 #[cfg(feature = "json")]

@@ -103,10 +103,11 @@ pub(super) struct Move {
     link: Option<SessionId>,
     /// The ID of the export or import.
     transfer: u32,
-    /// The number of acknowledged batches, the lowest count of remaining keys so far, and the batches sent since that
-    /// low.
+    /// The number of acknowledged batches, the lowest and the latest count of remaining keys, and the batches since that
+    /// low that have not reduced the count.
     arrived: u32,
     least: usize,
+    latest: usize,
     stalled: u32,
     /// The next reply is the reply to AUTH.
     awaits_auth: bool,
@@ -228,6 +229,7 @@ impl ClusterNode {
             transfer,
             arrived: 0,
             least: 0,
+            latest: 0,
             stalled: 0,
             awaits_auth: false,
             asker: None,
@@ -462,7 +464,8 @@ impl Engine {
             let (transfer, arrived, stage) = (one.transfer, one.arrived, one.stage);
             let left = self.cluster.left_to_export(&self.keyspace, &self.scripts, transfer);
             let one = &mut self.cluster.moves[at];
-            one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
+            one.stalled = if left < one.least { 0 } else { one.stalled + u32::from(left >= one.latest) };
+            one.latest = left;
             one.least = one.least.min(left);
             // Only the first batch shows whether the few keys are large.
             if stage == Stage::Copying && (left <= MAX_KEYS_AT_HOLD && arrived > 0 || one.stalled > MAX_STALLED_BATCHES)

@@ -23,8 +23,8 @@ impl Engine {
         let records = journal + keyspace.eviction.log.heap_bytes() + keyspace.changes.eviction_bytes;
         let copies = self.effects.bytes() + keyspace.tracker.held() + self.replication.follower_bytes(sessions);
         let parts = keyspace.stored.part_store().map_or(0, |store| store.cached_bytes());
-        let background =
-            parts + keyspace.export_bytes() + keyspace.stored.reclaim_bytes() + self.shared.snapshot_bytes();
+        let exports = keyspace.export_bytes() + self.cluster.followed_bytes();
+        let background = parts + exports + keyspace.stored.reclaim_bytes() + self.shared.snapshot_bytes();
         let diagnostics = self.metrics.slowlog_bytes() + self.acl.log_bytes();
         let clients = self.client_bytes() + self.tracking.bytes() + diagnostics;
         let buffers = [

@@ -105,7 +105,7 @@ impl Engine {
         self.keyspace.changes.is_recorded() && self.keyspace.paging.taken.is_empty() && self.is_store_writable()
     }
 
-    pub(super) fn is_store_writable(&self) -> bool {
+    pub(in crate::engine) fn is_store_writable(&self) -> bool {
         let is_open = self.persist.is_attached() && !self.persist.log.has_failed() && !self.keyspace.replays;
         self.keyspace.stored.limit() > 0
             && (is_open || self.keyspace.stored.is_staging())
@@ -113,7 +113,7 @@ impl Engine {
     }
 
     /// Pauses moving data out, because the store has refused some.
-    pub(super) fn note_store_failure(&mut self) {
+    pub(in crate::engine) fn note_store_failure(&mut self) {
         self.residency.store_failed_at = Some(self.keyspace.now());
         self.persist.awaits_space = self.keyspace.stored.disk().is_some_and(|disk| disk.store.lacks_space());
         self.memory.is_store_full = self.persist.awaits_space;

@@ -44,6 +44,8 @@ pub struct EffectStream {
     muted: u8,
     host: Option<HostBuffer>,
     sink: Option<Rc<dyn EffectSink>>,
+    /// Whether a slot migration may be following keys.
+    pub(in crate::engine) is_forwarded: bool,
 }
 
 /// Receives the host's effects outside the engine's memory. Inside it, the deletion of an evicted key could take more
@@ -168,10 +170,13 @@ impl EffectStream {
         self.last = last;
     }
 
-    /// Whether the log, a replica or the host reads the effects.
+    /// Whether the log, a replica, the host or a slot migration reads the effects.
     #[inline]
     pub(in crate::engine) fn has_readers(&self, persist: &Persistence, replication: &Replication) -> bool {
-        persist.log.is_on() || self.host.is_some() || replication.writes()
+        persist.log.is_on()
+            || self.host.is_some()
+            || replication.writes()
+            || crate::keyspace::STORES_VALUES && self.is_forwarded
     }
 }
 
@@ -261,6 +266,9 @@ impl Engine {
             self.record_pages();
             self.record(db, args, deletes_keys);
             return self.effects.end_unit(&mut self.persist, &mut self.replication);
+        }
+        if crate::keyspace::STORES_VALUES && self.effects.is_forwarded {
+            self.forward_effects(db, args);
         }
         // Engines that share a log would diverge if a script could hide its writes.
         let muted = if self.shared.is_enabled() { 0 } else { self.effects.muted };

@@ -215,7 +215,7 @@ impl PartStore {
     }
 
     /// Stores pieces under a new ID, and returns their size. After an error, the caller must delete that ID.
-    pub(super) fn write(&self, id: u64, pieces: &[PieceRef]) -> Read<u32> {
+    pub fn write(&self, id: u64, pieces: &[PieceRef]) -> Read<u32> {
         let size = pieces.iter().map(|&piece| codec::max_size(piece)).sum::<usize>() + CHECKSUM;
         let mut bytes = room_for(size).ok_or_else(|| self.lack(size))?;
         pieces.iter().for_each(|&piece| codec::encode(&mut bytes, piece));

@@ -99,6 +99,7 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
             transfer: 0,
             arrived: 0,
             least: usize::MAX,
+            latest: usize::MAX,
             stalled: 0,
             awaits_auth: false,
             asker: engine.sessions.client(call.session),
