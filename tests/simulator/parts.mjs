@@ -66,6 +66,13 @@ export const withParts = (Planner) =>
     }
   };
 
+/** A replica without `maxstorage` needs memory for all data. */
+const replicaSettings = (replicaHasMaxstorage) => ({
+  replicaLimit: (replicaHasMaxstorage ? 8 : 512) * MB,
+  replicaHasStore: true,
+  replicaHasMaxstorage,
+});
+
 /** Little other data leaves time for many requests, under every fault of the seed's disk. See scenarios.mjs for the form. */
 export const longCollections = {
   maxBytes: 20_000,
@@ -78,7 +85,7 @@ export const longCollections = {
       memoryLimit: 8 * MB,
       maxmemory: random.pick([0, 0, 2, 4]) * MB,
       maxstorage: random.pick([MB / 8, 2 * MB, 1024 * MB, 1024 * MB]),
-      ...(hasReplica && { replicaLimit: 8 * MB, replicaHasStore: true, replicaHasMaxstorage: random.percent(80) }),
+      ...(hasReplica && replicaSettings(random.percent(80))),
     };
   },
   steps(planner) {
