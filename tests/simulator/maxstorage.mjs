@@ -3,8 +3,9 @@ import { assertContents, contentsOf, targetOf } from "./contents.mjs";
 import { DATABASES, expand } from "./data.mjs";
 import { Disk } from "./disk.mjs";
 import { Failure, kilobytes } from "./failure.mjs";
+import { deletions } from "./model.mjs";
 import { LIBRARY, Request } from "./request.mjs";
-import { ask, EngineConnection, infoOf } from "./wire.mjs";
+import { ask, askAll, EngineConnection, infoOf } from "./wire.mjs";
 
 /** Background work has this many rounds to finish. A failed sweep is repeated after a minute. */
 const MAX_ROUNDS = 400;
@@ -315,6 +316,8 @@ export const MAXSTORAGE_STEPS = {
   async disable(world) {
     const { subject, simulation, settings } = world;
     await world.expiry.settle();
+    const copied = await world.model.contents();
+    const evictedBefore = world.statistics["evicted keys"];
     const disk = new Disk(settings.disk, settings.seed, subject.disk.objects);
     const options = { databases: DATABASES, storage: disk.storage, loadOnDemand: settings.store === "on demand" };
     let db = await simulation.open(options);
@@ -329,6 +332,12 @@ export const MAXSTORAGE_STEPS = {
     db = await simulation.open(options);
     await world.expiry.settle();
     await world.expiry.reclaimIn(new EngineConnection(db));
+    // The original has kept running, and the model follows its evictions.
+    if (world.statistics["evicted keys"] > evictedBefore) {
+      const remaining = await world.model.contents();
+      const gone = [...copied.keys()].filter((id) => !remaining.has(id));
+      await askAll(new EngineConnection(db), deletions(gone.map(targetOf)));
+    }
     await world.compare("without maxstorage", { contents: (how) => contentsOf(new EngineConnection(db), how) });
     db.instance.close();
   },
