@@ -303,8 +303,8 @@ for (const [type, maxmemory, policy, lengths] of [
     };
     rounds(0, 3);
     const { get, put } = place.counted(() => rounds(3, 100));
-    // The first push to a list in parts may read its last part.
-    assert.ok(get <= (type === "lists" ? 2 : 0) && put === 0, `${get} reads and ${put} writes`);
+    // The pushes may fill one part.
+    assert.ok(get === 0 && put <= (type === "lists" ? 1 : 0), `${get} reads and ${put} writes`);
     place.wake();
     for (const length of lengths) assert.equal(busy.length(place.db, `queue:${length}`), length + 80);
   });

@@ -418,9 +418,15 @@ fn undelivered(group: &Group) -> RangeInclusive<StreamId> {
 fn read_ahead(log: &Log, group: &Group, reading: &ReadOptions, repeats: usize) -> Read<()> {
     log.last_live()?;
     if repeats > 0 {
-        log.visit(undelivered(group), Order::OldestFirst, reading.max_count.saturating_mul(repeats + 1), &mut |_| {})?;
+        let (max_count, mut result) = (reading.max_count.saturating_mul(repeats + 1), Ok(true));
+        log.visit(undelivered(group), Order::OldestFirst, max_count, &mut |entry| {
+            if result.is_ok() {
+                result = log.with_entry(entry.id, &mut |_| {});
+            }
+        })?;
+        result?;
         for (id, _) in group.pending_from(StreamId::MIN).filter(|_| reading.claim.is_some()) {
-            log.contains(id, false)?;
+            log.with_entry(id, &mut |_| {})?;
         }
     }
     Ok(())

@@ -22,7 +22,7 @@ impl Engine {
         let journal = persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + keyspace.eviction.log.heap_bytes() + keyspace.changes.eviction_bytes;
         let copies = self.effects.bytes() + keyspace.tracker.held() + self.replication.follower_bytes(sessions);
-        let parts = keyspace.stored.part_store().map_or(0, |store| store.cached_bytes());
+        let parts = keyspace.stored.part_store().map_or(0, |store| store.heap_bytes());
         let exports = keyspace.export_bytes() + self.cluster.followed_bytes();
         let background = parts + exports + keyspace.stored.reclaim_bytes() + self.shared.snapshot_bytes();
         let diagnostics = self.metrics.slowlog_bytes() + self.acl.log_bytes();

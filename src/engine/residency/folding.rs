@@ -44,9 +44,9 @@ impl Engine {
     #[inline]
     pub(in crate::engine) fn has_roots_to_tidy(&self) -> bool {
         let stored = &self.keyspace.stored;
-        // Splices would take the room that a transaction has reserved in the log.
-        let may_run =
-            || self.may_move_out() && !self.memory.running.is_in_transaction() && stored.folding_sizes().is_some();
+        // Splices take the room that a transaction has reserved in the log, but far less than the nodes that they free.
+        let can_wait = || self.memory.running.is_in_transaction() && !self.memory.is_over_budget();
+        let may_run = || self.may_move_out() && !can_wait() && stored.folding_sizes().is_some();
         stored.next_untidy().is_some() && may_run()
     }
 
@@ -84,6 +84,9 @@ impl Engine {
                 self.keyspace.note_tidy(key);
                 return Progress::Tidy;
             };
+            if !step.writes() && self.is_log_crowded() {
+                return Progress::Stuck;
+            }
             if *steps == 0 {
                 return Progress::Paused;
             }
@@ -140,14 +143,17 @@ impl Engine {
         self.effects.record_for_log(&mut self.persist, self.keyspace.now(), db, words);
     }
 
+    /// Whether a transaction or a script has no room left in the log for the contents of parts.
+    fn is_log_crowded(&self) -> bool {
+        self.effects.is_in_unit() && self.persist.buffer_bytes() > self.memory.hard_limit() / LOGGED_SHARE
+    }
+
     /// Logs the splices of a handler, ahead of its effects. Without room for one, a replay reads that part instead.
     #[inline(never)]
     pub(in crate::engine) fn log_unfolded(&mut self, args: Args) {
         let own_effects = 3 * args.size() + 32 * args.len() + STEP_RECORD;
         for Unfolded { db, key, record } in std::mem::take(&mut self.keyspace.changes.unfolded) {
-            let is_crowded =
-                self.effects.is_in_unit() && self.persist.buffer_bytes() > self.memory.hard_limit() / LOGGED_SHARE;
-            if !is_crowded && self.persist.is_room_in_log(own_effects + record.len()) {
+            if !self.is_log_crowded() && self.persist.is_room_in_log(own_effects + record.len()) {
                 self.log_splice(db, &key, &record);
             } else {
                 self.keyspace.count_replay_reads(record.len() as u64);

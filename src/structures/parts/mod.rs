@@ -34,7 +34,7 @@ pub use error::{describe_unreadable, ForKey, PartError, Read, StoredError, MAX_Q
 pub use fold::{is_foldable, next_step, Sizes, Step};
 pub use part::{Address, Part};
 pub use root::{replay_splice, Root, Splice, Totals};
-pub use store::{Blobs, Hold, PartStore, Pin};
+pub use store::{Blobs, Found, Hold, PartStore, Pin};
 
 use super::listpack::Listpack;
 use super::stream::{node, StreamId};

@@ -7,6 +7,8 @@
 use super::{codec, Address, Built, PartError, Piece, PieceRef, Read, StoredError};
 use crate::bytes::xxh3::xxh3_128;
 use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
+use crate::structures::listpack::Listpack;
+use crate::structures::ordered::OrderedMap;
 use crate::structures::stream::StreamId;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -35,6 +37,18 @@ struct Cached {
     removed: Vec<StreamId>,
     pieces: Rc<Vec<Piece>>,
     bytes: usize,
+    is_pinned: bool,
+}
+
+/// What a [`Pin`] keeps of a lookup of one entry.
+#[derive(Clone)]
+pub enum Found {
+    /// There is no such entry.
+    Nothing,
+    /// The entry exists, and its fields were not wanted.
+    Id,
+    /// A node with only that entry.
+    Entry(Rc<Listpack>),
 }
 
 struct Shared {
@@ -42,7 +56,11 @@ struct Shared {
     /// The most recently used comes first.
     cache: RefCell<VecDeque<Cached>>,
     cached_bytes: Cell<usize>,
-    pins: Cell<u32>,
+    is_pinning: Cell<bool>,
+    /// The results of lookups, by the IDs of a root's part and of an entry.
+    found: RefCell<OrderedMap<(u64, StreamId), Found>>,
+    /// The memory of those and of the pinned parts. It is not in `cached_bytes`.
+    pinned_bytes: Cell<usize>,
     holds: Cell<u32>,
     is_used: Cell<bool>,
     reads: Cell<u64>,
@@ -53,7 +71,8 @@ struct Shared {
 #[derive(Clone)]
 pub struct PartStore(Rc<Shared>, Built);
 
-/// While it lives, nothing leaves the cache. A command that has read some parts can then read them again without failing.
+/// While it lives, a command can repeat its reads without failing. It keeps the parts of a range, but only the result of a
+/// lookup, so that scattered entries take no more memory than their reply.
 pub struct Pin(PartStore);
 
 /// While it lives, no sweep runs. The clone of a root therefore stays readable, whatever happens to its key.
@@ -61,8 +80,14 @@ pub struct Hold(PartStore);
 
 impl Drop for Pin {
     fn drop(&mut self) {
-        let pins = &self.0 .0.pins;
-        pins.set(pins.get() - 1);
+        let shared = &self.0 .0;
+        shared.is_pinning.set(false);
+        shared.found.take();
+        shared.pinned_bytes.set(0);
+        for cached in shared.cache.borrow_mut().iter_mut().filter(|cached| cached.is_pinned) {
+            cached.is_pinned = false;
+            shared.cached_bytes.set(shared.cached_bytes.get() + cached.bytes);
+        }
         self.0.shrink_cache(CACHE_BYTES);
     }
 }
@@ -92,7 +117,9 @@ impl PartStore {
             blobs,
             cache: RefCell::default(),
             cached_bytes: Cell::new(0),
-            pins: Cell::new(0),
+            is_pinning: Cell::new(false),
+            found: RefCell::default(),
+            pinned_bytes: Cell::new(0),
             holds: Cell::new(0),
             is_used: Cell::new(false),
             reads: Cell::new(0),
@@ -118,8 +145,33 @@ impl PartStore {
 
     /// See [`Pin`].
     pub fn pin(&self) -> Pin {
-        self.0.pins.set(self.0.pins.get() + 1);
+        debug_assert!(!self.is_pinning(), "a handler has one pin");
+        self.0.is_pinning.set(true);
         Pin(self.clone())
+    }
+
+    /// Whether a [`Pin`] lives.
+    pub fn is_pinning(&self) -> bool {
+        self.0.is_pinning.get()
+    }
+
+    /// The pinned result of a lookup.
+    pub fn found(&self, part: u64, id: StreamId) -> Option<Found> {
+        self.0.found.borrow().get(&(part, id)).cloned()
+    }
+
+    /// Runs a lookup, and pins its result instead of the parts that it reads.
+    pub fn pin_lookup(&self, part: u64, id: StreamId, look_up: &dyn Fn() -> Read<Found>) -> Read<Found> {
+        self.0.is_pinning.set(false);
+        let result = look_up();
+        self.0.is_pinning.set(true);
+        let (result, mut found) = (result?, self.0.found.borrow_mut());
+        let growth = found.growth(1);
+        self.check_memory(growth)?;
+        let copied = if let Found::Entry(node) = &result { node.heap_bytes() + size_of::<Cached>() } else { 0 };
+        self.0.pinned_bytes.set(self.0.pinned_bytes.get() + copied + growth / 2);
+        found.insert((part, id), result.clone());
+        Ok(result)
     }
 
     /// See [`Hold`].
@@ -133,8 +185,12 @@ impl PartStore {
         self.0.holds.get() > 0
     }
 
-    /// The memory of the cache.
-    pub fn cached_bytes(&self) -> usize {
+    /// The memory of the cache, and of everything that is pinned.
+    pub fn heap_bytes(&self) -> usize {
+        self.cached_bytes() + self.0.pinned_bytes.get()
+    }
+
+    fn cached_bytes(&self) -> usize {
         self.0.cached_bytes.get()
     }
 
@@ -147,8 +203,9 @@ impl PartStore {
 
     fn shrink_cache(&self, max_bytes: usize) {
         let mut cache = self.0.cache.borrow_mut();
-        while self.0.pins.get() == 0 && self.cached_bytes() > max_bytes {
-            let Some(oldest) = cache.pop_back() else { break };
+        while self.cached_bytes() > max_bytes {
+            let oldest = cache.iter().rposition(|cached| !cached.is_pinned);
+            let Some(oldest) = oldest.and_then(|at| cache.remove(at)) else { break };
             self.0.cached_bytes.set(self.cached_bytes() - oldest.bytes);
         }
         if cache.is_empty() {
@@ -161,7 +218,7 @@ impl PartStore {
     }
 
     /// Fails unless `bytes` can be allocated beside the memory that the running command relies on.
-    pub(super) fn check_memory(&self, bytes: usize) -> Read<()> {
+    pub fn check_memory(&self, bytes: usize) -> Read<()> {
         if can_reserve(bytes + promised() + UNCHECKED) {
             return Ok(());
         }
@@ -170,8 +227,7 @@ impl PartStore {
 
     /// A command that has pinned parts cannot tell how many more it needs, so it asks for twice as much.
     pub(super) fn lack(&self, bytes: usize) -> PartError {
-        let pinned = if self.0.pins.get() > 0 { self.cached_bytes() } else { 0 };
-        self.fail(StoredError::NoMemory(bytes + promised() + UNCHECKED + 2 * pinned))
+        self.fail(StoredError::NoMemory(bytes + promised() + UNCHECKED + 2 * self.0.pinned_bytes.get()))
     }
 
     /// Removes a part's contents from the cache, and returns them.
@@ -179,6 +235,7 @@ impl PartStore {
         let mut cache = self.0.cache.borrow_mut();
         let at = cache.iter().position(|cached| cached.id == id && cached.removed == removed)?;
         let cached = cache.remove(at)?;
+        debug_assert!(!cached.is_pinned, "a handler unfolds before it pins");
         self.0.cached_bytes.set(self.cached_bytes() - cached.bytes);
         Some(cached.pieces)
     }
@@ -187,17 +244,27 @@ impl PartStore {
     pub(super) fn cached(&self, id: u64, removed: &[StreamId]) -> Option<Rc<Vec<Piece>>> {
         let mut cache = self.0.cache.borrow_mut();
         let at = cache.iter().position(|cached| cached.id == id && cached.removed == removed)?;
-        let cached = cache.remove(at)?;
+        let mut cached = cache.remove(at)?;
         let pieces = cached.pieces.clone();
+        self.note_read(&mut cached);
         cache.push_front(cached);
         Some(pieces)
+    }
+
+    fn note_read(&self, cached: &mut Cached) {
+        if self.is_pinning() && !std::mem::replace(&mut cached.is_pinned, true) {
+            self.0.cached_bytes.set(self.cached_bytes() - cached.bytes);
+            self.0.pinned_bytes.set(self.0.pinned_bytes.get() + cached.bytes);
+        }
     }
 
     pub(super) fn cache(&self, id: u64, removed: &[StreamId], pieces: Rc<Vec<Piece>>) {
         let nodes: usize = pieces.iter().map(|(_, node)| node.heap_bytes()).sum();
         let bytes = nodes + size_of_val(removed) + pieces.capacity() * size_of::<Piece>() + 2 * size_of::<Cached>();
-        self.0.cache.borrow_mut().push_front(Cached { id, removed: removed.to_vec(), pieces, bytes });
+        let mut cached = Cached { id, removed: removed.to_vec(), pieces, bytes, is_pinned: false };
         self.0.cached_bytes.set(self.cached_bytes() + bytes);
+        self.note_read(&mut cached);
+        self.0.cache.borrow_mut().push_front(cached);
         self.shrink_cache(CACHE_BYTES);
     }
 

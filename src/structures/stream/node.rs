@@ -293,6 +293,25 @@ pub(super) fn create<'f>(pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8
     })
 }
 
+/// An upper bound on the size of [`copy`].
+pub(super) fn copy_size(entry: &Entry) -> usize {
+    const OVERHEAD: usize = 11;
+    let size = |item| OVERHEAD + if let Item::Bytes(bytes) = item { bytes.len() } else { 0 };
+    9 * OVERHEAD + entry.fields.clone().map(|(name, value)| size(name) + size(value)).sum::<usize>()
+}
+
+/// A node with only this entry, whose ID is its base.
+pub(super) fn copy(entry: &Entry) -> Listpack {
+    let fields = entry.fields.len() as i64;
+    Listpack::from_visitor(|push| {
+        [1, 0, fields].iter().for_each(|&number| push(Item::Int(number)));
+        entry.fields.clone().for_each(|(name, _)| push(name));
+        [0, SAME, 0, 0].iter().for_each(|&number| push(Item::Int(number)));
+        entry.fields.clone().for_each(|(_, value)| push(value));
+        push(Item::Int(3 + fields));
+    })
+}
+
 /// Appends an entry to a node. The caller must have checked that it fits.
 pub(super) fn append<'f>(
     base: StreamId,

@@ -7,8 +7,9 @@ use super::id::StreamId;
 use super::log::{Log, NodeLimits, Trim};
 use super::node::{self, Entry};
 use crate::structures::listpack::Listpack;
-use crate::structures::parts::{Kind, Node, Part, Piece, PieceRef, Read, Root, Totals};
+use crate::structures::parts::{Found, Kind, Node, Part, Piece, PieceRef, Read, Root, Totals};
 use std::ops::{Range, RangeInclusive};
+use std::rc::Rc;
 
 /// More than the bytes that a leaf adds to its only node.
 const LEAF_OVERHEAD: usize = 64;
@@ -150,15 +151,47 @@ impl Log {
 
     /// Passes the live entry with this ID to `visit`, and returns whether there is one. O(log nodes + node).
     pub fn with_entry(&self, id: StreamId, visit: &mut dyn FnMut(Entry)) -> Read<bool> {
-        Ok(self.visit(id..=id, Order::OldestFirst, 1, visit)? > 0)
+        let Some(part) = self.part_with(id).filter(|part| part.store().is_pinning()) else {
+            return Ok(self.visit(id..=id, Order::OldestFirst, 1, visit)? > 0);
+        };
+        let Found::Entry(copy) = self.pin_entry(part, id, true)? else { return Ok(false) };
+        node::Forward::new(id, &copy).for_each(visit);
+        Ok(true)
+    }
+
+    /// The part whose range has an ID.
+    #[inline]
+    fn part_with(&self, id: StreamId) -> Option<&Part> {
+        self.has_parts().then(|| self.nodes.floor(id)?.1.part()).flatten()
+    }
+
+    /// Looks up an entry of a part, at most once for each `parts::Pin`.
+    fn pin_entry(&self, part: &Part, id: StreamId, with_fields: bool) -> Read<Found> {
+        // Keys that share a part differ in its tombstones.
+        if part.removed().binary_search(&id).is_ok() {
+            return Ok(Found::Nothing);
+        }
+        let store = part.store();
+        let known = store.found(part.address().id, id).filter(|found| !with_fields || !matches!(found, Found::Id));
+        let keep = |entry: Entry| match with_fields {
+            true => store.check_memory(node::copy_size(&entry)).map(|()| Found::Entry(Rc::new(node::copy(&entry)))),
+            false => Ok(Found::Id),
+        };
+        let look_up = || {
+            let mut found = Ok(Found::Nothing);
+            self.visit(id..=id, Order::OldestFirst, 1, &mut |entry| found = keep(entry))?;
+            found
+        };
+        known.map_or_else(|| store.pin_lookup(part.address().id, id, &look_up), Ok)
     }
 
     /// Whether it has a live entry with this ID. If the caller `is_certain` of that, no part is read.
     pub fn contains(&self, id: StreamId, is_certain: bool) -> Read<bool> {
-        if is_certain && self.nodes.floor(id).is_some_and(|(_, node)| node.part().is_some()) {
-            return Ok(true);
+        match self.part_with(id) {
+            Some(_) if is_certain => Ok(true),
+            Some(part) if part.store().is_pinning() => Ok(!matches!(self.pin_entry(part, id, false)?, Found::Nothing)),
+            _ => self.with_entry(id, &mut |_| {}),
         }
-        self.with_entry(id, &mut |_| {})
     }
 
     /// The ID of the last live entry. It differs from [`Log::last`] if that entry was deleted.

@@ -163,6 +163,7 @@ test("a sweep lists the store in steps", () => {
   const place = new Place();
   const db = place.wake();
   db.call("DEBUG", "PART-SIZE", JOB_BYTES);
+  db.call("CONFIG", "SET", "list-max-listpack-size", 2);
   addJobs(db, "list", "jobs", 12_000);
   place.pass();
   const parts = place.rows.size;
@@ -181,6 +182,32 @@ test("XDEL removes 1,000 scattered entries of a stream that exceeds the memory",
   checkJobs(place.copy().wake(), "stream", "jobs", rest);
   checkNoLeak(place);
   checkJobs(place.wake(), "stream", "jobs", rest);
+});
+
+test("scattered pending entries are claimed in the memory of their reply", () => {
+  const place = placeWith("stream", LARGE);
+  const db = place.wake();
+  const indexes = range(1000).map((at) => 24 * at);
+  const entries = indexes.map((index) => [idOf(index), ["job", job(index)]]);
+  db.call("XGROUP", "CREATE", "jobs", "group", "$");
+  assert.deepEqual(db.call("XCLAIM", "jobs", "group", "first", 0, ...indexes.map(idOf), "FORCE"), entries);
+  assert.deepEqual(db.call("XAUTOCLAIM", "jobs", "group", "second", 60_000, 0), ["0-0", [], []]);
+  assert.deepEqual(db.call("XAUTOCLAIM", "jobs", "group", "second", 0, 0, "COUNT", 1000), ["0-0", entries, []]);
+  const read = (...options) => db.call("XREADGROUP", "GROUP", "group", "second", ...options)[0][1];
+  assert.deepEqual(read("STREAMS", "jobs", 0), entries);
+  const claimed = read("CLAIM", 0, "STREAMS", "jobs", ">").map((entry) => entry.slice(0, 2));
+  assert.deepEqual(claimed, entries);
+});
+
+test("a transaction edits more parts than fit in memory", () => {
+  const place = placeWith("list", LARGE);
+  const transaction = place.wake().multi();
+  const isEdited = (index) => index % 24 === 7;
+  for (const index of range(LARGE).filter(isEdited)) transaction.lset("jobs", index, job(0));
+  assert.deepEqual(transaction.exec(), Array(1000).fill("OK"));
+  const indexes = range(LARGE).map((index) => (isEdited(index) ? 0 : index));
+  checkJobs(place.copy().wake(), "list", "jobs", indexes);
+  checkJobs(place.db, "list", "jobs", indexes);
 });
 
 test("LREM removes half of a list that exceeds the memory, and frees that space", () => {
