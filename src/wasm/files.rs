@@ -117,8 +117,14 @@ impl Inner {
                 self.reply = Vec::new();
                 engine.drop_excess_copies();
                 engine.make_room_for_part();
-                let export = self.export.as_mut();
-                self.reply = export.map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))?;
+                let mut shortages = 0;
+                self.reply = loop {
+                    match self.export.as_mut().map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))
+                    {
+                        Err(ExportError::NoMemory) if engine.provide_for_part(&mut shortages) => {}
+                        result => break result?,
+                    }
+                };
                 if self.reply.is_empty() {
                     self.export = None;
                 }

@@ -9,7 +9,7 @@ import { open } from "../../dist/platform/node.js";
 import { serve } from "../../dist/server/index.js";
 import { files } from "../../dist/storage/files.js";
 import { Link } from "../clients/_redis.mjs";
-import { queueCommands } from "../persistence/backup/queues.mjs";
+import { hugeElementCommands, queueCommands } from "../persistence/backup/queues.mjs";
 import { text } from "../persistence/maxstorage/place.mjs";
 import { follow, served, settled, standing } from "./servers.mjs";
 
@@ -63,6 +63,19 @@ test("busy queues are sent to Redis and to Cachelet in one synchronization each"
     await settled(master, replica);
   }
   assert.equal(await stat(master, "sync_full"), 2);
+});
+
+test("a master with a full memory makes room for huge elements", async (t) => {
+  const master = await small(t, "huge");
+  for (const command of hugeElementCommands()) await master.link.call(...command);
+  const replica = await cachelet();
+  await follow(replica, master);
+  assert.equal(await stat(master, "sync_full"), 1);
+  for (const read of [
+    ["LINDEX", "list", 2],
+    ["XRANGE", "stream", 3, 3],
+  ])
+    assert.deepEqual(await replica.link.call(...read), await master.link.call(...read));
 });
 
 for (const command of ["UNLOAD-VALUES", "UNLOAD-KEYS"]) {

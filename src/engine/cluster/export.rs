@@ -224,7 +224,8 @@ impl ClusterNode {
 
     /// The memory that exports hold for keys with parts.
     pub(in crate::engine) fn followed_bytes(&self) -> usize {
-        self.handover.exports.iter().filter_map(|export| export.following.as_ref()).map(Following::heap_bytes).sum()
+        let exports = self.handover.exports.iter().filter(|_| STORES_VALUES);
+        exports.filter_map(|export| export.following.as_ref()).map(Following::heap_bytes).sum()
     }
 
     /// Ends an export, whether or not it is complete.

@@ -143,6 +143,10 @@ impl Engine {
         if self.sessions.get(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
             self.make_room_for_part();
         }
+        self.feed_piece(id, 0);
+    }
+
+    fn feed_piece(&mut self, id: SessionId, mut shortages: usize) {
         let session = self.sessions.get_mut(id);
         let Some(session) = session.filter(|_| IS_SUPPORTED) else { return };
         let Some(Follower { snapshot, stage, waiting, .. }) = session.follower.as_deref_mut() else { return };
@@ -164,6 +168,9 @@ impl Engine {
             _ => writer.next_of_cut(&mut self.keyspace, least),
         });
         let Some(piece) = piece else {
+            if self.provide_for_part(&mut shortages) {
+                return self.feed_piece(id, shortages);
+            }
             let reason = self.keyspace.stored.take_failure();
             let reason = reason.as_deref().unwrap_or("out of memory for its snapshot, or the data was flushed");
             self.config.notice(&format!("Disconnecting a replica: {reason}"));

@@ -14,6 +14,7 @@ use crate::keyspace::{Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::memory::{push_sparing, Mover, Need, RESERVE, UNCHECKED};
 use crate::rdb::StoredError;
 use crate::resp::Args;
+use crate::structures::parts::PartStore;
 use std::ops::Range;
 
 /// Eviction gives up if its log records and events leave less than this fraction of the evicted memory free.
@@ -157,6 +158,18 @@ impl Engine {
                 return Err(StoredError::NoMemory(needed));
             }
         }
+    }
+
+    /// Provides the memory that a transfer's step has lacked for reading a part, which can have a huge element. Returns whether
+    /// to repeat that step, and counts its `shortages`.
+    #[inline(always)]
+    pub fn provide_for_part(&mut self, shortages: &mut usize) -> bool {
+        let lacked = self.keyspace.stored.part_store().map_or(0, PartStore::take_lacked);
+        *shortages += 1;
+        let margin = *shortages * RESERVE;
+        lacked > 0
+            && *shortages <= MAX_SHORTAGES
+            && self.provide_for_values(Need::default().piece(lacked).piece(margin), Eviction::NONE)
     }
 
     fn provide_for_read(&mut self, bytes: usize, eviction: Eviction) -> bool {

@@ -108,10 +108,16 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
         let encoder = part_encoder(&engine.keyspace, engine.keyspace.find(db, key).ok_or(Fault::NoSuchKey)?);
         cursor = engine.keyspace.begin_reading(db, name.into(), encoder).ok_or(Fault::NoSuchKey)?;
     }
-    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit, load_value).map_err(fault_of);
-    let part = match read(limit)? {
-        None if limit > MIN_PART => read(MIN_PART)?,
-        part => part,
+    let mut shortages = 0;
+    let part = loop {
+        let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit, load_value).map_err(fault_of);
+        let part = match read(limit)? {
+            None if limit > MIN_PART => read(MIN_PART)?,
+            part => part,
+        };
+        if part.is_some() || !engine.provide_for_part(&mut shortages) {
+            break part;
+        }
     };
     let Some((mut part, next)) = part else {
         engine.keyspace.tracker.readings.end(cursor);

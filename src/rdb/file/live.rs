@@ -63,7 +63,8 @@ fn is_live(space: &Keyspace, entry: &Entry) -> bool {
 }
 
 impl LiveWriter {
-    /// The next piece, of about `limit` bytes, or an empty one at the end. An error is final.
+    /// The next piece, of about `limit` bytes, or an empty one at the end. An error is final, unless it is a lack of memory
+    /// for reading a part.
     pub fn next(&mut self, space: &mut Keyspace, limit: usize) -> Result<Vec<u8>, ExportError> {
         if !std::mem::replace(&mut self.has_header, true) {
             self.writer = FileWriter::begin_file(space).ok_or(ExportError::NoMemory)?;

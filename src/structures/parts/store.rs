@@ -9,7 +9,7 @@ use crate::bytes::xxh3::xxh3_128;
 use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
 use crate::structures::listpack::Listpack;
 use crate::structures::ordered::OrderedMap;
-use crate::structures::stream::StreamId;
+use crate::structures::stream::{StreamId, HUGE_NODE};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -62,6 +62,8 @@ struct Shared {
     /// The memory of those and of the pinned parts. It is not in `cached_bytes`.
     pinned_bytes: Cell<usize>,
     holds: Cell<u32>,
+    /// The memory that the last refused read or write has asked for.
+    lacked: Cell<usize>,
     is_used: Cell<bool>,
     reads: Cell<u64>,
     writes: Cell<u64>,
@@ -121,6 +123,7 @@ impl PartStore {
             found: RefCell::default(),
             pinned_bytes: Cell::new(0),
             holds: Cell::new(0),
+            lacked: Cell::new(0),
             is_used: Cell::new(false),
             reads: Cell::new(0),
             writes: Cell::new(0),
@@ -227,7 +230,13 @@ impl PartStore {
 
     /// A command that has pinned parts cannot tell how many more it needs, so it asks for twice as much.
     pub(super) fn lack(&self, bytes: usize) -> PartError {
-        self.fail(StoredError::NoMemory(bytes + promised() + UNCHECKED + 2 * self.0.pinned_bytes.get()))
+        self.0.lacked.set(bytes + promised() + UNCHECKED + 2 * self.0.pinned_bytes.get());
+        self.fail(StoredError::NoMemory(self.0.lacked.get()))
+    }
+
+    /// The size in the last [`StoredError::NoMemory`] since the previous call, or 0.
+    pub fn take_lacked(&self) -> usize {
+        self.0.lacked.take()
     }
 
     /// Removes a part's contents from the cache, and returns them.
@@ -271,7 +280,7 @@ impl PartStore {
     /// Reads and decodes a part, past the cache.
     pub fn read(&self, address: Address) -> Read<Vec<Piece>> {
         let length = address.length as usize;
-        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { 2 * length };
+        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { length + length.min(HUGE_NODE) };
         let mut bytes = room_for(length).ok_or_else(|| self.lack(length + decoded))?;
         self.check_memory(decoded).map_err(|_| self.lack(length + decoded))?;
         crate::bytes::append_zeros(&mut bytes, length);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { openSync } from "../../../dist/platform/node.js";
 import { exportRdb, importRdbSync } from "../../../dist/rdb.js";
 import { MB, Place, range, text } from "../maxstorage/place.mjs";
-import { digestOf, fillQueues, KEYS, rdbOf } from "./queues.mjs";
+import { digestOf, fillQueues, hugeElementCommands, KEYS, rdbOf } from "./queues.mjs";
 
 const UNREADABLE = (key) => new RegExp(`cannot read the stored value of key '${key}': the disk has failed`);
 
@@ -53,6 +53,25 @@ const dumpPart = (db, key, cursor) => db.binary().call("DUMPPART", key, cursor);
 function failReads(place) {
   place.onCall = (name) => assert.ok(name !== "get", "the disk has failed");
 }
+
+test("exports make room for huge elements in a full memory", (t) => {
+  const [{ db }, model] = [wake(t), inMemory(t)];
+  for (const command of hugeElementCommands()) [db, model].forEach((one) => one.call(...command));
+  const fillCache = () => range(300).forEach((at) => db.strlen(`key:${at}`));
+  for (const key of KEYS) {
+    fillCache();
+    let [cursor, length] = [0, 0];
+    do {
+      const [next, bytes] = dumpPart(db, key, cursor);
+      [cursor, length] = [Buffer.from(next).toString(), length + bytes.length];
+    } while (cursor !== "0");
+    assert.equal(length, model.binary().call("DUMP", key).length - 10);
+  }
+  fillCache();
+  const copy = inMemory(t, rdbOf(db));
+  assert.deepEqual(copy.lrange("list", 0, -1), model.lrange("list", 0, -1));
+  assert.deepEqual(copy.xrange("stream", "-", "+"), model.xrange("stream", "-", "+"));
+});
 
 for (const state of Object.keys(STATES)) {
   test(`an export has the elements of collections with ${state} roots`, (t) => {

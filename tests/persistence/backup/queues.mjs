@@ -22,6 +22,18 @@ export function queueCommands(length, bytes) {
   ];
 }
 
+/** The commands that fill the cache of a database of 8 MB, and add a list and a stream whose elements need much of the rest. */
+export function hugeElementCommands() {
+  const huge = (at) => text(at, 20_000).repeat(60);
+  return [
+    ...range(5).flatMap((at) => [
+      ["RPUSH", "list", huge(at)],
+      ["XADD", "stream", `${at + 1}-0`, "job", huge(at)],
+    ]),
+    ...range(300).map((at) => ["SET", `key:${at}`, text(at)]),
+  ];
+}
+
 export function fillQueues(db, length, bytes) {
   for (const command of queueCommands(length, bytes)) db.call(...command);
 }

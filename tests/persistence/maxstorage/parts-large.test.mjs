@@ -193,7 +193,7 @@ test("scattered pending entries are claimed in the memory of their reply", () =>
   assert.deepEqual(db.call("XCLAIM", "jobs", "group", "first", 0, ...indexes.map(idOf), "FORCE"), entries);
   assert.deepEqual(db.call("XAUTOCLAIM", "jobs", "group", "second", 60_000, 0), ["0-0", [], []]);
   assert.deepEqual(db.call("XAUTOCLAIM", "jobs", "group", "second", 0, 0, "COUNT", 1000), ["0-0", entries, []]);
-  const read = (...options) => db.call("XREADGROUP", "GROUP", "group", "second", ...options)[0][1];
+  const read = (...options) => db.call("XREADGROUP", "GROUP", "group", "second", ...options).jobs;
   assert.deepEqual(read("STREAMS", "jobs", 0), entries);
   const claimed = read("CLAIM", 0, "STREAMS", "jobs", ">").map((entry) => entry.slice(0, 2));
   assert.deepEqual(claimed, entries);
