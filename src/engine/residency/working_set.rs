@@ -1,6 +1,6 @@
 //! Keeps a few large values loaded when keys and small values have left no memory for a cache.
 //!
-//! Otherwise each command on a busy queue would read all of it from the store, and write all of it back. These values do
+//! Otherwise each command on a busy hash would read all of it from the store, and write all of it back. These values do
 //! not count towards `maxmemory`, so they displace no key. They are given up when `memoryLimit` requires it.
 
 use crate::commands::spec::{flags, marks, Spec};
