@@ -62,7 +62,8 @@ test("maxstorage evicts one page and no session", () => run("evictPages", "allke
 test("maxstorage finds a page among unloaded sessions", () => run("evictPages", "volatile-auto", true));
 
 test("appending to large streams in turn evicts nothing", () => run("appendToLargeStreams"));
-test("a stream that outgrows memory is refused, and evicts nothing", () => run("outgrowMemory"));
+test("a hash that outgrows memory is refused, and evicts nothing", () => run("outgrowMemory"));
+test("a stream outgrows memory, and evicts nothing", () => run("outgrowMemoryInParts"));
 
 test("memoryLimit can be lowered after maxstorage is turned on", () => run("lowerMemory", false));
 test("memoryLimit can be lowered in the deploy that turns on maxstorage", () => run("lowerMemory", true));

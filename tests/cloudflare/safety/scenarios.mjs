@@ -212,17 +212,28 @@ const SCENARIOS = {
     await object.signIn();
     await object.fill("page:", 1000, 20_000);
     const refusal = /OOM value too large to move to storage.*(?:maxmemory|memoryLimit)/;
-    const append = () => object.inside((db) => addEntry(db, 0, ENTRY_BYTES));
     let length = 0;
+    const append = () => object.inside((db) => void db.hset("hash", length, text(0, ENTRY_BYTES)));
     for (const when of ["before the restart", "after the restart"]) {
       while (length * ENTRY_BYTES < 20 * MB && (await isAcknowledged(append(), refusal))) length++;
       same(await object.count("page:", 1000, 20_000), 1000, `the pages ${when}`);
-      same(await object.client.xlen("stream:0"), length, `the stream's length ${when}`);
-      check(length * ENTRY_BYTES > 12 * MB && length * ENTRY_BYTES < 16 * MB, `${length} entries ${when}`);
+      same(await object.client.hlen("hash"), length, `the hash's length ${when}`);
+      check(length * ENTRY_BYTES > 12 * MB && length * ENTRY_BYTES < 16 * MB, `${length} fields ${when}`);
       await object.restart();
     }
-    await object.client.call("XTRIM", "stream:0", "MAXLEN", 10);
+    await object.client.hdel("hash", ...range(length - 10).map(String));
     await append();
+  },
+
+  async outgrowMemoryInParts(env) {
+    const object = new Subject(env.Docs, {});
+    await object.signIn();
+    await object.fill("page:", 1000, 20_000);
+    const length = Math.ceil((40 * MB) / ENTRY_BYTES);
+    await object.each(length, (db) => addEntry(db, 0, ENTRY_BYTES), 5);
+    await object.restart();
+    same(await object.count("page:", 1000, 20_000), 1000, "the pages");
+    same(await object.client.xlen("stream:0"), length, "the stream's length");
   },
 
   ...FULL_STORE_SCENARIOS,
