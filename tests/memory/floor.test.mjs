@@ -107,15 +107,15 @@ for (const entries of [790, 800])
     }
   });
 
-test("a stream that would grow past 16 MB is refused, and evicts nothing", async (t) => {
+test("a hash that would grow past 16 MB is refused, and evicts nothing", async (t) => {
   const cache = await openWithPages(t, 32 * MB, 1000);
-  const length = await outgrow(cache, "XADD");
-  assert.ok(length > elementsIn(13 * MB) && length <= elementsIn(16 * MB), `${length} entries`);
+  const length = await outgrow(cache, "HSET");
+  assert.ok(length > elementsIn(13 * MB) && length <= elementsIn(16 * MB), `${length} fields`);
   await cache.restart();
-  assert.equal(cache.db.xlen("large"), length);
+  assert.equal(cache.db.hlen("large"), length);
   assertPages(cache, 1000);
-  await cache.run(["XTRIM", "large", "MAXLEN", 10]);
-  await cache.run(["XADD", "large", "*", "field", element(0)]);
+  await cache.run(["HDEL", "large", ...cache.db.hkeys("large").slice(10)]);
+  await cache.run(GROWTH.HSET[0](length));
 });
 
 const openLarge = (t, config) => Cache.open(t, { memoryLimit: 96 * MB, storage: STORES.files(t), config });
@@ -199,7 +199,24 @@ for (const [turn, [name, [commandOf, expected]]] of Object.entries(FUTILE_WRITES
         assert.deepEqual([cache.db.get("string"), cache.db.exists("new")], ["value", 0]);
       });
 
-for (const [turn, [name, [, count]]] of Object.entries(GROWTH).entries())
+/** These values live in parts, so they are never too large to move. */
+const IN_PARTS = ["XADD", "RPUSH"];
+
+for (const [turn, name] of IN_PARTS.entries())
+  for (const form of alternate(FORMS, turn))
+    test(`${name} grows a value past memoryLimit, and evicts nothing: ${form}`, async (t) => {
+      const cache = await openWithPages(t, SMALL_LIMIT, 100, { maxmemory: 8 * MB });
+      const [add, count] = GROWTH[name];
+      const length = elementsIn(1.25 * SMALL_LIMIT);
+      for (const at of range(length)) await cache.run(add(at), form);
+      await cache.restart();
+      assert.equal(count(cache.db), length);
+      assertPages(cache, 100);
+    });
+
+const WHOLE_GROWTH = Object.entries(GROWTH).filter(([name]) => !IN_PARTS.includes(name));
+
+for (const [turn, [name, [, count]]] of WHOLE_GROWTH.entries())
   for (const form of alternate(FORMS, turn))
     test(`${name} cannot grow an unmovable value past maxmemory: ${form}`, async (t) => {
       // A growing string is copied, so it reaches only a low maxmemory.
@@ -214,18 +231,21 @@ for (const [turn, [name, [, count]]] of Object.entries(GROWTH).entries())
 
 test("without maxmemory, an unmovable value cannot grow past memoryLimit", async (t) => {
   const cache = await openWithPages(t, SMALL_LIMIT, 100, { maxmemory: 0 });
-  assert.ok((await outgrow(cache, "RPUSH")) > elementsIn(SMALL_LIMIT / 2));
+  assert.ok((await outgrow(cache, "HSET")) > elementsIn(SMALL_LIMIT / 2));
   assertPages(cache, 100);
 });
 
 for (const maxmemory of [SMALL_LIMIT / 2, 0])
-  test(`an unmovable stream stops growing, and can be drained: ${maxmemory ? "with" : "no"} maxmemory`, async (t) => {
+  test(`unmovable pending entries stop growing, and can be drained: ${maxmemory ? "with" : "no"} maxmemory`, async (t) => {
     const cache = await openWithPages(t, SMALL_LIMIT, 10, { maxmemory, "maxmemory-policy": "volatile-lru" });
     const session = (at) => ["SET", `session:${at}`, text(at, 300), "EX", 100_000];
     await cache.load(4000, session);
     await cache.run(["XGROUP", "CREATE", "jobs", "workers", 0, "MKSTREAM"]);
-    const produce = (at) => ["XADD", "jobs", "*", "job", text(at, 500)];
-    await assert.rejects(cache.load(Infinity, produce), /OOM value too large/);
+    const produce = (at) => ["XADD", "jobs", "*", "job", text(at, 20)];
+    await cache.load(5000, produce);
+    const deliver = ["XREADGROUP", "GROUP", "workers", "stuck", "COUNT", 99, "STREAMS", "jobs", ">"];
+    const growth = cache.load(SMALL_LIMIT / 32, (at) => (at % 100 < 99 ? produce(at) : deliver));
+    await assert.rejects(growth, /OOM value too large/);
     assert.equal(cache.evicted, 0);
     await cache.fill(session);
     for (let round = 0; round < 50; round++) {
