@@ -192,7 +192,7 @@ export const FILE_CANCEL = 9;
 /** Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name. */
 export const FILE_COMMANDS = 10;
 
-/** Turns the append-only log off until the import ends. Returns 1 if it was on. */
+/** Turns the append-only log off until the import ends. */
 export const FILE_SUSPEND_LOG = 11;
 
 // The results of `door_tick` that replace a time.

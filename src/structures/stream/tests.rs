@@ -223,10 +223,10 @@ fn radix_node_count_matches_a_compressed_trie() {
                 last.seq + 1 + (rng.next_u64() >> (10 + rng.below(54))),
             );
             // The count is cached, and must not outlive a change.
-            log.radix_nodes();
+            log.radix_nodes().unwrap();
             add(&mut log, one, last, &[(vec![], vec![])]);
             if rng.below(4) == 0 {
-                log.radix_nodes();
+                log.radix_nodes().unwrap();
                 assert!(log.delete(last));
             }
         }
