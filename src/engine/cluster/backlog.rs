@@ -55,7 +55,9 @@ pub(super) struct Backlog {
 
 fn take_word<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
     let length = take_number(bytes)?;
-    bytes.split_off(..usize::try_from(length).ok()?)
+    let (word, rest) = bytes.split_at_checked(usize::try_from(length).ok()?)?;
+    *bytes = rest;
+    Some(word)
 }
 
 fn visit_records(mut bytes: &[u8], visit: Visit) -> Result<(), StoredError> {

@@ -46,7 +46,8 @@ pub const IS_BUILT: bool = cfg!(feature = "on-demand");
 
 /// A type with this field has no values in a build without parts, so the compiler removes the code that handles it.
 #[cfg(feature = "on-demand")]
-type Built = ();
+#[derive(Clone, Copy, Debug)]
+struct Built;
 #[cfg(not(feature = "on-demand"))]
 type Built = std::convert::Infallible;
 

@@ -128,7 +128,7 @@ impl PartStore {
             reads: Cell::new(0),
             writes: Cell::new(0),
         };
-        Some(PartStore(Rc::new(shared), ()))
+        Some(PartStore(Rc::new(shared), Built))
     }
 
     /// Whether any part has been in memory.
