@@ -9,7 +9,7 @@ use crate::bytes::xxh3::xxh3_128;
 use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
 use crate::structures::listpack::Listpack;
 use crate::structures::ordered::OrderedMap;
-use crate::structures::stream::{StreamId, HUGE_NODE};
+use crate::structures::stream::StreamId;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -170,7 +170,7 @@ impl PartStore {
         self.0.is_pinning.set(true);
         let (result, mut found) = (result?, self.0.found.borrow_mut());
         let growth = found.growth(1);
-        self.check_memory(growth)?;
+        self.check_memory(2 * growth)?;
         let copied = if let Found::Entry(node) = &result { node.heap_bytes() + size_of::<Cached>() } else { 0 };
         self.0.pinned_bytes.set(self.0.pinned_bytes.get() + copied + growth / 2);
         found.insert((part, id), result.clone());
@@ -220,7 +220,8 @@ impl PartStore {
         PartError(Box::new(error), self.1)
     }
 
-    /// Fails unless `bytes` can be allocated beside the memory that the running command relies on.
+    /// Fails unless `bytes` can be allocated beside the memory that the running command relies on. The free memory may be in two
+    /// pieces, so `bytes` must be at least twice the largest allocation.
     pub fn check_memory(&self, bytes: usize) -> Read<()> {
         if can_reserve(bytes + promised() + UNCHECKED) {
             return Ok(());
@@ -280,7 +281,7 @@ impl PartStore {
     /// Reads and decodes a part, past the cache.
     pub fn read(&self, address: Address) -> Read<Vec<Piece>> {
         let length = address.length as usize;
-        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { length + length.min(HUGE_NODE) };
+        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { 2 * length };
         let mut bytes = room_for(length).ok_or_else(|| self.lack(length + decoded))?;
         self.check_memory(decoded).map_err(|_| self.lack(length + decoded))?;
         crate::bytes::append_zeros(&mut bytes, length);

@@ -174,7 +174,7 @@ impl Log {
         let store = part.store();
         let known = store.found(part.address().id, id).filter(|found| !with_fields || !matches!(found, Found::Id));
         let keep = |entry: Entry| match with_fields {
-            true => store.check_memory(node::copy_size(&entry)).map(|()| Found::Entry(Rc::new(node::copy(&entry)))),
+            true => store.check_memory(2 * node::copy_size(&entry)).map(|()| Found::Entry(Rc::new(node::copy(&entry)))),
             false => Ok(Found::Id),
         };
         let look_up = || {
