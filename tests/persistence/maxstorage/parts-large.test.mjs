@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ask, EngineConnection } from "../../simulator/wire.mjs";
-import { MB, Place, range } from "./place.mjs";
+import { MB, Place, range, text } from "./place.mjs";
 import {
   addJobs,
   checkJobs,
@@ -208,6 +208,16 @@ test("a transaction edits more parts than fit in memory", () => {
   const indexes = range(LARGE).map((index) => (isEdited(index) ? 0 : index));
   checkJobs(place.copy().wake(), "list", "jobs", indexes);
   checkJobs(place.db, "list", "jobs", indexes);
+});
+
+test("huge elements are read in fragmented memory", () => {
+  const db = new Place().wake();
+  const huge = (at) => text(at, 10_000).repeat(70 + 8 * at);
+  for (const at of range(6)) db.rpush("jobs", huge(at));
+  for (const round of range(120)) {
+    for (const at of range(20)) db.set(`key:${(7 * round + 13 * at) % 400}`, text(at, 500 + ((round * at) % 40) * 700));
+    assert.ok(db.lindex("jobs", round % 6) === huge(round % 6));
+  }
 });
 
 test("LREM removes half of a list that exceeds the memory, and frees that space", () => {
