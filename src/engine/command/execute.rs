@@ -216,7 +216,9 @@ impl Engine {
     }
 
     pub(in crate::engine) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
-        let fault = &self.reported(fault.clone());
+        // A made message can quote a huge argument, for whose copy there may be no memory.
+        let reported = (!matches!(fault, Fault::Made(_))).then(|| self.reported(fault.clone()));
+        let fault = reported.as_ref().unwrap_or(fault);
         let paused = EVICTION_PAUSED;
         let fault = if self.is_eviction_paused() && fault.is_out_of_memory() { &paused } else { fault };
         let tag_full = Fault::Text(TAG_FULL);
