@@ -39,8 +39,8 @@ export interface Delivery {
 /** The sending side of a slot migration. */
 export interface SlotExport {
   /**
-   * An estimate of what remains to be sent. It is 0 only if the batches so far contain every key, in full. The TTLs of lists and
-   * streams in parts count, and are sent, only while their slots are held.
+   * An estimate of what remains to be sent. It is 0 only if the batches so far contain every key, in full. The TTLs of
+   * collections in parts count, and are sent, only while their slots are held.
    */
   readonly left: number;
   /** @internal The batches that were sent in vain, because their key was written before it was complete. */

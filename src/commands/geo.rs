@@ -6,7 +6,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use super::sorted_sets::update_member;
+use super::sorted_sets::{change_members, score_in, update_member};
 use super::{double, Context, DataHandler, Handled, Outcome};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
@@ -186,10 +186,12 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
     }
     let limits = ctx.keys.space().limits.sorted_set;
     let (mut added, mut updated) = (0, 0);
-    let apply = |set: &mut SortedSet| -> Result<(), Fault> {
-        for place in places {
+    let pass = ctx.pass;
+    let members = places.clone().map(|place| args.at(place + 2));
+    let mut apply = |set: &mut SortedSet| -> Result<bool, Fault> {
+        for place in places.clone() {
             let score = geohash::score(position(args, place)?);
-            let change = update_member(set, args.at(place + 2), &limits, ctx.pass, |old| match old {
+            let change = update_member(set, args.at(place + 2), &limits, pass, |old| match old {
                 None if xx => None,
                 Some(_) if nx => None,
                 _ => Some(score),
@@ -197,9 +199,10 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
             added += (change == Change::Added) as u64;
             updated += (change == Change::Updated) as u64;
         }
-        Ok(())
+        Ok(added + updated > 0)
     };
     match ctx.keys.sorted_set_mut(key)? {
+        Some(set) if set.has_parts() => change_members(ctx, key, members, &mut apply)?,
         Some(set) => {
             if !ctx.pass.is_measuring() {
                 set.prepare(words / 3, &limits);
@@ -229,8 +232,8 @@ fn geodist(ctx: &mut Context, args: Args) -> Handled {
         _ => return Err(Fault::Syntax),
     };
     let set = ctx.keys.read_sorted_set(args.at(1))?;
-    let score = |at: usize| set?.score(args.at(at));
-    match (score(2), score(3)) {
+    let score = |at: usize| score_in(set, args.at(1), args.at(at));
+    match (score(2)?, score(3)?) {
         (Some(one), Some(other)) => {
             write_distance(&mut ctx.reply, geohash::distance(geohash::point(one), geohash::point(other)) / unit);
         }
@@ -243,7 +246,7 @@ fn geohash(ctx: &mut Context, args: Args) -> Handled {
     let set = ctx.keys.read_sorted_set(args.at(1))?;
     ctx.reply.array(args.len() - 2);
     for member in args.iter_from(2) {
-        match set.and_then(|set| set.score(member)) {
+        match score_in(set, args.at(1), member)? {
             Some(score) => ctx.reply.bulk(&geohash::text(geohash::point(score))),
             None => ctx.reply.null(),
         }
@@ -255,7 +258,7 @@ fn geopos(ctx: &mut Context, args: Args) -> Handled {
     let set = ctx.keys.read_sorted_set(args.at(1))?;
     ctx.reply.array(args.len() - 2);
     for member in args.iter_from(2) {
-        match set.and_then(|set| set.score(member)) {
+        match score_in(set, args.at(1), member)? {
             Some(score) => write_point(&mut ctx.reply, geohash::point(score)),
             None => ctx.reply.null_array(),
         }

@@ -1,4 +1,4 @@
-//! What the handlers of lists and streams share for collections in parts (see `structures::parts`), and the effect with which
+//! What the handlers of ordered collections share for those in parts (see `structures::parts`), and the effect with which
 //! the log records the changes that a command's replay could not repeat without reading.
 //!
 //! ```text
@@ -6,10 +6,12 @@
 //! record:  0 | splice                       a change of shape
 //!          1 | gap×                         LREM: the distance of each removed position from the previous one
 //!          2 | position | element           LINSERT
+//!          3 | run                          the edits of a sorted set, in the order of scores
+//!          4 | run                          all the members that are left in a sorted set
 //! ```
 
-use super::{lists, Context, DataHandler, Handled, Outcome};
-use crate::keyspace::{Unfolded, ValueRef};
+use super::{lists, sorted_sets, Context, DataHandler, Handled, Outcome, Size};
+use crate::keyspace::{Unfolded, Value, ValueRef};
 use crate::memory::{Need, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::parts::{replay_splice, ForKey, Read, Splice};
@@ -20,9 +22,11 @@ pub const EFFECT: &[u8] = b"PARTS";
 pub const SPLICE: u8 = 0;
 pub(super) const REMOVE: u8 = 1;
 pub(super) const INSERT: u8 = 2;
+pub(super) const EDITS: u8 = 3;
+pub(super) const MEMBERS: u8 = 4;
 
 /// A command stops copying its splices for the log at this size, because it then needs the memory for the nodes themselves.
-const MAX_LOGGED: usize = 256 << 10;
+pub(super) const MAX_LOGGED: usize = 256 << 10;
 
 crate::commands! {
     /// The effect. It is not in the command table, so no client can send it.
@@ -75,22 +79,60 @@ fn unfold_parts(ctx: &mut Context, key: &[u8], in_way: InWay) -> Result<(), Faul
 
 /// Checks that all parts of a key would fit in memory, for a command that needs the whole collection.
 pub(super) fn reserve_whole(ctx: &mut Context, key: &[u8]) -> Result<(), Fault> {
+    if let Some(ValueRef::SortedSet(set)) = ctx.keys.held(key) {
+        return ctx.room.reserve(&sorted_sets::estimate(set, set.len()).as_sorted_copy());
+    }
     let (stored, root) = ctx.keys.peek(key).map_or((0, 0), |entry| (entry.value().part_bytes(), entry.value_bytes(0)));
     let bytes =
         usize::try_from(stored + stored / 8).unwrap_or(usize::MAX).saturating_add(root).min(isize::MAX as usize);
     ctx.room.reserve(Need::default().blocks(bytes, 0).piece(RESERVE))
 }
 
+/// Checks for the memory of a record in the log.
+pub(super) fn reserve_record(ctx: &mut Context, key: &[u8], bytes: usize) -> Result<(), Fault> {
+    let mut need = Need::default();
+    need.piece(bytes);
+    ctx.room.add_effects(&mut need, Size { count: 3, bytes: key.len() + bytes, longest: bytes.max(key.len()) });
+    ctx.room.reserve(&need)
+}
+
+/// Gives the log a record in place of the command and its effects.
+pub(super) fn log_resolved(ctx: &mut Context, key: &[u8], record: Box<[u8]>) {
+    if ctx.keys.records_effects() {
+        ctx.keys.space().changes.resolved = Some([EFFECT.into(), key.into(), record]);
+    }
+}
+
+/// A copy in memory of a collection in parts, for a command that needs all of it.
+pub(super) fn whole_copy(ctx: &mut Context, key: &[u8]) -> Result<Option<Value>, Fault> {
+    if !ctx.keys.may_have_parts() || !ctx.keys.held(key).is_some_and(ValueRef::has_parts) {
+        return Ok(None);
+    }
+    reserve_whole(ctx, key)?;
+    Ok(match ctx.keys.held(key) {
+        Some(ValueRef::List(list)) => {
+            let mut whole = list.clone();
+            whole.root_mut().unfold_all().for_key(key)?;
+            Some(Value::List(whole))
+        }
+        Some(ValueRef::SortedSet(set)) => Some(Value::SortedSet(set.copy_spans(&[set.all()]).for_key(key)?)),
+        _ => None,
+    })
+}
+
 fn replay(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let store = ctx.keys.space().stored.part_store().cloned().ok_or(Fault::Syntax)?;
     match args.at(2).split_first() {
-        Some((&SPLICE, record)) if matches!(ctx.keys.held(key), Some(ValueRef::List(_) | ValueRef::Stream(_))) => {
+        Some((&SPLICE, record))
+            if matches!(ctx.keys.held(key), Some(ValueRef::List(_) | ValueRef::Stream(_) | ValueRef::SortedSet(_))) =>
+        {
             ctx.keys.reshape(key, 0, |root| replay_splice(root, &store, record)).transpose().for_key(key)?;
             ctx.keys.dirty(1);
         }
         Some((&REMOVE, gaps)) => _ = lists::remove_at(ctx, key, gaps)?,
         Some((&INSERT, record)) => lists::replay_insert(ctx, key, record)?,
+        Some((&tag @ (EDITS | MEMBERS), records)) => sorted_sets::replay_edits(ctx, key, tag, records)?,
         _ => return Err(Fault::Syntax),
     }
     ctx.reply.ok();

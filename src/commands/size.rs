@@ -99,6 +99,11 @@ impl Size {
         self.as_value(SORTED_SET_MEMBER)
     }
 
+    /// The same for one that does not add to the data.
+    pub(super) fn as_sorted_copy(self) -> Need {
+        Need::default().blocks(self.with(SORTED_SET_MEMBER), self.longest).piece(self.count).clone()
+    }
+
     /// The memory for a list of these elements.
     pub(super) fn as_list(self) -> Need {
         // A node that is being filled has spare capacity.

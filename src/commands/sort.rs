@@ -13,7 +13,6 @@ use crate::memory::{allocated, list_growth, missed, note_shortage, sparing, Need
 use crate::resp::{is_lost, Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
-use crate::structures::parts::ForKey;
 use std::cmp::Ordering;
 
 crate::commands! {
@@ -224,7 +223,11 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
         None | Some(ValueRef::List(_) | ValueRef::Set(_) | ValueRef::SortedSet(_)) => {}
         Some(_) => return Err(Fault::WrongType),
     }
-    let whole = whole_list(ctx, args.at(1), plan.store.is_some())?;
+    let whole = super::parts::whole_copy(ctx, args.at(1))?;
+    if whole.is_some() && plan.store.is_some() {
+        let bytes = ctx.keys.held(args.at(1)).map_or(0, ValueRef::part_bytes);
+        ctx.keys.space().count_replay_reads(bytes);
+    }
     let Context { keys, reply, room, .. } = ctx;
     let list = keys.lend(args.at(1), |keys, value| {
         let value = whole.as_ref().or(value);
@@ -254,20 +257,6 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
     ctx.keys.modified(key, Class::LIST, "sortstore");
     ctx.keys.dirty(count as u64 - 1);
     Ok(Outcome::Done)
-}
-
-/// A copy of a list with all its parts unfolded, if it has any.
-fn whole_list(ctx: &mut Context, key: &[u8], is_logged: bool) -> Result<Option<Value>, Fault> {
-    if !ctx.keys.may_have_parts() || !ctx.keys.held(key).is_some_and(ValueRef::has_parts) {
-        return Ok(None);
-    }
-    super::parts::reserve_whole(ctx, key)?;
-    let Some(value @ ValueRef::List(list)) = ctx.keys.held(key) else { return Ok(None) };
-    let bytes = if is_logged { value.part_bytes() } else { 0 };
-    let mut whole = list.clone();
-    whole.root_mut().unfold_all().for_key(key)?;
-    ctx.keys.space().count_replay_reads(bytes);
-    Ok(Some(Value::List(whole)))
 }
 
 /// The elements of a value from a position on. A list or a sorted set can be walked in reverse.

@@ -2,8 +2,10 @@
 //!
 //! This file declares the commands and implements those on single members. [`ranges`] has ranges by rank, score and
 //! member, [`combine`] has unions, intersections and differences, and [`pops`] has pops, ZRANDMEMBER and ZSCAN.
+//! [`edits`] changes a set that is in parts.
 
 mod combine;
+mod edits;
 mod pops;
 mod ranges;
 #[cfg(test)]
@@ -13,10 +15,12 @@ use super::{double, Context, DataHandler, Handled, Outcome, Pass};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
-use crate::structures::sorted_set::{Change, Range, SortedSet};
+use crate::structures::parts::{ForKey, Read};
+use crate::structures::sorted_set::{Change, SortedSet, Span};
 use crate::structures::Limits;
 pub(super) use combine::{need_to_store, record_stored, SCORE_TEXT};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
+pub(super) use edits::{change_members, estimate, replay as replay_edits};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{
     zcount, zlexcount, zrange, zrangebylex, zrangebyscore, zrangestore, zremrangebylex, zremrangebyrank,
@@ -322,11 +326,20 @@ fn write_entry(reply: &mut Reply, member: Item, score: f64, scores: bool) {
 }
 
 /// Writes all entries of a range as an array.
-fn write_range(reply: &mut Reply, mut range: Range, scores: bool) {
-    open_entries(reply, range.len(), scores);
-    while let Some((member, score)) = range.take_one() {
+fn write_range(reply: &mut Reply, set: &SortedSet, span: Span, reverse: bool, scores: bool) -> Read<()> {
+    open_entries(reply, span.count, scores);
+    let has_parts = set.has_parts();
+    set.visit(span, reverse, |member, score| {
         write_entry(reply, member, score, scores);
-    }
+        !(has_parts && reply.is_hopeless())
+    })
+}
+
+/// The score of a member of a set that may be missing.
+#[inline(always)]
+pub(super) fn score_in(set: Option<&SortedSet>, key: &[u8], member: &[u8]) -> Result<Option<f64>, Fault> {
+    let Some(set) = set else { return Ok(None) };
+    set.read_score(member).for_key(key)
 }
 
 /// Replaces the value of `key` with `set`, or deletes the key if `set` is empty. Replies with the number of members.
@@ -419,11 +432,12 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
     let limits = ctx.keys.space().limits.sorted_set;
     let (mut added, mut updated, mut last) = (0, 0, None);
     let mut nan = false;
-    let mut apply = |set: &mut SortedSet| -> Result<(), Fault> {
+    let pass = ctx.pass;
+    let mut apply = |set: &mut SortedSet| -> Result<bool, Fault> {
         for pair in (at..args.len()).step_by(2) {
             let given = if pair == at { first } else { double(args.at(pair))? };
             last = None;
-            let change = update_member(set, args.at(pair + 1), &limits, ctx.pass, |old| {
+            let change = update_member(set, args.at(pair + 1), &limits, pass, |old| {
                 let score = match old {
                     None if xx => return None,
                     None => given,
@@ -447,9 +461,10 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
                 Change::Unchanged => {}
             }
         }
-        Ok(())
+        Ok(added + updated > 0)
     };
     match ctx.keys.sorted_set_mut(key)? {
+        Some(set) if set.has_parts() => change_members(ctx, key, args.iter_from(at + 1).step_by(2), &mut apply)?,
         Some(set) => {
             if !ctx.pass.is_measuring() {
                 set.prepare(words / 2, &limits);
@@ -479,8 +494,14 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
 fn zrem(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let mut removed = 0;
-    if let Some(set) = ctx.keys.sorted_set_mut(key)? {
-        removed = args.iter_from(2).filter(|member| set.remove(member).is_some()).count();
+    let remove = |set: &mut SortedSet| args.iter_from(2).filter(|member| set.remove(member).is_some()).count();
+    match ctx.keys.sorted_set_mut(key)? {
+        Some(set) if set.has_parts() => change_members(ctx, key, args.iter_from(2), &mut |set| {
+            removed = remove(set);
+            Ok(removed > 0)
+        })?,
+        Some(set) => removed = remove(set),
+        None => {}
     }
     note_removed(ctx, key, removed, "zrem");
     ctx.reply.count(removed);
@@ -503,7 +524,7 @@ fn zcard(ctx: &mut Context, args: Args) -> Handled {
 }
 
 fn zscore(ctx: &mut Context, args: Args) -> Handled {
-    match ctx.keys.read_sorted_set(args.at(1))?.and_then(|set| set.score(args.at(2))) {
+    match score_in(ctx.keys.read_sorted_set(args.at(1))?, args.at(1), args.at(2))? {
         Some(score) => ctx.reply.double(score),
         None => ctx.reply.null(),
     }
@@ -514,7 +535,7 @@ fn zmscore(ctx: &mut Context, args: Args) -> Handled {
     let set = ctx.keys.read_sorted_set(args.at(1))?;
     ctx.reply.array(args.len() - 2);
     for member in args.iter_from(2) {
-        match set.and_then(|set| set.score(member)) {
+        match score_in(set, args.at(1), member)? {
             Some(score) => ctx.reply.double(score),
             None => ctx.reply.null(),
         }
@@ -538,7 +559,8 @@ fn rank(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
     if with_score && !args.is(3, "WITHSCORE") {
         return Err(Fault::Syntax);
     }
-    match ctx.keys.read_sorted_set(args.at(1))?.and_then(|set| set.rank(args.at(2), reverse)) {
+    let set = ctx.keys.read_sorted_set(args.at(1))?;
+    match set.map_or(Ok(None), |set| set.read_rank(args.at(2), reverse)).for_key(args.at(1))? {
         Some((rank, score)) if with_score => {
             ctx.reply.array(2);
             ctx.reply.count(rank);

@@ -87,6 +87,8 @@ impl Entry {
             ValueRef::Stream(stream) => need
                 .piece(stream.if_built().log.largest_growth(limits.stream, bytes))
                 .piece(stream.idempotency.as_ref().map_or(0, |state| state.largest_growth())),
+            // Its handler checks for the memory of its edits.
+            ValueRef::SortedSet(set) if set.has_parts() => need,
             // Every allocation of a document can fail safely.
             #[cfg(feature = "json")]
             ValueRef::Json(_) => need,
@@ -126,6 +128,9 @@ impl Entry {
                 hash.all_entries().for_each(|(name, value, _)| visit(address(name), name.len() + value.len()));
             }
             ValueRef::Set(set @ Set::Table(_)) => set.iter().for_each(|member| visit(address(member), member.len())),
+            ValueRef::SortedSet(set) if set.has_parts() => {
+                set.sorted_parts().iter().for_each(|(_, node)| visit(null(), node.heap_bytes()))
+            }
             ValueRef::SortedSet(set) if set.listpack().is_none() => {
                 set.iter().for_each(|(member, _)| visit(address(member), member.len()));
             }

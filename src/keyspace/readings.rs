@@ -9,7 +9,8 @@
 //! continues on a copy of its root instead, and holds sweeps off until it ends.
 
 use super::database::place;
-use super::{position_of, Disk, Entry, Keyspace, Reference, Value, ValueRef, SEGMENTS, STORES_VALUES};
+use super::stored::LoadValue;
+use super::{position_of, Disk, Entry, Keyspace, Value, ValueRef, SEGMENTS, STORES_VALUES};
 use crate::bytes::hash_bytes;
 use crate::memory::{can_reserve, copy_sparing, largest_element, promised, room_for, UNCHECKED};
 use crate::structures::dict::CURSOR_BITS;
@@ -31,9 +32,6 @@ const FREE_SHARE: usize = 16;
 
 /// Copies of roots that take no more than this are kept when memory runs out. Ending their exports would gain little.
 const KEPT_ROOT_BYTES: usize = 512 << 10;
-
-/// Reads a stored value.
-type LoadValue = fn(&Keyspace, Reference) -> Result<Value, StoredError>;
 
 /// Some bytes of an encoded value.
 pub struct Part {

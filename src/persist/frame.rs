@@ -69,7 +69,7 @@ pub(super) fn is_known(kind: Kind, version: u8) -> bool {
     }
 }
 
-/// Appends the ledger of the stored values, which turns the frame that began at `start` from format 6 into format 7, 8 or 9.
+/// Appends the ledger of the stored values, which turns the frame that began at `start` from format 6 into format 7, 8 or 10.
 pub(super) fn put_ledger(out: &mut Vec<u8>, start: usize, ledger: Option<Ledger>) {
     if let Some(ledger) = ledger.filter(|_| crate::keyspace::STORES_VALUES) {
         out[start + HEAD + 1] = match ledger {
@@ -85,7 +85,7 @@ pub(super) fn put_ledger(out: &mut Vec<u8>, start: usize, ledger: Option<Ledger>
 pub(super) fn take_ledger(bytes: &mut &[u8], version: u8) -> Option<Option<Ledger>> {
     match version {
         STORED_VERSION..=PARTS_VERSION if crate::keyspace::STORES_VALUES => take(bytes).map(|ledger| {
-            Some(Ledger { has_pages: version >= PAGED_VERSION, has_parts: version == PARTS_VERSION, ..ledger })
+            Some(Ledger { has_pages: version >= PAGED_VERSION, has_parts: version > PAGED_VERSION, ..ledger })
         }),
         _ => Some(None),
     }

@@ -122,5 +122,5 @@ const STORED_VERSION: u8 = 7;
 /// The same for a store that has keys outside them too.
 const PAGED_VERSION: u8 = 8;
 
-/// The same for a store that has collections in parts too.
-const PARTS_VERSION: u8 = 9;
+/// The same for a store that has collections in parts too. Format 9 had no sorted sets in parts, and is otherwise the same.
+const PARTS_VERSION: u8 = 10;

@@ -5,6 +5,7 @@
 
 use super::damage::{Damage, Kind};
 use super::read::{module_name, Read, Reader};
+use super::sorted_parts::SortedParts;
 use super::stream::StreamDecoder;
 use super::text::{Length, Text};
 use super::write::{PACKED, PART, PLAIN};
@@ -15,15 +16,15 @@ use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
-use crate::structures::parts::{self, Part, PartStore, Root, StoredError};
+use crate::structures::parts::{self, Part, PartStore, Root, Sizes, StoredError};
 use crate::structures::set::{Limits as SetLimits, Set};
 use crate::structures::sorted_set::{Change, SortedSet};
 
 /// A stated length is allocated only after this fraction of it has arrived, so corrupt input cannot claim gigabytes.
 pub(super) const MAX_PREALLOCATION_RATIO: usize = 128;
 
-/// Moves nodes of an incomplete list or stream to the store.
-pub(super) type Fold<'f> = &'f mut dyn FnMut(&mut dyn Root) -> Result<(), StoredError>;
+/// Moves elements of an incomplete collection to the store, in parts of these sizes.
+pub(super) type Fold<'f> = (Sizes, &'f mut dyn FnMut(&mut dyn Root, Sizes) -> Result<(), StoredError>);
 
 /// A value that is being decoded.
 #[derive(Default)]
@@ -51,6 +52,7 @@ enum Partial {
     List(List),
     Set(Set),
     SortedSet(SortedSet),
+    SortedParts(SortedParts),
     /// Field TTLs are relative to `base`. It is `None` if the encoding has none.
     Hash {
         hash: Hash,
@@ -68,6 +70,7 @@ impl Relocate for Decoder {
             Partial::List(list) => list.relocate(mover),
             Partial::Set(set) => set.relocate(mover),
             Partial::SortedSet(set) => set.relocate(mover),
+            Partial::SortedParts(parts) => parts.relocate(mover),
             Partial::Hash { hash, .. } => hash.relocate(mover),
             Partial::Stream(decoder) if cfg!(feature = "streams") => decoder.stream.relocate(mover),
             _ => {}
@@ -93,16 +96,18 @@ impl Decoder {
         self.resume_folding(reader, limits, None)
     }
 
-    /// The root of an incomplete list or stream.
+    /// The root of an incomplete list, stream or sorted set.
     pub(super) fn root(&mut self) -> Option<&mut dyn Root> {
         match &mut self.partial {
             Partial::List(list) if list.root().is_some() => Some(list.root_mut()),
             Partial::Stream(decoder) if parts::IS_BUILT => Some(&mut decoder.stream.log),
+            Partial::SortedSet(set) if parts::IS_BUILT && set.root().is_some() => Some(set),
+            Partial::SortedParts(parts) => Some(&mut parts.set),
             _ => None,
         }
     }
 
-    /// Like [`Decoder::resume`], and calls `fold` whenever a list or a stream has gained a node.
+    /// Like [`Decoder::resume`], and calls `fold` whenever a root may need a step.
     pub(super) fn resume_folding(
         &mut self,
         reader: &mut Reader,
@@ -111,14 +116,7 @@ impl Decoder {
     ) -> Read<Value> {
         loop {
             if let Some(fold) = fold.as_mut().filter(|_| parts::IS_BUILT) {
-                match self.root().filter(|root| root.may_be_untidy()).map_or(Ok(()), fold) {
-                    Ok(()) => {}
-                    Err(StoredError::NoMemory(bytes)) => return reader.out_of_memory(bytes),
-                    Err(error) => {
-                        let reason = format!("cannot store a part of a collection: {}", error.reason());
-                        return reader.damage(Kind::Store(reason.into()));
-                    }
-                }
+                self.fold(fold).or_else(|error| refuse_for_store(reader, error))?;
             }
             let at = reader.position();
             let has_begun = !matches!(self.partial, Partial::Nothing);
@@ -135,6 +133,17 @@ impl Decoder {
         }
     }
 
+    fn fold(&mut self, (sizes, fold): &mut Fold) -> Result<(), StoredError> {
+        let mut sizes = *sizes;
+        if let Partial::SortedParts(parts) = &mut self.partial {
+            parts.batch_bytes = sizes.loading_edit_bytes() / 2;
+            if self.left == 0 && !parts.has_batch() {
+                sizes = sizes.after_loading();
+            }
+        }
+        self.root().filter(|root| root.may_be_untidy(sizes)).map_or(Ok(()), |root| fold(root, sizes))
+    }
+
     /// Reads the next element. V8 compiles a function at its first call, so a store of strings opens sooner if the code
     /// for collections is not inlined.
     #[inline(never)]
@@ -147,6 +156,15 @@ impl Decoder {
             Partial::Stream(stream) => return stream.step(reader, self.store.as_ref()),
             #[cfg(feature = "json")]
             Partial::Json(json) => return json.step(reader, limits),
+            Partial::SortedParts(_) if !parts::IS_BUILT => return Ok(None),
+            Partial::SortedParts(parts) if self.left == 0 && parts.has_batch() => {
+                return parts.add_batch(reader, &limits.sorted_set).map(|()| None);
+            }
+            Partial::SortedParts(parts) if self.left == 0 => {
+                let set = parts.finish(reader)?;
+                self.partial = Partial::Nothing;
+                return Ok(Some(Value::SortedSet(set)));
+            }
             _ if self.left == 0 => return self.finish(limits).map(Some),
             Partial::Text { bytes, length, is_compressed } => {
                 let input = reader.peek(self.left);
@@ -173,10 +191,15 @@ impl Decoder {
                 set.add(reader.element()?.bytes(&mut one), &set_limits(limits))
             }
             Partial::SortedSet(set) => {
+                if let Some(parts) = SortedParts::of_file(set, &limits.sorted_set) {
+                    self.partial = Partial::SortedParts(parts);
+                    return Ok(None);
+                }
                 reader.index_bytes = 2 * set.len();
                 let (member, score) = (reader.element()?, score(self.kind, reader)?);
                 set.insert(member.bytes(&mut one), score, &limits.sorted_set) == Change::Added
             }
+            Partial::SortedParts(parts) => parts.step(reader, self.kind, &limits.sorted_set)?,
             Partial::Hash { hash, base } => {
                 reader.index_bytes = hash.len();
                 let expiry = base.map_or(Ok(None), |base| field_expiry(reader, base))?;
@@ -221,6 +244,12 @@ impl Decoder {
                 let is_large = count > limits.intset.max(limits.listpack.entries);
                 let may_be_intset = !is_large && limits.intset > 0;
                 (count, Partial::Set(if may_be_intset { Set::new() } else { Set::for_members(b"", count, &limits) }))
+            }
+            // A root is written as a set without members, which its parts follow.
+            types::ZSET_2 if parts::IS_BUILT && self.store.is_some() && reader.peek(1) == [0] => {
+                let root = self.store.clone().map(|store| SortedParts::of_root(store, &limits.sorted_set));
+                reader.length()?;
+                (reader.count(1)?, root.map_or(Partial::Nothing, Partial::SortedParts))
             }
             types::ZSET | types::ZSET_2 => {
                 let count = reader.count(2)?;
@@ -333,7 +362,7 @@ fn small_string(reader: &mut Reader) -> Read<Value> {
     })
 }
 
-fn score(kind: u8, reader: &mut Reader) -> Read<f64> {
+pub(super) fn score(kind: u8, reader: &mut Reader) -> Read<f64> {
     if kind == types::ZSET {
         reader.double_text()
     } else {
@@ -381,7 +410,7 @@ fn list_element(
         types::LIST_QUICKLIST => list.push_pack(reader.nested("ziplist", old::ziplist)?),
         _ => match (reader.length()?, store) {
             (PACKED, _) => list.push_pack(reader.listpack()?),
-            (PART, Some(store)) if parts::IS_BUILT => list.push_part(read_part(reader, store, parts::Kind::List)?),
+            (PART, Some(store)) if parts::IS_BUILT => list.push_part(read_part(reader, store, &[parts::Kind::List])?),
             (PLAIN, _) => match reader.element()?.into_boxed() {
                 element if element.is_empty() => return reader.damage_at(at, Kind::Nested("quicklist")),
                 element => list.push_plain(element),
@@ -392,13 +421,21 @@ fn list_element(
     Ok(())
 }
 
+/// Reports that the parts of a value could not be written or read.
+pub(super) fn refuse_for_store<T>(reader: &mut Reader, error: StoredError) -> Read<T> {
+    match error {
+        StoredError::NoMemory(bytes) => reader.out_of_memory(bytes),
+        error => reader.damage(Kind::Store(format!("cannot store a part of a collection: {}", error.reason()).into())),
+    }
+}
+
 /// Reads the reference to a part of a collection.
-pub(super) fn read_part(reader: &mut Reader, store: &PartStore, kind: parts::Kind) -> Read<Part> {
+pub(super) fn read_part(reader: &mut Reader, store: &PartStore, kinds: &[parts::Kind]) -> Read<Part> {
     let (at, text, mut digits) = (reader.position(), reader.string()?, [0; I64_TEXT]);
     let bytes = text.bytes(&mut digits);
     // A tombstone of two bytes becomes an ID, in a list that doubles.
     reader.reserve(size_of::<Part>() + 16 * bytes.len().min(UNIT) + 4 * bytes.len())?;
-    let part = Part::decode(store, bytes).filter(|part| part.kind() == kind);
+    let part = Part::decode(store, bytes).filter(|part| kinds.contains(&part.kind()));
     part.map_or_else(|| reader.damage_at(at, Kind::Nested("part")), Ok)
 }
 

@@ -17,7 +17,7 @@ use crate::structures::order::sort_by;
 use crate::structures::pair::Pair;
 use crate::structures::parts::{Kind, Piece, PieceRef, Read, IS_BUILT};
 use crate::structures::set::Set;
-use crate::structures::sorted_set::SortedSet;
+use crate::structures::sorted_set::{SortedSet, Span};
 use crate::structures::stream::StreamId;
 
 /// A piece exceeds its limit by about this many bytes at most.
@@ -139,6 +139,7 @@ impl Writer {
             ValueRef::List(list) if list.has_parts() && !encoder.writer.keeps_parts => encoder.unfolded_list(list)?,
             ValueRef::List(list) => encoder.list(list),
             ValueRef::Set(set) => encoder.set(set),
+            ValueRef::SortedSet(set) if set.has_parts() => encoder.sorted_set_in_parts(set)?,
             ValueRef::SortedSet(set) => encoder.sorted_set(set),
             ValueRef::Hash(hash) => encoder.hash(hash),
             ValueRef::Stream(stream) => encoder.stream(stream.if_built())?,
@@ -348,6 +349,29 @@ impl Encoder<'_> {
             self.progress.index += 1;
         }
         Ok(())
+    }
+
+    /// A root is written as a set without members, which the number of its parts and those parts follow.
+    fn sorted_set_in_parts(&mut self, set: &SortedSet) -> Read<Encoded> {
+        if self.writer.keeps_parts {
+            let parts = set.sorted_parts();
+            let header = self.stage(0, &[Part::Length(0), Part::Length(parts.len() as u64)]);
+            return Ok(header.and_then(|()| {
+                for part in parts[self.progress.index..].iter().filter_map(|(_, node)| node.part()) {
+                    self.unit(&[Part::Text(Item::Bytes(&part.encode()))])?;
+                    self.progress.index += 1;
+                }
+                Ok(())
+            }));
+        }
+        let mut encoded = self.stage(0, &[Part::Length(set.len() as u64)]);
+        let count = if encoded.is_ok() { set.len() - self.progress.index } else { 0 };
+        set.visit(Span { start: self.progress.index, count }, true, |member, score| {
+            encoded = self.unit(&[Part::Text(member), Part::Raw(&score.to_le_bytes())]);
+            self.progress.index += usize::from(encoded.is_ok());
+            encoded.is_ok()
+        })?;
+        Ok(encoded)
     }
 
     fn hash(&mut self, hash: &Hash) -> Encoded {

@@ -4,10 +4,11 @@
 //! The LZF compressor's hash table is freed after each call. It would count towards `maxmemory`, so a full cache would
 //! evict keys for it.
 
-use super::stored::{StoredBytes, MAX_QUOTED};
+use super::stored::StoredBytes;
 use super::{seal, version_for, Progress, StoredError, Writer, FOOTER, UNIT};
 use crate::keyspace::{note_unreadable, Entry, Keyspace, Part, PartEncoder, ValueRef, STORES_VALUES};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
+use crate::resp::MAX_QUOTED_BYTES;
 
 /// Elements from which the size of a large set is estimated.
 const SAMPLES: usize = 16;
@@ -33,7 +34,7 @@ pub(super) fn reserve_piece(out: &mut Vec<u8>, limit: usize) -> Option<()> {
 pub fn part_encoder(space: &Keyspace, entry: &Entry) -> PartEncoder {
     let is_stored = entry.reference().is_some();
     let disk = space.stored.disk().filter(|_| is_stored || entry.value().has_parts());
-    let mut store = disk.map(|disk| (disk.clone(), entry.key()[..entry.key().len().min(MAX_QUOTED)].to_vec()));
+    let mut store = disk.map(|disk| (disk.clone(), entry.key()[..entry.key().len().min(MAX_QUOTED_BYTES)].to_vec()));
     let copied = entry.reference().filter(|reference| !reference.has_parts());
     if let Some((reference, (disk, key))) = copied.and_then(|reference| Some((reference, store.take()?))) {
         let mut source = StoredBytes::new(reference);

@@ -14,7 +14,7 @@ use crate::bytes::append_zeros;
 use crate::keyspace::{Disk, EncodingLimits, Entry, Keyspace, Reference, Str, StrRef, Value, ValueRef};
 use crate::memory::room_for;
 use crate::structures::parts::PartStore;
-pub use crate::structures::parts::{describe_unreadable, StoredError, MAX_QUOTED};
+pub use crate::structures::parts::{describe_unreadable, StoredError};
 use crate::structures::Limits;
 
 const CHECKSUM: usize = 8;

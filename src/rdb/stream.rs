@@ -309,7 +309,7 @@ impl StreamDecoder {
         let Some((&key, suffix)) = name.bytes(&mut digits).split_first_chunk() else { return Ok(false) };
         if !suffix.is_empty() {
             let Some(store) = store.filter(|_| suffix == [PART as u8]) else { return Ok(false) };
-            let part = super::decode::read_part(reader, store, parts::Kind::Stream)?;
+            let part = super::decode::read_part(reader, store, &[parts::Kind::Stream])?;
             return Ok(self.stream.log.push_part(StreamId::from_key(key), part));
         }
         let (at, text, mut buffer) = (reader.position(), reader.string()?, [0; I64_TEXT]);

@@ -1,4 +1,4 @@
-// The private databases in which RDB data is decoded, whose long lists and streams move to temporary files.
+// The private databases in which RDB data is decoded, whose large collections move to temporary files.
 import type { Cachelet } from "../../client/client.js";
 import { FILE_DATABASES } from "../../redis-files/items.js";
 import { isPlainRdb } from "../../redis-files/staged-file.js";
@@ -20,7 +20,7 @@ export async function openStagingFor(files: readonly DataFile[]): Promise<Stagin
   return openSpilling(FILE_DATABASES);
 }
 
-/** A database that moves long lists and streams to temporary files. `now` replaces its clock. */
+/** A database that moves large lists, streams and sorted sets to temporary files. `now` replaces its clock. */
 export async function openSpilling(databases: number, now?: () => number): Promise<StagingDatabase> {
   const values = new TemporaryValues();
   const description = "a temporary file";

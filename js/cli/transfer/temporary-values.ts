@@ -31,10 +31,17 @@ async function spill(parts: AsyncIterable<Uint8Array>): Promise<AsyncIterable<Ui
   return read();
 }
 
+/** A row takes whole blocks of the spool, so that another of about its size can take its place. */
+const BLOCK_BYTES = 1024;
+
+const blocksFor = (length: number): number => Math.ceil(length / BLOCK_BYTES);
+
 /** The values that were written during one stage. A row is in the spool, or in memory if there was no space for it. */
 class Generation {
   readonly spool = new Spool();
   readonly rows = new Map<string, { offset: number; length: number } | Uint8Array>();
+  /** The offsets of deleted rows, by their number of blocks. */
+  readonly holes = new Map<number, number[]>();
 }
 
 /**
@@ -47,10 +54,10 @@ export class TemporaryValues implements ValueStore {
   #isFull = false;
 
   put(id: number, part: number, bytes: Uint8Array): void {
-    const { spool, rows } = this.#current;
-    const offset = spool.size;
+    const { spool, rows, holes } = this.#current;
+    const offset = holes.get(blocksFor(bytes.length))?.pop() ?? blocksFor(spool.size) * BLOCK_BYTES;
     try {
-      if (!this.#isFull) spool.write(bytes);
+      if (!this.#isFull) spool.write(bytes, offset);
     } catch (error) {
       warn(`${(error as Error).message}. Memory is used instead`);
       this.#isFull = true;
@@ -78,7 +85,18 @@ export class TemporaryValues implements ValueStore {
     this.endStage();
   }
 
-  delete(): void {}
+  /** A sorted set replaces each of its parts several times while it is decoded. */
+  delete(id: number): void {
+    const { rows, holes } = this.#current;
+    for (let part = 0; rows.has(`${id}:${part}`); part++) {
+      const row = rows.get(`${id}:${part}`)!;
+      rows.delete(`${id}:${part}`);
+      if (row instanceof Uint8Array) continue;
+      const blocks = blocksFor(row.length);
+      if (!holes.has(blocks)) holes.set(blocks, []);
+      holes.get(blocks)!.push(row.offset);
+    }
+  }
 
   list(): number[] {
     return [];

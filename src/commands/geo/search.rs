@@ -14,6 +14,7 @@ use crate::structures::geohash::search::{Area, Shape};
 use crate::structures::geohash::{self, Cell, Point};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
+use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{ScoreBound, SortedSet, Span};
 
 /// How a command specifies the center of the search.
@@ -41,6 +42,13 @@ enum Storing {
 struct Form {
     origin: Origin,
     storing: Storing,
+}
+
+impl Form {
+    /// The key that is searched.
+    fn source<'a>(self, args: Args<'a>) -> &'a [u8] {
+        args.at(if self.storing == Storing::Always { 2 } else { 1 })
+    }
 }
 
 /// With up to this many candidates, all matches are gathered even if only a few are wanted.
@@ -110,8 +118,8 @@ fn polygon(args: Args, at: usize) -> Result<(Polygon, usize), Fault> {
     Ok((Polygon::new(vertices), 1 + 2 * count))
 }
 
-fn member_position(set: &SortedSet, member: &[u8]) -> Result<Point, Fault> {
-    set.score(member).map(geohash::point).ok_or(NO_MEMBER)
+fn member_position(set: &SortedSet, key: &[u8], member: &[u8]) -> Result<Point, Fault> {
+    set.read_score(member).for_key(key)?.map(geohash::point).ok_or(NO_MEMBER)
 }
 
 /// A placeholder center for a search in a missing key, which only validates its other arguments.
@@ -129,7 +137,7 @@ impl<'a> Search<'a> {
             }
             Origin::Member => {
                 if let Some(set) = set {
-                    search.center = Some(member_position(set, args.at(2))?);
+                    search.center = Some(member_position(set, form.source(args), args.at(2))?);
                     search.shape = Some(circle(args, 3)?);
                 }
                 5
@@ -180,8 +188,9 @@ impl<'a> Search<'a> {
                 }
                 () if options && left >= 1 && !from_position && is("FROMMEMBER") => {
                     from_member = true;
-                    self.center =
-                        Some(set.map_or(Ok(PLACEHOLDER_CENTER), |set| member_position(set, args.at(at + 1)))?);
+                    self.center = Some(set.map_or(Ok(PLACEHOLDER_CENTER), |set| {
+                        member_position(set, form.source(args), args.at(at + 1))
+                    })?);
                     at += 1;
                 }
                 () if options && left >= 2 && !from_member && is("FROMLONLAT") => {
@@ -288,6 +297,32 @@ impl<'a> Search<'a> {
         Ok(found)
     }
 
+    /// A set in memory with the members of a set in parts that [`Search::find_matches`] can return.
+    fn copy_matches(
+        &self,
+        set: &SortedSet,
+        cells: &[Cell],
+        distance_inside: &dyn Fn(Point) -> Option<f64>,
+    ) -> Read<SortedSet> {
+        let mut excerpt = set.excerpt();
+        let mut left = if self.any { self.count } else { usize::MAX };
+        for cell in cells {
+            let (min, max) = cell.scores();
+            let span = set.read_by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max))?;
+            let mut result = Ok(());
+            set.visit(span, false, |member, score| {
+                if distance_inside(geohash::point(score)).is_none() {
+                    return true;
+                }
+                result = excerpt.add(member.bytes(&mut [0; 20]), score);
+                left = left.saturating_sub(1);
+                result.is_ok() && left > 0
+            })?;
+            result?;
+        }
+        Ok(excerpt.finish())
+    }
+
     /// Writes the matches to the reply.
     fn reply(&self, reply: &mut Reply, found: &[Match], unit: f64) {
         let extras = self.with_distance as usize + self.with_hash as usize + self.with_point as usize;
@@ -342,8 +377,7 @@ const MAX_PRESORTED: usize = 128;
 
 fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let limits = ctx.keys.space().limits.sorted_set;
-    let source = if form.storing == Storing::Always { 2 } else { 1 };
-    let set = ctx.keys.read_sorted_set(args.at(source))?;
+    let set = ctx.keys.read_sorted_set(form.source(args))?;
     let search = Search::read(args, form, set)?;
     let extra = 16 * usize::from(search.with_distance)
         + 20 * usize::from(search.with_hash)
@@ -352,17 +386,21 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         Some(key) => need_to_store(&*ctx.room, key, size, Some(SCORE_TEXT)),
         None => reply_need(size, extra),
     };
-    let (mut found, unit) = match (set, &search.polygon, search.center.zip(search.shape)) {
-        (Some(set), Some(polygon), _) => {
-            let cells: Vec<Cell> = polygon.cells().collect();
-            (search.find_matches(set, &cells, &|point| polygon.distance_inside(point), &need)?, 1.0)
-        }
-        (Some(set), None, Some((center, (shape, unit)))) => {
-            let area = Area { center, shape, unit };
-            let cells: Vec<Cell> = area.cells().collect();
-            (search.find_matches(set, &cells, &|point| area.distance_inside(point), &need)?, unit)
-        }
+    let area = search.center.zip(search.shape).map(|(center, (shape, unit))| Area { center, shape, unit });
+    let (cells, unit): (Vec<Cell>, _) = match (set, &search.polygon, &area) {
+        (Some(_), Some(polygon), _) => (polygon.cells().collect(), 1.0),
+        (Some(_), None, Some(area)) => (area.cells().collect(), area.unit),
         _ => (Vec::new(), 1.0),
+    };
+    let distance_inside = &|point| match &search.polygon {
+        Some(polygon) => polygon.distance_inside(point),
+        None => area.as_ref()?.distance_inside(point),
+    };
+    let copy = set.filter(|set| set.has_parts()).map(|set| search.copy_matches(set, &cells, distance_inside));
+    let copy = copy.transpose().for_key(form.source(args))?;
+    let mut found = match copy.as_ref().or(set) {
+        Some(set) => search.find_matches(set, &cells, distance_inside, &need)?,
+        None => Vec::new(),
     };
     let Some(destination) = search.store else {
         search.reply(&mut ctx.reply, &found, unit);

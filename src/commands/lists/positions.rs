@@ -2,8 +2,8 @@
 //! the command. `commands::parts` has the records.
 
 use super::{fill, removed, unfold};
-use crate::commands::parts::{reserve_whole, EFFECT, INSERT, REMOVE};
-use crate::commands::{Context, Size};
+use crate::commands::parts::{log_resolved, reserve_record, reserve_whole, INSERT, REMOVE};
+use crate::commands::Context;
 use crate::keyspace::{Class, ValueRef};
 use crate::memory::{grow_buffer, Need};
 use crate::resp::Fault;
@@ -61,26 +61,12 @@ fn decode(mut gaps: &[u8]) -> impl Iterator<Item = u64> + Clone + '_ {
     })
 }
 
-/// Checks for the memory of a record in the log.
-fn reserve_record(ctx: &mut Context, key: &[u8], bytes: usize) -> Result<(), Fault> {
-    let mut need = Need::default();
-    need.piece(bytes);
-    ctx.room.add_effects(&mut need, Size { count: 3, bytes: key.len() + bytes, longest: bytes.max(key.len()) });
-    ctx.room.reserve(&need)
-}
-
-fn log(ctx: &mut Context, key: &[u8], record: Vec<u8>) {
-    if ctx.keys.records_effects() {
-        ctx.keys.space().changes.resolved = Some([EFFECT.into(), key.into(), record.into()]);
-    }
-}
-
 /// Applies the result of [`find`], and returns the number of removed elements.
 pub(super) fn remove_and_log(ctx: &mut Context, key: &[u8], record: Vec<u8>) -> Result<usize, Fault> {
     reserve_record(ctx, key, record.len())?;
     let count = remove_at(ctx, key, &record[1..])?;
     if count > 0 {
-        log(ctx, key, record);
+        log_resolved(ctx, key, record.into());
     }
     Ok(count)
 }
@@ -113,7 +99,7 @@ pub(super) fn insert_and_log(ctx: &mut Context, key: &[u8], index: usize, elemen
     put_number(&mut record, index as u64);
     record.extend_from_slice(element);
     let length = insert_at(ctx, key, index, element)?;
-    log(ctx, key, record);
+    log_resolved(ctx, key, record.into());
     Ok(length)
 }
 

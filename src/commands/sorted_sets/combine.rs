@@ -4,21 +4,24 @@
 //! The result borrows its members from the inputs until it is written to the reply or stored. As in Redis, scores are
 //! aggregated from the smallest input to the largest, because floating point sums depend on the order.
 
-use super::{open_entries, store, write_entry};
+use super::{estimate, open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::push_f64;
 use crate::commands::gather::{
     argument_list, gather, gather_distinct, list_arguments, reply_need, Destination, Distinct,
 };
+use crate::commands::parts::{whole_copy, MAX_LOGGED};
 use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
-use crate::keyspace::{Keys, ValueRef};
+use crate::keyspace::{Keys, Value, ValueRef};
 use crate::memory::Need;
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_by_key};
+use crate::structures::parts::{ForKey, IS_BUILT};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use std::cmp::Ordering;
+use std::rc::Rc;
 
 /// Members in each ZADD that replicates a stored result.
 const EFFECT_MEMBERS: usize = 512;
@@ -119,6 +122,8 @@ struct Input<'a> {
     key: &'a [u8],
     weight: f64,
     len: usize,
+    /// For a set in parts: a copy of the members that the command needs. A build without parts has no room for it.
+    copy: [Option<Rc<Value>>; IS_BUILT as usize],
 }
 
 /// Members borrowed from the inputs, each with its score so far.
@@ -163,7 +168,7 @@ fn read<'a>(
     let count = count as usize;
     let mut inputs = argument_list(count)?;
     for key in args.iter_from(at + 1).take(count) {
-        inputs.push(Input { key, weight: 1.0, len: Source::of(ctx.keys.read(key))?.len() });
+        inputs.push(Input { key, weight: 1.0, len: Source::of(ctx.keys.read(key))?.len(), copy: Default::default() });
     }
     let seed = ctx.keys.space().limits.sorted_set.seed;
     let mut parsed =
@@ -201,14 +206,52 @@ fn read<'a>(
     if operation != Operation::Diff {
         sort_by_key(&mut parsed.inputs, |input| input.len);
     }
+    if ctx.keys.may_have_parts() {
+        copy_inputs(ctx, &mut parsed.inputs, operation)?;
+    }
     Ok(parsed)
+}
+
+/// Copies from the inputs that are in parts. An intersection or a difference needs only the members of its first input.
+fn copy_inputs(ctx: &mut Context, inputs: &mut [Input], operation: Operation) -> Result<(), Fault> {
+    for index in 0..inputs.len() {
+        let key = inputs[index].key;
+        let Some(ValueRef::SortedSet(set)) = ctx.keys.held(key).filter(|value| value.has_parts()) else { continue };
+        if let Some(earlier) = inputs[..index].iter().find(|input| input.key == key) {
+            inputs[index].copy = earlier.copy.clone();
+            continue;
+        }
+        if index == 0 || operation == Operation::Union {
+            inputs[index].copy.fill(whole_copy(ctx, key)?.map(Rc::new));
+            continue;
+        }
+        ctx.room.reserve(&estimate(set, inputs[0].len.min(set.len())).as_sorted_copy())?;
+        let copy = match inputs[0].source(&ctx.keys)? {
+            Source::Missing => Ok(SortedSet::new()),
+            Source::Set(first) => set.copy_members(&mut first.iter()),
+            Source::SortedSet(first) => set.copy_members(&mut first.iter().map(|(member, _)| member)),
+        };
+        inputs[index].copy.fill(Some(Rc::new(Value::SortedSet(copy.for_key(key)?))));
+    }
+    Ok(())
+}
+
+impl Input<'_> {
+    #[inline(always)]
+    fn copy(&self) -> Option<&Value> {
+        self.copy.first()?.as_deref()
+    }
+
+    fn source<'k>(&'k self, keys: &'k Keys) -> Result<Source<'k>, Fault> {
+        // The earlier lookup removed expired keys. A key that has been removed since then counts as empty.
+        Source::of(self.copy().map(Value::view).or_else(|| keys.held(self.key)))
+    }
 }
 
 impl Combination<'_> {
     /// The inputs' values with their weights.
-    fn sources<'k>(&self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
-        // The earlier lookup removed expired keys. A key that has been removed since then counts as empty.
-        list_arguments(self.inputs.iter().map(|input| Ok((Source::of(keys.held(input.key))?, input.weight))))
+    fn sources<'k>(&'k self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
+        list_arguments(self.inputs.iter().map(|input| Ok((input.source(keys)?, input.weight))))
     }
 
     /// A bound on the length of a score as text. AGGREGATE COUNT adds the weights, which are usually small integers.
@@ -225,7 +268,7 @@ impl Combination<'_> {
 
     /// The entries of the result in the order of a sorted set, and the size of their members.
     fn perform<'k>(
-        &self,
+        &'k self,
         keys: &'k Keys,
         operation: Operation,
         destination: Destination,
@@ -319,8 +362,12 @@ fn reply_result(ctx: &mut Context, args: Args, operation: Operation) -> Handled 
 fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     let parsed = read(ctx, args, 2, operation, Purpose::Store)?;
     let limits = ctx.keys.space().limits.sorted_set;
-    let recorded_score = parsed.has_count.then(|| parsed.score_length());
-    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score);
+    let has_parts = IS_BUILT && parsed.inputs.iter().any(|input| input.copy().is_some());
+    // Redis 7.4 cannot replay AGGREGATE COUNT, and a replay of the command would read the parts again.
+    let score_length = (parsed.has_count || has_parts).then(|| parsed.score_length());
+    let is_too_large = |size: Size| has_parts && !parsed.has_count && size.with(SCORE_TEXT) > MAX_LOGGED;
+    let recorded_score = |size| score_length.filter(|_| !is_too_large(size));
+    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score(size));
     let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
     let need = destination(size);
     ctx.room.reserve(&need)?;
@@ -329,9 +376,10 @@ fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'st
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
-    // Redis 7.4 cannot replay AGGREGATE COUNT.
-    if parsed.has_count {
+    if recorded_score(size).is_some() {
         record_stored(&mut ctx.keys, args.at(1), &set);
+    } else if has_parts {
+        ctx.keys.space().count_replay_reads(set.heap_bytes() as u64);
     }
     store(ctx, args.at(1), set, event)
 }

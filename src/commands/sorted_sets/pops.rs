@@ -1,12 +1,18 @@
 //! The commands that pop from sorted sets, including the blocking ones. Also ZRANDMEMBER and ZSCAN.
 
-use super::{note_removed, open_entries, write_entry, write_member};
+use super::{edits, note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
 use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
-use crate::resp::{Args, Fault};
+use crate::resp::{Args, Fault, Reply};
+use crate::structures::listpack::Item;
+use crate::structures::parts::ForKey;
 use crate::structures::sample::distinct_below;
+use crate::structures::sorted_set::{SortedSet, Span};
+
+/// Reading one member of a set in parts takes about as long as walking over this many.
+const MEMBERS_PER_DRAW: usize = 128;
 
 /// Which end entries are taken from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,16 +61,22 @@ fn pop(ctx: &mut Context, key: &[u8], end: End, count: usize, shape: Shape) -> R
             reply.array(count);
         }
     }
-    for (member, score) in set.range(0, count, end == End::Max) {
+    let has_parts = set.has_parts();
+    let write = |member: Item, score| {
         if matches!(shape, Shape::Pairs | Shape::KeyPairs) {
             reply.array(2);
         }
         write_member(reply, member);
         reply.double(score);
-    }
+        !(has_parts && reply.is_hopeless())
+    };
+    set.visit(Span { start: 0, count }, end == End::Max, write).for_key(key)?;
     reply.check()?;
-    for _ in 0..count {
-        set.take(0, end == End::Max, |_, _| {});
+    if has_parts {
+        let start = if end == End::Max { set.len() - count } else { 0 };
+        edits::remove_span(ctx, key, Span { start, count })?;
+    } else {
+        (0..count).for_each(|_| _ = set.take(0, end == End::Max, |_, _| {}));
     }
     note_removed(ctx, key, count, end.command());
     Ok(true)
@@ -182,11 +194,19 @@ pub(super) fn bzmpop(ctx: &mut Context, args: Args) -> Handled {
     Ok(wait(keys, deadline))
 }
 
+fn write_rank(reply: &mut Reply, key: &[u8], set: &SortedSet, start: usize, scores: bool) -> Result<(), Fault> {
+    let write = |member: Item, score| {
+        write_entry(reply, member, score, scores);
+        false
+    };
+    set.visit(Span { start, count: 1 }, false, write).for_key(key)
+}
+
 pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
     if args.len() == 2 {
         let mut rng = ctx.keys.space().rng.clone();
-        match ctx.keys.read_sorted_set(args.at(1))?.and_then(|set| set.random(&mut rng)) {
-            Some((member, _)) => write_member(&mut ctx.reply, member),
+        match ctx.keys.read_sorted_set(args.at(1))? {
+            Some(set) => write_rank(&mut ctx.reply, args.at(1), set, rng.below(set.len()), false)?,
             None => ctx.reply.null(),
         }
         ctx.keys.space().rng = rng;
@@ -211,6 +231,14 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         reply.array(0);
         return Ok(Outcome::Done);
     };
+    // Each draw from parts reads a leaf, so many are drawn from a copy, or in one walk.
+    let is_dense = set.has_parts() && wanted.unsigned_abs() > (set.len() / MEMBERS_PER_DRAW) as u64;
+    let mut copy = None;
+    if is_dense && wanted < 0 {
+        ctx.room.reserve(&edits::estimate(set, set.len()).as_sorted_copy())?;
+        copy = Some(set.copy_spans(&[set.all()]).for_key(args.at(1))?);
+    }
+    let set = copy.as_ref().unwrap_or(set);
     if wanted < 0 {
         // Redis would grow the reply until it runs out of memory. Here it is limited to `proto-max-bulk-len`.
         let (count, start) = (wanted.unsigned_abs(), reply.written());
@@ -219,9 +247,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         }
         open_entries(reply, count as usize, scores);
         for _ in 0..count {
-            if let Some((member, score)) = set.random(&mut rng) {
-                write_entry(reply, member, score, scores);
-            }
+            write_rank(reply, args.at(1), set, rng.below(set.len()), scores)?;
             if reply.written() - start > bulk {
                 return Err(Fault::OutOfRange);
             }
@@ -230,20 +256,22 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         let len = set.len();
         let count = usize::try_from(wanted).unwrap_or(usize::MAX).min(len);
         open_entries(reply, count, scores);
-        let drawn = if count < len / 8 { distinct_below(len, count, &mut rng) } else { None };
+        let drawn = if count < len / 8 && !is_dense { distinct_below(len, count, &mut rng) } else { None };
         if let Some(ranks) = drawn {
-            for (member, score) in ranks.into_iter().filter_map(|rank| set.at(rank)) {
-                write_entry(reply, member, score, scores);
-            }
+            ranks.into_iter().try_for_each(|rank| write_rank(reply, args.at(1), set, rank, scores))?;
         } else {
             // Selection sampling: take each entry with probability (entries still wanted) / (entries remaining).
             let mut left = count;
-            for (seen, (member, score)) in set.iter().enumerate() {
-                if left > 0 && rng.below(len - seen) < left {
+            let mut unseen = len;
+            let sample = |member: Item, score| {
+                if rng.below(unseen) < left {
                     left -= 1;
                     write_entry(reply, member, score, scores);
                 }
-            }
+                unseen -= 1;
+                left > 0 && !(set.has_parts() && reply.is_hopeless())
+            };
+            set.visit(set.all(), false, sample).for_key(args.at(1))?;
         }
     }
     ctx.keys.space().rng = rng;
@@ -258,7 +286,7 @@ pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
     // As in Redis, a listpack reports scores as they are stored, and a skiplist reports them with 17 digits.
     let stored = set.encoding() == "listpack";
     let (found, mut digits, mut count) = (&mut ctx.reply, Vec::new(), 0);
-    let next = set.scan(from, options.count, |member, score| {
+    let next = set.read_scan(from, options.count, |member, score| {
         if !options.wants(member) {
             return;
         }
@@ -275,7 +303,7 @@ pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
             count += 1;
         }
     });
-    finish_reply(&mut ctx.reply, mark, next, count)
+    finish_reply(&mut ctx.reply, mark, next.for_key(args.at(1))?, count)
 }
 
 /// Appends a double with up to seventeen significant digits, as C's `%.17g` writes it.

@@ -1,10 +1,12 @@
 //! The commands that return, count, store or remove a range of a sorted set, by rank, by score or lexicographically.
 
-use super::{note_removed, store, write_range};
+use super::{edits, need_to_store, note_removed, record_stored, store, write_range, SCORE_TEXT};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_f64;
+use crate::commands::parts::MAX_LOGGED;
 use crate::commands::{int, Context, Handled, Options, Outcome, Size};
 use crate::resp::{Args, Fault};
+use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 
 /// The kind of a range.
@@ -33,7 +35,7 @@ impl<'a> Bounds<'a> {
 
     /// The ranks within the bounds. With `reverse`, both rank bounds and the returned start count from the highest
     /// score.
-    fn span(&self, set: &SortedSet, reverse: bool) -> Span {
+    fn span(&self, set: &SortedSet, reverse: bool) -> Read<Span> {
         let len = set.len();
         let span = match *self {
             Bounds::Rank(start, stop) => {
@@ -41,17 +43,18 @@ impl<'a> Bounds<'a> {
                 let from_end = |rank: i64| if rank < 0 { rank.saturating_add(len) } else { rank };
                 let start = from_end(start).clamp(0, len);
                 let end = from_end(stop).clamp(-1, len - 1) + 1;
-                return Span { start: start as usize, count: (end - start).max(0) as usize };
+                return Ok(Span { start: start as usize, count: (end - start).max(0) as usize });
             }
-            Bounds::Score(min, max) => set.by_score(min, max),
-            Bounds::Lex(min, max) => set.by_lex(min, max),
+            Bounds::Score(min, max) => set.read_by_score(min, max)?,
+            Bounds::Lex(min, max) => set.read_by_lex(min, max)?,
         };
-        if reverse {
-            Span { start: len.saturating_sub(span.start + span.count), count: span.count }
-        } else {
-            span
-        }
+        Ok(if reverse { mirrored(span, len) } else { span })
     }
+}
+
+/// The same members, counted from the other end.
+fn mirrored(span: Span, len: usize) -> Span {
+    Span { start: len.saturating_sub(span.start + span.count), count: span.count }
 }
 
 fn score_bound(text: &[u8]) -> Result<ScoreBound, Fault> {
@@ -129,29 +132,47 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
     }
     let bounds = Bounds::read(by, min, max)?;
     let limits = ctx.keys.space().limits.sorted_set;
-    let set = ctx.keys.read_sorted_set(args.at(source))?;
-    let range = set.map(|set| {
-        let mut span = bounds.span(set, reverse);
-        if by != By::Rank {
-            // A negative offset selects nothing. A negative count means no limit.
-            let skipped = usize::try_from(limit.0).unwrap_or(usize::MAX).min(span.count);
-            span = Span { start: span.start + skipped, count: span.count - skipped };
-            span.count = span.count.min(usize::try_from(limit.1).unwrap_or(usize::MAX));
+    let key = args.at(source);
+    let Some(mut set) = ctx.keys.read_sorted_set(key)? else {
+        if storing {
+            return store(ctx, args.at(1), SortedSet::new(), "zrangestore");
         }
-        set.range(span.start, span.count, reverse)
-    });
+        ctx.reply.array(0);
+        return Ok(Outcome::Done);
+    };
+    let mut span = bounds.span(set, reverse).for_key(key)?;
+    if by != By::Rank {
+        // A negative offset selects nothing. A negative count means no limit.
+        let skipped = usize::try_from(limit.0).unwrap_or(usize::MAX).min(span.count);
+        span = Span { start: span.start + skipped, count: span.count - skipped };
+        span.count = span.count.min(usize::try_from(limit.1).unwrap_or(usize::MAX));
+    }
     if !storing {
-        match range {
-            Some(range) => write_range(&mut ctx.reply, range, scores),
-            None => ctx.reply.array(0),
-        }
+        write_range(&mut ctx.reply, set, span, reverse, scores).for_key(key)?;
         return Ok(Outcome::Done);
     }
-    let size: Size = range.clone().into_iter().flatten().map(|(member, _)| member.len()).collect();
-    ctx.room.reserve(&size.as_sorted_set())?;
+    let ascending = if reverse { mirrored(span, set.len()) } else { span };
+    let mut copy = None;
+    if set.has_parts() {
+        ctx.room.reserve(&edits::estimate(set, span.count).as_sorted_copy())?;
+        copy = Some(set.copy_spans(&[ascending]).for_key(key)?);
+    }
+    if let Some(copy) = &copy {
+        (set, span) = (copy, copy.all());
+    }
+    let range = set.range(span.start, span.count, reverse);
+    let size: Size = range.clone().map(|(member, _)| member.len()).collect();
+    // A replay of the command would read the parts again.
+    let is_recorded = copy.is_some() && size.with(SCORE_TEXT) <= MAX_LOGGED;
+    ctx.room.reserve(&need_to_store(&*ctx.room, args.at(1), size, is_recorded.then_some(SCORE_TEXT)))?;
     let mut stored = SortedSet::sized(size.count, 0, &limits);
-    for (member, score) in range.into_iter().flatten() {
+    for (member, score) in range {
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);
+    }
+    if is_recorded {
+        record_stored(&mut ctx.keys, args.at(1), &stored);
+    } else if copy.is_some() {
+        ctx.keys.space().count_replay_reads(stored.heap_bytes() as u64);
     }
     store(ctx, args.at(1), stored, "zrangestore")
 }
@@ -186,7 +207,8 @@ pub(super) fn zrevrangebylex(ctx: &mut Context, args: Args) -> Handled {
 
 fn count(ctx: &mut Context, args: Args, by: By) -> Handled {
     let bounds = Bounds::read(by, args.at(2), args.at(3))?;
-    let count = ctx.keys.read_sorted_set(args.at(1))?.map_or(0, |set| bounds.span(set, false).count);
+    let span = ctx.keys.read_sorted_set(args.at(1))?.map(|set| bounds.span(set, false));
+    let count = span.transpose().for_key(args.at(1))?.map_or(0, |span| span.count);
     ctx.reply.count(count);
     Ok(Outcome::Done)
 }
@@ -204,11 +226,15 @@ fn remove(ctx: &mut Context, args: Args, by: By, event: &'static str) -> Handled
     let bounds = Bounds::read(by, args.at(2), args.at(3))?;
     let mut removed = 0;
     if let Some(set) = ctx.keys.sorted_set_mut(key)? {
-        let span = bounds.span(set, false);
+        let span = bounds.span(set, false).for_key(key)?;
         removed = span.count;
-        set.remove_span(span);
-        if set.has_dead() {
-            ctx.keys.purge_later(key);
+        if set.has_parts() {
+            edits::remove_span(ctx, key, span)?;
+        } else {
+            set.remove_span(span);
+            if set.has_dead() {
+                ctx.keys.purge_later(key);
+            }
         }
     }
     note_removed(ctx, key, removed, event);

@@ -146,6 +146,10 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
                     engine.load_for_key(db, key, KeyUse::Value { is_bulk: true })?;
                     value = digest_in(&engine.keyspace);
                 }
+                let mut shortages = 0;
+                while STORES_VALUES && matches!(value, Some(Err(_))) && engine.provide_for_part(&mut shortages) {
+                    value = digest_in(&engine.keyspace);
+                }
                 reply.simple(&value.transpose()?.unwrap_or_default().text());
             }
         }

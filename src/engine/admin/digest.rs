@@ -106,12 +106,13 @@ fn mix_contents(digest: &mut Digest, value: ValueRef) -> Read<()> {
         }
         ValueRef::SortedSet(set) => {
             kind(digest, 3);
-            for (member, score) in set.iter() {
+            set.visit(set.all(), false, |member, score| {
                 let mut each = Digest::default();
                 each.mix_item(member);
                 each.mix(&score_text(score));
                 digest.join(&each.0);
-            }
+                true
+            })?;
         }
         ValueRef::Hash(hash) => {
             kind(digest, 4);

@@ -17,6 +17,7 @@ use crate::structures::listpack::Item;
 use crate::structures::pair::Pair;
 use crate::structures::parts::StoredError;
 use crate::structures::set::Set;
+use crate::structures::sorted_set::{SortedSet, Span};
 use crate::structures::stream::{Entry as LogEntry, Fields, Group, Log, Order, Stream, StreamId};
 use std::borrow::Cow;
 
@@ -151,6 +152,25 @@ fn copy_elements(list: &List, index: usize) -> Result<Words<'static>, StoredErro
     elements.into_iter().collect()
 }
 
+/// Copies the scores and members for one command, from a rank of a set in parts on.
+fn copy_members(set: &SortedSet, start: usize) -> Result<Vec<Element<'static>>, StoredError> {
+    let mut members = Vec::new();
+    let mut size = 0;
+    let mut missed = None;
+    set.visit(Span { start, count: set.len() - start }, false, |member, score| {
+        let Some(name) = crate::memory::copy_sparing(member.bytes(&mut [0; 20])) else {
+            missed = Some(member.len());
+            return false;
+        };
+        let mut digits = Vec::new();
+        push_f64(&mut digits, score);
+        size += name.len() + digits.len() + ARGUMENT;
+        members.push((digits.into(), Some(name.into())));
+        size < PIECE
+    })?;
+    missed.map_or(Ok(members), |bytes| Err(StoredError::NoMemory(bytes)))
+}
+
 impl KeyCursor {
     /// The remaining work, as a number of small keys.
     pub(super) fn weight(&self) -> usize {
@@ -255,6 +275,8 @@ impl KeyCursor {
                     let mut elements = copy_elements(list, self.position as usize)?.into_iter().map(|one| (one, None));
                     self.fill(vec![text("RPUSH"), key.clone()], &mut elements)
                 }
+                (_, ValueRef::SortedSet(set)) if set.has_parts() && self.position < set.len() as u64 => self
+                    .fill(vec![text("ZADD"), key.clone()], &mut copy_members(set, self.position as usize)?.into_iter()),
                 #[cfg(feature = "json")]
                 (_, ValueRef::Json(document)) => self.json.next(entry.key(), document.root()).or_else(|| {
                     self.enter(Stage::Ttl);

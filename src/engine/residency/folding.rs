@@ -1,4 +1,4 @@
-//! Runs the steps that keep the roots of large lists and streams small, and logs every splice. `structures::parts` has the
+//! Runs the steps that keep the roots of large collections small, and logs every splice. `structures::parts` has the
 //! design.
 //!
 //! Steps run between commands, once all changes are logged. A write pays for about as many as it may have caused, and ticks run
@@ -14,6 +14,9 @@ use crate::structures::parts::{next_step, ForKey, Step, StoredError};
 
 /// The steps that any write or tick may run. Each takes a fraction of a millisecond.
 const MIN_STEPS: usize = 16;
+
+/// A step that writes many parts counts once more for this many of them.
+const PARTS_PER_STEP: usize = 8;
 
 /// A bound on the record of a step that writes a part.
 const STEP_RECORD: usize = 2 << 10;
@@ -84,7 +87,7 @@ impl Engine {
                 self.keyspace.note_tidy(key);
                 return Progress::Tidy;
             };
-            if !step.writes() && self.is_log_crowded() {
+            if matches!(step, Step::Unfold(_)) && self.is_log_crowded() {
                 return Progress::Stuck;
             }
             if *steps == 0 {
@@ -95,7 +98,10 @@ impl Engine {
             let Some(name) = name.as_deref() else { return Progress::Stuck };
             follows_fold = matches!(step, Step::FoldParts(_));
             match self.run_step(key.db(), name, step) {
-                Ok(()) => self.memory.is_store_full = false,
+                Ok(parts) => {
+                    self.memory.is_store_full = false;
+                    *steps = steps.saturating_sub(parts / PARTS_PER_STEP);
+                }
                 Err(StoredError::NoMemory(_)) => return Progress::Stuck,
                 Err(error) => {
                     self.config.log(3, format!("Cannot move a part of a collection: {}", error.reason()).as_bytes());
@@ -108,26 +114,25 @@ impl Engine {
         }
     }
 
-    fn run_step(&mut self, db: usize, key: &[u8], step: Step) -> Result<(), StoredError> {
+    /// Returns the number of parts that the step has written.
+    fn run_step(&mut self, db: usize, key: &[u8], step: Step) -> Result<usize, StoredError> {
         debug_assert!(self.keyspace.changes.is_recorded(), "a splice names positions in the logged collection");
         let has_room = self.persist.is_room_in_log(2 * key.len() + STEP_RECORD);
         has_room.then_some(()).ok_or(StoredError::NoMemory(STEP_RECORD))?;
-        let id = step.writes().then(|| self.keyspace.stored.next_id());
         let space = &self.keyspace;
         let (root, store) =
             space.find(db, key).and_then(Entry::root).zip(space.stored.part_store()).ok_or(StoredError::Corrupt)?;
-        let prepared =
-            step.prepare(root, store, id.unwrap_or(0)).map_err(StoredError::from).and_then(|(splice, bytes)| {
-                let record = splice
-                    .encode(root, SPLICE)
-                    .filter(|record| self.persist.is_room_in_log(key.len() + record.len() + 64));
-                Ok((record.ok_or(StoredError::NoMemory(splice.max_size()))?, splice, bytes))
-            });
-        let (record, splice, written) =
-            prepared.inspect_err(|_| id.into_iter().for_each(|id| self.keyspace.stored.delete_now(id)))?;
-        self.keyspace.keys(db).splice(key, splice, written.into());
+        let mut flusher = space.stored.flusher(store);
+        let prepared = step.prepare(root, &mut flusher).map_err(StoredError::from).and_then(|splice| {
+            let record = splice.encode(root, SPLICE);
+            let record = record.filter(|record| self.persist.is_room_in_log(key.len() + record.len() + 64));
+            Ok((record.ok_or(StoredError::NoMemory(splice.max_size()))?, splice))
+        });
+        self.keyspace.stored.end_writing(&flusher, prepared.is_ok());
+        let (record, splice) = prepared?;
+        self.keyspace.keys(db).splice(key, splice, flusher.written);
         self.log_splice(db, key, &record);
-        Ok(())
+        Ok(flusher.ids.count())
     }
 
     fn log_splice(&mut self, db: usize, key: &[u8], record: &[u8]) {

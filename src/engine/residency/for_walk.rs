@@ -22,7 +22,13 @@ impl Engine {
             return result;
         }
         self.make_room_for_any_value();
-        work(&self.keyspace)
+        let mut shortages = 0;
+        loop {
+            let result = work(&self.keyspace);
+            if result.is_ok() || !self.provide_for_part(&mut shortages) {
+                return result;
+            }
+        }
     }
 
     /// Frees memory to read the largest stored value, as far as that is possible without eviction. O(keys).

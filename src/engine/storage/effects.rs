@@ -286,6 +286,7 @@ impl Engine {
             .filter(|args| changes.effects.is_empty() || matches!(args, Words::Spliced(..)));
         let logged = resolved.as_ref().map(|words| Words::Made(words)).or(args);
         let (removals, own) = (changes.removals.len(), changes.effects.len() + args.is_some() as usize);
+        debug_assert!(resolved.is_none() || own <= 1, "the log numbers its effects as the other readers do");
         if removals + own == 0 {
             return;
         }
@@ -295,7 +296,9 @@ impl Engine {
             self.persist.quota.break_log();
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_on() {
+            let replaced = resolved.as_ref().map(|_| std::mem::take(&mut self.keyspace.changes.effects));
             self.persist.file_changes(&mut self.keyspace, &self.table, db, logged, muted & LOG != 0);
+            replaced.into_iter().for_each(|effects| self.keyspace.changes.effects = effects);
         }
         if removals > 0 {
             self.make_room_for_removals(args);
@@ -306,6 +309,7 @@ impl Engine {
         let mut for_log = logged.filter(|_| resolved.is_some() && self.persist.log.is_on());
         for (group, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
             // The log is the first reader.
+            let effects = if for_log.is_some() { &[][..] } else { &changes.effects };
             let args = for_log.take().or(args);
             let is_unmuted = muted & group == 0;
             if !is_unmuted && removals == 0 {
@@ -322,7 +326,7 @@ impl Engine {
             if let Some(args) = args.filter(|_| is_unmuted) {
                 reader.effect(db, args);
             }
-            for effect in changes.effects.iter().filter(|_| is_unmuted) {
+            for effect in effects.iter().filter(|_| is_unmuted) {
                 reader.effect(effect.db, Words::Made(&effect.argv));
             }
             if stream.depth == 0 {

@@ -27,6 +27,7 @@ mod scan;
 mod staging;
 
 pub use cache::Handle;
+pub use marking::LoadValue;
 pub use reclaim::SweepReader;
 pub(super) use reference::Type;
 pub use reference::{Reference, REFERENCE_BYTES};
@@ -177,6 +178,7 @@ impl StoredValues {
     /// See [`StoredValues::memory_size`].
     pub fn set_memory_size(&mut self, bytes: usize) {
         self.memory_size = bytes;
+        self.part_store().iter().for_each(|store| store.set_memory_size(bytes));
         self.set_ledger(self.ledger());
     }
 
@@ -210,7 +212,7 @@ impl StoredValues {
         let disk = Rc::new(Disk { store, ledger: Cell::new(None), failure: RefCell::new(None) });
         self.parts.iter_mut().filter(|_| IS_BUILT).for_each(|parts| parts.store = PartStore::new(disk.clone()));
         self.disk = Some(disk);
-        self.set_ledger(None);
+        self.set_memory_size(self.memory_size);
     }
 
     /// The totals, if the store may contain references.

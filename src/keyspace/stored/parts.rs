@@ -8,7 +8,9 @@ use super::{Disk, Handle, Reference, StoredValues, IS_BUILT};
 use crate::keyspace::{Entry, Keys, Keyspace, ValueRef};
 use crate::memory::{push_sparing, Mover, Relocate};
 use crate::structures::list::List;
+use crate::structures::parts::sorted::Flusher;
 use crate::structures::parts::{is_foldable, Blobs, PartStore, Pin, Root, Sizes, Splice};
+use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::Stream;
 
 /// The most roots that wait for steps. Any others are found when they are written again, or when memory is needed.
@@ -47,11 +49,12 @@ impl Blobs for Disk {
 }
 
 impl<'v> ValueRef<'v> {
-    /// The root of a quicklist or a stream, whether or not it has parts.
+    /// The root of a quicklist, a stream or a large sorted set, whether or not it has parts.
     #[inline]
     pub fn root(self) -> Option<&'v dyn Root> {
         match self {
             ValueRef::List(list) if IS_BUILT => list.root(),
+            ValueRef::SortedSet(set) if IS_BUILT => set.root(),
             ValueRef::Stream(stream) if IS_BUILT => Some(&stream.log),
             _ => None,
         }
@@ -63,6 +66,7 @@ impl<'v> ValueRef<'v> {
         match self {
             ValueRef::List(list) => list.has_parts(),
             ValueRef::Stream(stream) => stream.log.has_parts(),
+            ValueRef::SortedSet(set) => set.has_parts(),
             ValueRef::Stored(reference) => reference.has_parts(),
             _ => false,
         }
@@ -94,6 +98,7 @@ impl Entry {
         match self.value() {
             _ if self.root().is_none() => None,
             ValueRef::List(_) => self.get_mut::<List>().map(List::root_mut),
+            ValueRef::SortedSet(_) => Some(self.get_mut::<SortedSet>()?),
             _ => Some(&mut self.get_mut::<Stream>()?.log),
         }
     }
@@ -138,6 +143,22 @@ impl StoredValues {
         self.parts.iter_mut().for_each(|parts| _ = parts.untidy.remove(0));
     }
 
+    /// Begins a step that writes parts. [`StoredValues::end_writing`] must follow, before any other value is stored.
+    pub fn flusher(&self, store: &PartStore) -> Flusher {
+        Flusher::new(store, self.part_sizes(), self.last_id() + 1)
+    }
+
+    /// Takes the IDs that a step has used, and deletes its parts unless they `are_kept`.
+    pub fn end_writing(&mut self, flusher: &Flusher, are_kept: bool) {
+        for _ in flusher.ids.clone() {
+            let id = self.next_id();
+            debug_assert!(flusher.ids.contains(&id), "nothing else has been stored meanwhile");
+            if !are_kept {
+                self.delete_now(id);
+            }
+        }
+    }
+
     /// Counts parts that have been written for a root, by a step or by a decoder.
     pub fn count_parts(&mut self, bytes: u64) {
         self.update(|ledger| {
@@ -169,11 +190,12 @@ impl Keyspace {
 
     /// Follows a write command, even a refused one: counts the parts that it has dropped, and lists an untidy root.
     pub fn settle_root(&mut self, key: Handle) {
+        let sizes = self.stored.part_sizes();
         let Some(root) = self.entry_of_mut(key, &|entry| entry.root().is_some()).and_then(Entry::root_mut) else {
             return;
         };
         let released = root.totals_mut().take_released();
-        let may_be_untidy = root.may_be_untidy();
+        let may_be_untidy = root.may_be_untidy(sizes);
         self.release_parts(released);
         let Some(Parts { untidy, .. }) = self.stored.parts.first_mut() else { return };
         if may_be_untidy && !self.replays && untidy.len() < MAX_UNTIDY && !untidy.contains(&key) {
@@ -209,6 +231,12 @@ impl Keys<'_> {
         self.space.stored.part_store().filter(|store| store.is_used()).map(PartStore::pin)
     }
 
+    /// The sorted set that the command has opened for writing, without counting another use.
+    pub fn opened_sorted_set(&mut self, key: &[u8]) -> Option<&mut SortedSet> {
+        let place = self.place(key);
+        self.space.databases[self.db].find_mut(place, key)?.get_mut()
+    }
+
     /// Counts the parts of a value that a second key is about to share.
     pub fn share_parts(&mut self, value: ValueRef) {
         if value.has_parts() && !self.space.replays {
@@ -216,9 +244,9 @@ impl Keys<'_> {
         }
     }
 
-    /// Changes the shape of a list or a stream, whose elements stay the same. `change` has `written` so many bytes of parts.
+    /// Changes the shape of a collection, whose elements stay the same. `change` has `written` so many bytes of parts.
     pub fn reshape<T>(&mut self, key: &[u8], written: u64, change: impl FnOnce(&mut dyn Root) -> T) -> Option<T> {
-        let place = self.place(key);
+        let (place, limits) = (self.place(key), self.space.limits.sorted_set);
         self.will_write(place, key);
         self.space.forget_size(self.db, place);
         self.space.note_large(place);
@@ -228,6 +256,11 @@ impl Keys<'_> {
         }
         let root: &mut dyn Root = match entry.value() {
             ValueRef::List(_) => entry.get_mut::<List>()?.root_mut(),
+            ValueRef::SortedSet(_) => {
+                let set = entry.get_mut::<SortedSet>()?;
+                set.prepare(usize::MAX, &limits);
+                set
+            }
             _ => &mut entry.get_mut::<Stream>()?.log,
         };
         let before = root.totals().stored_bytes() + root.totals_mut().take_released();

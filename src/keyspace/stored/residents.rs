@@ -49,7 +49,7 @@ impl Keyspace {
     pub fn note_written(&mut self, db: usize, key: &[u8]) {
         let handle @ Handle { place, .. } = self.handle(db, key);
         let Some(entry) = self.databases[db].find(place, key) else { return };
-        let may_have_grown = entry.root().is_some_and(|root| root.may_be_untidy());
+        let may_have_grown = entry.root().is_some_and(|root| root.may_be_untidy(self.stored.part_sizes()));
         let Search { scan, listed, .. } = &mut self.stored.residents;
         if entry.reference().is_some() || entry.value().has_parts() {
             self.stored.evictable.flag(place.segment);

@@ -1,28 +1,38 @@
-//! Folds a list or a stream while it is being decoded, so that it may be larger than memory. `structures::parts` has the design.
+//! Folds a collection while it is being decoded, so that it may be larger than memory. `structures::parts` has the design.
 //!
 //! No key has the root yet, so nothing is logged, and only a snapshot can commit its parts. No sweep runs while a file is being
 //! loaded, but one can begin, and would not know these parts. It must therefore start over when the value is complete.
 
 use crate::keyspace::StoredValues;
 use crate::rdb::StoredError;
-use crate::structures::parts::{next_step, Root, Step};
+use crate::structures::parts::{next_step, Root, Sizes, Step};
 
 /// Runs all steps that a root needs. Its parts count as live, unless it `is_beside` the keyspace that owns the store. After an
 /// error, the root is intact and the call can be repeated.
-pub(super) fn fold(root: &mut dyn Root, stored: &mut StoredValues, is_beside: bool) -> Result<(), StoredError> {
-    let (Some(sizes), Some(store)) = (stored.folding_sizes(), stored.part_store().cloned()) else { return Ok(()) };
+pub(super) fn fold(
+    root: &mut dyn Root,
+    sizes: Sizes,
+    stored: &mut StoredValues,
+    is_beside: bool,
+) -> Result<(), StoredError> {
+    let Some(store) = stored.folding_sizes().and(stored.part_store()).cloned() else { return Ok(()) };
     let mut follows_fold = false;
     while let Some(step) = next_step(root, sizes, follows_fold) {
-        debug_assert!(matches!(step, Step::FoldNodes(_) | Step::FoldParts(_)), "a file has no tombstones");
+        debug_assert!(!matches!(step, Step::Unfold(_) | Step::Merge(_)), "a file has no tombstones");
         follows_fold = matches!(step, Step::FoldParts(_));
-        let id = stored.next_id();
-        let (splice, written) = step.prepare(root, &store, id).inspect_err(|_| stored.delete_now(id))?;
-        splice.apply(root);
-        // An index page replaces parts in the root, but keeps them.
+        let mut flusher = stored.flusher(&store);
+        let splice = step.prepare(root, &mut flusher);
+        stored.end_writing(&flusher, splice.is_ok());
+        let before = root.totals().stored_bytes() + flusher.written;
+        splice?.apply(root);
         root.totals_mut().take_released();
-        stored.count_parts(written.into());
+        // Nothing else refers to the parts that a sorted set has replaced. They can add up to many times its size.
+        flusher.replaced.iter().for_each(|&id| stored.delete_now(id));
+        let deleted = before - root.totals().stored_bytes();
+        stored.count_parts(flusher.written);
+        stored.update(|ledger| ledger.live = ledger.live.saturating_sub(deleted));
         if is_beside {
-            orphan(stored, written.into());
+            orphan(stored, flusher.written.saturating_sub(deleted));
         }
     }
     let pieces = root.piece_count();

@@ -4,7 +4,7 @@
 //! is never held in memory, and an error leaves the earlier keys loaded. If changes are being logged or replicated,
 //! each key is recorded as a RESTORE command, except for large values if the caller takes a snapshot instead.
 //!
-//! With `maxstorage`, a large list or stream moves to the store as it arrives: see `fold.rs`.
+//! With `maxstorage`, a large list, stream or sorted set moves to the store as it arrives: see `fold.rs`.
 
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
@@ -346,8 +346,9 @@ impl FileReader {
         let stored = owner.unwrap_or(&mut space.stored);
         // No effect can describe a value with parts.
         let may_fold = STORES_VALUES && stored.limit() > 0 && (self.may_omit_effects || !space.changes.record_effects);
-        let fold = &mut |root: &mut dyn Root| fold(root, stored, is_beside);
-        let value = decoder.resume_folding(reader, &space.limits, if may_fold { Some(fold) } else { None });
+        let sizes = stored.part_sizes().for_loading(stored.memory_size());
+        let fold = &mut |root: &mut dyn Root, sizes| fold(root, sizes, stored, is_beside);
+        let value = decoder.resume_folding(reader, &space.limits, if may_fold { Some((sizes, fold)) } else { None });
         let part_bytes = value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().part_bytes());
         let kind = self.payload[0];
         let is_foreign = value.as_ref().is_err_and(|damage| matches!(damage.kind, Kind::Module(_) | Kind::Array));

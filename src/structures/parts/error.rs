@@ -2,10 +2,7 @@
 
 use super::Built;
 use crate::memory::{note_shortage, Need};
-use crate::resp::Fault;
-
-/// The most bytes of a key that an error quotes.
-pub const MAX_QUOTED: usize = 128;
+use crate::resp::{Fault, MAX_QUOTED_BYTES};
 
 /// Why a value was not stored or loaded.
 #[derive(Debug)]
@@ -44,7 +41,7 @@ impl StoredError {
 
 /// The message for a value that could not be read.
 pub fn describe_unreadable(key: &[u8], error: &StoredError) -> String {
-    let name: String = String::from_utf8_lossy(&key[..key.len().min(MAX_QUOTED)]).replace(char::is_control, " ");
+    let name: String = String::from_utf8_lossy(&key[..key.len().min(MAX_QUOTED_BYTES)]).replace(char::is_control, " ");
     format!("cannot read the stored value of key '{name}': {}", error.reason())
 }
 

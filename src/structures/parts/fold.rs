@@ -1,6 +1,9 @@
-//! Chooses the next step that keeps a root small. A step reads and writes at most one part each.
+//! Chooses the next step that keeps a root small. Apart from converting a sorted set, a step writes at most the parts on
+//! the paths below one index page.
 
-use super::{Node, Part, PartStore, PieceRef, Read, Root, Splice};
+use super::sorted::{Builder, Flusher};
+use super::{Node, Part, Piece, PieceRef, Read, Root, Splice, WHOLE};
+use crate::structures::sorted_set::SortedSet;
 use std::ops::Range;
 
 /// A collection is folded once its nodes would fill this many leaves.
@@ -12,7 +15,26 @@ const RESIDENT_LEAVES: usize = 4;
 /// A root has the pieces of up to this many index pages.
 const ROOT_PAGES: usize = 4;
 
-/// It buffers this many tombstones for each part that fits in an index page.
+/// A sorted set has two trees, and keeps more of each, because an index page costs each lookup another read.
+const SORTED_ROOT_PAGES: usize = 4 * ROOT_PAGES;
+
+/// A sorted set returns to memory when its parts have this fraction of the size at which it is folded.
+const UNFOLDED_SHARE: u64 = 8;
+
+/// Its root buffers edits up to this fraction of the size of its parts.
+const EDITS_SHARE: u64 = 8;
+
+/// One of its parts buffers edits up to this fraction of a leaf.
+const PART_EDITS_SHARE: usize = 3;
+
+/// While it is read from a file, it buffers up to this fraction of memory, and up to 16 MB by default.
+const LOADING_SHARE: usize = 16;
+const MAX_LOADING_FACTOR: usize = 64;
+
+/// The memory of a sorted set with one member, in the large encoding, is below this.
+const EMPTY_SET_BYTES: usize = 4 << 10;
+
+/// A root buffers this many tombstones for each part that fits in an index page.
 const TOMBSTONES_PER_CHILD: usize = 16;
 
 /// A part is merged once its tombstones cover this fraction of it, which bounds the space of removed elements.
@@ -25,6 +47,8 @@ pub struct Sizes {
     leaf_bytes: usize,
     /// The most parts in an index page.
     children: usize,
+    /// The edits that a sorted set buffers while it is read from a file, or 0 at any other time.
+    loading_edit_bytes: usize,
 }
 
 impl Default for Sizes {
@@ -37,7 +61,24 @@ impl Default for Sizes {
 impl Sizes {
     /// The sizes that go with leaves of `bytes`.
     pub fn of_leaf(bytes: usize) -> Self {
-        Sizes { leaf_bytes: bytes.max(1), children: if bytes < 1024 { 4 } else { 64 } }
+        Sizes { leaf_bytes: bytes.max(1), children: if bytes < 1024 { 4 } else { 64 }, loading_edit_bytes: 0 }
+    }
+
+    /// The same while a sorted set is read from a file into this much memory. Its members arrive in no order of their hashes,
+    /// so the more of them it buffers, the less often it rewrites each leaf.
+    pub fn for_loading(self, memory_bytes: usize) -> Self {
+        let folded = self.folded_bytes();
+        Sizes { loading_edit_bytes: (memory_bytes / LOADING_SHARE).clamp(folded, MAX_LOADING_FACTOR * folded), ..self }
+    }
+
+    /// The same once all its members have been read.
+    pub fn after_loading(self) -> Self {
+        Sizes { loading_edit_bytes: 0, ..self }
+    }
+
+    /// See [`Sizes::for_loading`].
+    pub fn loading_edit_bytes(self) -> usize {
+        self.loading_edit_bytes
     }
 
     /// The size of a leaf.
@@ -48,6 +89,38 @@ impl Sizes {
     /// The memory of the nodes above which a collection is folded: 256 KB by default.
     fn folded_bytes(self) -> usize {
         FOLDED_LEAVES * self.leaf_bytes.next_power_of_two()
+    }
+
+    pub(super) fn children(self) -> usize {
+        self.children
+    }
+
+    /// The size of the edits in an index page of a sorted set: 12 KB by default.
+    pub(super) fn page_edit_bytes(self) -> usize {
+        self.leaf_bytes / 5 * 4
+    }
+
+    /// Whether a sorted set needs a step. O(1).
+    pub(super) fn is_sorted_set_untidy(self, set: &SortedSet) -> bool {
+        self.has_too_many_edits(set)
+            || self.is_convertible(set)
+            || set.piece_count() > SORTED_ROOT_PAGES * self.children
+    }
+
+    /// Each write copies the edits of its part, so those at the busy end of a sliding window must stay few as well.
+    fn has_too_many_edits(self, set: &SortedSet) -> bool {
+        if self.loading_edit_bytes > 0 {
+            return set.edit_bytes() > self.loading_edit_bytes;
+        }
+        let limit = (set.totals().stored_bytes() / EDITS_SHARE).min(self.folded_bytes() as u64);
+        set.edit_bytes() as u64 > limit || set.most_edit_bytes() > self.leaf_bytes / PART_EDITS_SHARE
+    }
+
+    fn is_convertible(self, set: &SortedSet) -> bool {
+        if !set.has_parts() {
+            return set.heap_bytes() > self.folded_bytes() + EMPTY_SET_BYTES;
+        }
+        set.totals().stored_bytes() + (set.edit_bytes() as u64) < self.folded_bytes() as u64 / UNFOLDED_SHARE
     }
 }
 
@@ -61,30 +134,51 @@ pub enum Step {
     Unfold(usize),
     /// Stores a leaf again without its removed elements.
     Merge(usize),
+    /// Passes the edits of a sorted set's part down.
+    Flush(usize),
+    /// Stores all members of a sorted set that is in memory.
+    FoldSet,
+    /// Returns a sorted set that has become small to memory.
+    UnfoldSet,
 }
 
 impl Step {
-    /// Whether it stores a part.
-    pub fn writes(&self) -> bool {
-        !matches!(self, Step::Unfold(_))
+    /// Reads and writes what the step needs, and leaves the root as it is.
+    pub fn prepare(self, root: &dyn Root, flusher: &mut Flusher) -> Read<Splice> {
+        let splice = self.splice(root, flusher)?;
+        if splice.pieces.len() > splice.range.len() || splice.range == WHOLE {
+            flusher.store.check_memory(4 * (root.piece_count() + splice.pieces.len()) * size_of::<Piece>())?;
+        }
+        Ok(splice)
     }
 
-    /// Reads and writes what the step needs, and leaves the root as it is. A new part gets the ID `id`.
-    pub fn prepare(self, root: &dyn Root, store: &PartStore, id: u64) -> Read<(Splice, u32)> {
-        let write = |range, pieces: &[PieceRef]| {
-            let part = Part::write(store, root.kind(), id, pieces)?;
-            let length = part.address().length;
-            Ok((Splice { range, pieces: vec![(pieces[0].0, Node::Part(part))] }, length))
+    fn splice(self, root: &dyn Root, flusher: &mut Flusher) -> Read<Splice> {
+        let mut write = |range, pieces: &[PieceRef]| {
+            let kind = pieces[0].1.part().map_or(root.kind(), Part::kind);
+            Ok(Splice { range, pieces: vec![(pieces[0].0, Node::Part(flusher.write(kind, pieces)?))] })
         };
         let unfold = |index| Ok(Splice::unfolding(root, index)?.expect("the step names a part"));
+        let set = || root.sorted_set().expect("the step is for a sorted set");
         match self {
             Step::FoldNodes(range) | Step::FoldParts(range) => {
                 write(range.clone(), &root.pieces().take(range.end).skip(range.start).collect::<Vec<_>>())
             }
-            Step::Unfold(index) => Ok((unfold(index)?, 0)),
+            Step::Unfold(index) => unfold(index),
             Step::Merge(index) => {
                 let Splice { range, pieces } = unfold(index)?;
                 write(range, &pieces.iter().map(|(base, node)| (*base, node)).collect::<Vec<_>>())
+            }
+            Step::Flush(index) => {
+                flusher.flush(set().sorted_parts(), index).map(|(range, pieces)| Splice { range, pieces })
+            }
+            Step::FoldSet => Ok(Splice { range: WHOLE, pieces: set().write_trees(flusher)? }),
+            Step::UnfoldSet => {
+                let mut records = Builder::default();
+                let pushed = set().push_records(set().all(), false, &mut records)?;
+                let bytes = flusher.sizes.folded_bytes();
+                flusher.store.check_memory(bytes)?;
+                let records = pushed.and_then(|()| records.finish()).ok_or_else(|| flusher.store.lack(bytes))?;
+                Ok(Splice { range: WHOLE, pieces: vec![(Default::default(), Node::Plain(records))] })
             }
         }
     }
@@ -96,12 +190,18 @@ fn resident_bytes(root: &dyn Root) -> usize {
 
 /// Whether it has so many nodes in memory that it is folded instead of being stored whole. O(pieces).
 pub fn is_foldable(root: &dyn Root, sizes: Sizes) -> bool {
+    if let Some(set) = root.sorted_set() {
+        return if set.has_parts() { set.edit_bytes() > 2 * sizes.folded_bytes() } else { sizes.is_convertible(set) };
+    }
     resident_bytes(root) > sizes.folded_bytes() && next_leaf(root, sizes).is_some()
 }
 
 /// The next step for a root, or `None` if it is tidy. One that `follows_fold` of parts continues with those, down to half
 /// of the limit, so that unfolding one index page does not cause another fold. O(pieces).
 pub fn next_step(root: &dyn Root, sizes: Sizes, follows_fold: bool) -> Option<Step> {
+    if let Some(set) = root.sorted_set() {
+        return next_sorted_step(set, sizes);
+    }
     if !root.totals().has_parts() && resident_bytes(root) <= sizes.folded_bytes() {
         return None;
     }
@@ -111,6 +211,18 @@ pub fn next_step(root: &dyn Root, sizes: Sizes, follows_fold: bool) -> Option<St
         return Some(Step::FoldParts(range));
     }
     next_leaf(root, sizes).map(Step::FoldNodes).or_else(|| next_merge(root, sizes, is_crowded && !follows_fold))
+}
+
+fn next_sorted_step(set: &SortedSet, sizes: Sizes) -> Option<Step> {
+    if sizes.is_convertible(set) {
+        return Some(if set.has_parts() { Step::UnfoldSet } else { Step::FoldSet });
+    }
+    if sizes.has_too_many_edits(set) {
+        let edit_bytes = |index: &usize| set.sorted_parts()[*index].1.part().map_or(0, Part::edit_bytes);
+        return (0..set.piece_count()).max_by_key(edit_bytes).map(Step::Flush);
+    }
+    let is_crowded = set.piece_count() > SORTED_ROOT_PAGES * sizes.children;
+    is_crowded.then(|| next_index_page(set, sizes)).flatten().map(Step::FoldParts)
 }
 
 /// The first run of nodes that fills a leaf, or else the largest run if the root has too many nodes.
@@ -165,11 +277,13 @@ fn longest_run(root: &dyn Root, height: u8, max: usize) -> Range<usize> {
     let mut longest = 0..0;
     let mut run = 0..0;
     let mut tall = 0;
+    let mut kind = None;
     for (index, part) in root.parts() {
         if part.address().height > height || !part.removed().is_empty() {
             continue;
         }
-        if run.end != index || run.len() == max {
+        let begins_tree = kind.replace(part.kind()) != Some(part.kind());
+        if begins_tree || run.end != index || run.len() == max {
             run = index..index;
             tall = 0;
         }

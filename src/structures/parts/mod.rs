@@ -1,4 +1,4 @@
-//! Collections in parts: with `maxstorage`, most of a large list or stream lives in the store, as a counted tree.
+//! Collections in parts: with `maxstorage`, most of a large list, stream or sorted set lives in the store, as a counted tree.
 //!
 //! ```text
 //! root         node  node  part  part  part  node      the key's value, in memory
@@ -16,6 +16,8 @@
 //! Folding, unfolding and merging change no element. Each is a [`Splice`], which the log records so that a replay has the same
 //! nodes in its root, and reads nothing. Roots may share parts, because only a sweep deletes them.
 //!
+//! A sorted set has no nodes in its root, and buffers all its edits: see [`sorted`].
+//!
 //! `keyspace::stored::parts` accounts for the space, and `engine::residency::folding` decides when steps run.
 
 #![cfg_attr(not(feature = "on-demand"), allow(unreachable_code, unused_variables, reason = "see `Built`"))]
@@ -25,15 +27,16 @@ mod error;
 mod fold;
 mod part;
 mod root;
+pub mod sorted;
 mod store;
 #[cfg(test)]
 mod tests;
 
 pub use codec::{put_number, take_number};
-pub use error::{describe_unreadable, ForKey, PartError, Read, StoredError, MAX_QUOTED};
+pub use error::{describe_unreadable, ForKey, PartError, Read, StoredError};
 pub use fold::{is_foldable, next_step, Sizes, Step};
 pub use part::{Address, Part};
-pub use root::{replay_splice, Root, Splice, Totals};
+pub use root::{replay_splice, Root, Splice, Totals, WHOLE};
 pub use store::{Blobs, Found, Hold, PartStore, Pin};
 
 use super::listpack::Listpack;
@@ -58,6 +61,16 @@ pub enum Kind {
     List,
     /// Its entries are ordered by ID.
     Stream,
+    /// The tree of a sorted set that finds the score of a member.
+    ByMember,
+    /// Its tree by score. The root has this kind too.
+    ByScore,
+}
+
+impl Kind {
+    fn is_sorted(self) -> bool {
+        matches!(self, Kind::ByMember | Kind::ByScore)
+    }
 }
 
 /// A run of elements.
@@ -65,7 +78,7 @@ pub enum Kind {
 pub enum Node {
     /// Elements of a list, or entries of a stream.
     Pack(Listpack),
-    /// One element of a list that is too large for a listpack node.
+    /// One element of a list that is too large for a listpack node, or the records in the leaf of a sorted set.
     Plain(Box<[u8]>),
     /// Nodes that are in the store.
     Part(Part),
@@ -82,8 +95,9 @@ impl Node {
     #[inline]
     pub fn count(&self, kind: Kind) -> u64 {
         match (self, kind) {
-            (Node::Pack(pack), Kind::List) => pack.len() as u64,
             (Node::Pack(pack), Kind::Stream) => node::counts(pack).0,
+            (Node::Pack(pack), _) => pack.len() as u64,
+            (Node::Plain(records), Kind::ByMember | Kind::ByScore) => sorted::Run::new(records).len() as u64,
             (Node::Plain(_), _) => 1,
             (Node::Part(part), _) => part.count(),
         }
@@ -92,6 +106,14 @@ impl Node {
     /// The part, if it is one.
     #[inline]
     pub fn part(&self) -> Option<&Part> {
+        match self {
+            Node::Part(part) => Some(part),
+            _ => None,
+        }
+    }
+
+    /// The same for changes.
+    pub fn part_mut(&mut self) -> Option<&mut Part> {
         match self {
             Node::Part(part) => Some(part),
             _ => None,

@@ -1,5 +1,7 @@
 //! A reference to a leaf or an index page, with a summary of its elements and the removals that are buffered for it.
 
+use super::codec::{put_number, take_number};
+use super::sorted::{Extras, Key, Run};
 use super::{Built, Kind, Node, PartStore, Piece, PieceRef, Read, StoredError};
 use crate::memory::{Mover, Relocate};
 use crate::structures::stream::{node, StreamId};
@@ -39,6 +41,9 @@ struct Summary {
     bases: Vec<StreamId>,
     /// The tombstones in order: IDs of entries, or offsets among a list's stored elements as sequence numbers.
     removed: Vec<StreamId>,
+    /// In a sorted set. They follow the rest: lead | length of the prefix | prefix | edits.
+    #[serde(skip)]
+    extras: Extras,
 }
 
 /// See the module's documentation.
@@ -55,6 +60,8 @@ impl Relocate for Part {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.0 .0.bases);
         mover.vector(&mut self.0 .0.removed);
+        mover.bytes(&mut self.0 .0.extras.prefix);
+        mover.bytes(&mut self.0 .0.extras.edits);
         mover.boxed(&mut self.0);
     }
 }
@@ -112,27 +119,47 @@ impl Part {
             highest: StreamId::MIN,
             bases: Vec::new(),
             removed: Vec::new(),
+            extras: Extras::default(),
         };
         pieces.iter().for_each(|&piece| summary.add(piece));
-        Ok(Part::new(store, summary))
+        let mut part = Part::new(store, summary);
+        if let Some(first) = pieces[0].1.part() {
+            part.set_bound(first.low());
+        }
+        Ok(part)
     }
 
     /// Its bytes in a snapshot, an index page or a splice.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self.summary(), Vec::new()).expect("a Vec takes everything")
+        let out = Vec::with_capacity(self.max_encoded_size());
+        let mut out = postcard::to_extend(self.summary(), out).expect("a Vec takes everything");
+        if self.kind().is_sorted() {
+            let Extras { lead, prefix, edits, .. } = &self.summary().extras;
+            put_number(&mut out, *lead);
+            put_number(&mut out, prefix.len() as u64);
+            out.extend_from_slice(prefix);
+            out.extend_from_slice(edits);
+        }
+        out
     }
 
     /// An upper bound on the size of [`Part::encode`].
     pub fn max_encoded_size(&self) -> usize {
-        SUMMARY_BYTES + ID_BYTES * (self.summary().bases.len() + self.removed().len())
+        SUMMARY_BYTES + ID_BYTES * (self.summary().bases.len() + self.removed().len()) + self.extra_bytes()
     }
 
     /// Reads the result of [`Part::encode`].
     pub fn decode(store: &PartStore, bytes: &[u8]) -> Option<Part> {
-        let summary: Summary = postcard::from_bytes(bytes).ok()?;
-        let is_valid = summary.address.height <= MAX_HEIGHT
-            && summary.bytes > 0
-            && (summary.removed.len() as u64) < summary.elements;
+        let (mut summary, mut rest): (Summary, _) = postcard::take_from_bytes(bytes).ok()?;
+        if summary.kind.is_sorted() {
+            let lead = take_number(&mut rest)?;
+            let length = usize::try_from(take_number(&mut rest)?).ok()?;
+            let (prefix, edits) = rest.split_at_checked(length)?;
+            summary.extras =
+                Extras { lead, prefix: prefix.into(), edits: edits.into(), balance: Run::new(edits).balance() };
+        }
+        let has_elements = summary.kind.is_sorted() || (summary.removed.len() as u64) < summary.elements;
+        let is_valid = summary.address.height <= MAX_HEIGHT && summary.bytes > 0 && has_elements;
         is_valid.then(|| Part::new(store, summary))
     }
 
@@ -155,9 +182,48 @@ impl Part {
         self.summary().address
     }
 
-    /// The number of its elements, without the removed ones.
+    /// The number of its elements, after the edits that it buffers.
     pub fn count(&self) -> u64 {
+        self.count_in_contents().saturating_add_signed(self.summary().extras.balance)
+    }
+
+    fn count_in_contents(&self) -> u64 {
         self.summary().elements - self.removed().len() as u64
+    }
+
+    /// The lower bound of a sorted set's part.
+    pub fn low(&self) -> Key<'_> {
+        let Extras { lead, prefix, .. } = &self.summary().extras;
+        Key { lead: *lead, member: prefix, tie: 0 }
+    }
+
+    pub(super) fn set_bound(&mut self, low: Key) {
+        let extras = &mut self.0 .0.extras;
+        (extras.lead, extras.prefix) = (low.lead, low.member.into());
+    }
+
+    pub(super) fn set_extras(&mut self, extras: Extras) {
+        self.0 .0.extras = extras;
+    }
+
+    /// The edits that a sorted set's part buffers.
+    pub fn edits(&self) -> Run<'_> {
+        Run::new(&self.summary().extras.edits)
+    }
+
+    /// Their size.
+    pub fn edit_bytes(&self) -> usize {
+        self.summary().extras.edits.len()
+    }
+
+    /// Replaces them by a [`Run`].
+    pub fn set_edits(&mut self, edits: Box<[u8]>) {
+        let extras = &mut self.0 .0.extras;
+        (extras.balance, extras.edits) = (Run::new(&edits).balance(), edits);
+    }
+
+    fn extra_bytes(&self) -> usize {
+        self.summary().extras.prefix.len() + self.edit_bytes()
     }
 
     /// Its size in the store, with all its descendants.
@@ -168,7 +234,7 @@ impl Part {
     /// The memory of the reference.
     pub fn heap_bytes(&self) -> usize {
         let ids = self.summary().bases.capacity() + self.summary().removed.capacity();
-        size_of::<(Summary, PartStore)>() + ids * size_of::<StreamId>()
+        size_of::<(Summary, PartStore)>() + ids * size_of::<StreamId>() + self.extra_bytes()
     }
 
     /// Its tombstones.
@@ -225,7 +291,7 @@ impl Part {
         removed.extend(earlier);
     }
 
-    /// Its nodes or its children, without the removed elements.
+    /// Its nodes or its children, without the removed elements. The edits of a sorted set are not applied.
     pub fn contents(&self) -> Read<Rc<Vec<Piece>>> {
         if let Some(pieces) = self.store().cached(self.address().id, self.removed()) {
             return Ok(pieces);
@@ -247,14 +313,14 @@ impl Part {
         if !removed.is_empty() {
             self.store().check_memory(3 * size_of_val(&removed[..]))?;
             match kind {
-                Kind::List => remove_from_list(&mut pieces, removed),
                 Kind::Stream => remove_from_stream(&mut pieces, removed),
+                _ => remove_from_list(&mut pieces, removed),
             }
             pieces.retain(|(_, node)| node.count(*kind) > 0);
         }
         let is_lower = |(_, node): &Piece| node.part().is_none_or(|child| child.address().height < address.height);
         let count: u64 = pieces.iter().map(|(_, node)| node.count(*kind)).sum();
-        if count != self.count() || !pieces.iter().all(is_lower) {
+        if count != self.count_in_contents() || !pieces.iter().all(is_lower) {
             return Err(self.store().fail(StoredError::Corrupt));
         }
         Ok(pieces)

@@ -6,14 +6,20 @@
 //! ```text
 //! logged splice:  length of the collection | first element | pieces (see `codec.rs`)
 //! ```
+//!
+//! A sorted set has only parts, which are the same in a replay. In place of the first element, it has the range of its pieces.
 
 use super::codec::{self, put_number, take_number};
-use super::{Kind, Node, Part, PartStore, Piece, PieceRef, Read, StoredError, IS_BUILT};
+use super::{Kind, Node, Part, PartStore, Piece, PieceRef, Read, Sizes, StoredError, IS_BUILT};
 use crate::memory::room_for;
+use crate::structures::sorted_set::SortedSet;
 use std::ops::Range;
 
 /// The most bytes of a logged splice before its pieces.
-const HEADER_BYTES: usize = 24;
+const HEADER_BYTES: usize = 32;
+
+/// The range of a splice that converts a sorted set to parts, or back.
+pub const WHOLE: Range<usize> = 0..u32::MAX as usize;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Counters {
@@ -119,12 +125,25 @@ pub trait Root {
 
     /// The same, for changes.
     fn totals_mut(&mut self) -> &mut Totals;
+
+    /// The set, if it is the root of a sorted set.
+    fn sorted_set(&self) -> Option<&SortedSet> {
+        None
+    }
+
+    /// The same for changes.
+    fn sorted_set_mut(&mut self) -> Option<&mut SortedSet> {
+        None
+    }
 }
 
 impl dyn Root + '_ {
     /// Whether it may need a step. O(1).
-    pub fn may_be_untidy(&self) -> bool {
-        self.totals().get().tidy_pieces != self.piece_count()
+    pub fn may_be_untidy(&self, sizes: Sizes) -> bool {
+        match self.sorted_set() {
+            Some(set) => sizes.is_sorted_set_untidy(set),
+            None => self.totals().get().tidy_pieces != self.piece_count(),
+        }
     }
 
     /// Its parts, each with its index among the pieces.
@@ -159,6 +178,9 @@ impl dyn Root + '_ {
 
     /// Replaces all parts by their nodes. After an error, some have been replaced.
     pub fn unfold_all(&mut self) -> Read<()> {
+        if let Some(set) = self.sorted_set_mut() {
+            return set.unfold();
+        }
         let mut index = 0;
         while self.totals().has_parts() {
             match Splice::unfolding(self, index)? {
@@ -195,7 +217,11 @@ impl Splice {
         let mut out = room_for(self.max_size())?;
         out.push(tag);
         put_number(&mut out, root.element_count());
-        put_number(&mut out, root.pieces().take(self.range.start).map(|(_, node)| node.count(root.kind())).sum());
+        if root.kind().is_sorted() {
+            [self.range.start, self.range.end].into_iter().for_each(|index| put_number(&mut out, index as u64));
+        } else {
+            put_number(&mut out, root.pieces().take(self.range.start).map(|(_, node)| node.count(root.kind())).sum());
+        }
         self.pieces.iter().for_each(|(base, node)| codec::encode(&mut out, (*base, node)));
         Some(out)
     }
@@ -212,12 +238,21 @@ pub fn replay_splice(root: &mut dyn Root, store: &PartStore, mut record: &[u8]) 
     let corrupt = || store.fail(StoredError::Corrupt);
     let length = take_number(&mut record).ok_or_else(corrupt)?;
     let start = take_number(&mut record).ok_or_else(corrupt)?;
-    store.check_memory(3 * record.len() + 2 * root.piece_count() * size_of::<Piece>())?;
-    let pieces = codec::decode(store, record).ok_or_else(corrupt)?;
-    let count: u64 = pieces.iter().map(|(_, node)| node.count(root.kind())).sum();
     if length != root.element_count() {
         return Ok(());
     }
+    let end = if root.kind().is_sorted() { take_number(&mut record).ok_or_else(corrupt)? } else { 0 };
+    store
+        .check_memory(8 * record.len().min(1 << 16) + 3 * record.len() + 2 * root.piece_count() * size_of::<Piece>())?;
+    let pieces = codec::decode(store, record).ok_or_else(corrupt)?;
+    if root.kind().is_sorted() {
+        let range = start as usize..end as usize;
+        if range == WHOLE || range.start < range.end && range.end <= root.piece_count() {
+            Splice { range, pieces }.apply(root);
+        }
+        return Ok(());
+    }
+    let count: u64 = pieces.iter().map(|(_, node)| node.count(root.kind())).sum();
     if count == 0 || start.saturating_add(count) > length {
         return Err(corrupt());
     }

@@ -16,11 +16,18 @@ use std::rc::Rc;
 
 const CHECKSUM: usize = 8;
 
-/// The memory of the cache: enough for the paths to a few leaves.
-const CACHE_BYTES: usize = 192 << 10;
+/// The least memory of the cache: enough for the paths to a few leaves.
+const MIN_CACHE_BYTES: usize = 192 << 10;
+
+/// It may take this fraction of the memory limit, up to a size at which searching it is still cheap.
+const CACHE_SHARE: usize = 16;
+const MAX_CACHE_BYTES: usize = 4 << 20;
 
 /// A decoded index page takes at most this many times its size.
 const INDEX_EXPANSION: usize = 12;
+
+/// One with buffered edits takes twice its size, and at most this much for the references to its children.
+const INDEX_OVERHEAD: usize = 32 << 10;
 
 /// The store that has the parts. An error is its message.
 pub trait Blobs {
@@ -56,6 +63,7 @@ struct Shared {
     /// The most recently used comes first.
     cache: RefCell<VecDeque<Cached>>,
     cached_bytes: Cell<usize>,
+    max_bytes: Cell<usize>,
     is_pinning: Cell<bool>,
     /// The results of lookups, by the IDs of a root's part and of an entry.
     found: RefCell<OrderedMap<(u64, StreamId), Found>>,
@@ -90,7 +98,7 @@ impl Drop for Pin {
             cached.is_pinned = false;
             shared.cached_bytes.set(shared.cached_bytes.get() + cached.bytes);
         }
-        self.0.shrink_cache(CACHE_BYTES);
+        self.0.shrink_cache(shared.max_bytes.get());
     }
 }
 
@@ -119,6 +127,7 @@ impl PartStore {
             blobs,
             cache: RefCell::default(),
             cached_bytes: Cell::new(0),
+            max_bytes: Cell::new(MIN_CACHE_BYTES),
             is_pinning: Cell::new(false),
             found: RefCell::default(),
             pinned_bytes: Cell::new(0),
@@ -188,6 +197,11 @@ impl PartStore {
         self.0.holds.get() > 0
     }
 
+    /// Sizes the cache for a memory limit.
+    pub fn set_memory_size(&self, bytes: usize) {
+        self.0.max_bytes.set((bytes / CACHE_SHARE).clamp(MIN_CACHE_BYTES, MAX_CACHE_BYTES));
+    }
+
     /// The memory of the cache, and of everything that is pinned.
     pub fn heap_bytes(&self) -> usize {
         self.cached_bytes() + self.0.pinned_bytes.get()
@@ -230,7 +244,7 @@ impl PartStore {
     }
 
     /// A command that has pinned parts cannot tell how many more it needs, so it asks for twice as much.
-    pub(super) fn lack(&self, bytes: usize) -> PartError {
+    pub fn lack(&self, bytes: usize) -> PartError {
         self.0.lacked.set(bytes + promised() + UNCHECKED + 2 * self.0.pinned_bytes.get());
         self.fail(StoredError::NoMemory(self.0.lacked.get()))
     }
@@ -275,13 +289,14 @@ impl PartStore {
         self.0.cached_bytes.set(self.cached_bytes() + bytes);
         self.note_read(&mut cached);
         self.0.cache.borrow_mut().push_front(cached);
-        self.shrink_cache(CACHE_BYTES);
+        self.shrink_cache(self.0.max_bytes.get());
     }
 
     /// Reads and decodes a part, past the cache.
     pub fn read(&self, address: Address) -> Read<Vec<Piece>> {
         let length = address.length as usize;
-        let decoded = if address.height > 0 { INDEX_EXPANSION * length } else { 2 * length };
+        let decoded =
+            if address.height > 0 { (INDEX_EXPANSION * length).min(2 * length + INDEX_OVERHEAD) } else { 2 * length };
         let mut bytes = room_for(length).ok_or_else(|| self.lack(length + decoded))?;
         self.check_memory(decoded).map_err(|_| self.lack(length + decoded))?;
         crate::bytes::append_zeros(&mut bytes, length);

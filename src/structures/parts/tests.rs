@@ -1,11 +1,14 @@
-//! Compares lists and streams in tiny parts with the same ones in memory, and with a replay of their splices.
+//! Compares lists, streams and sorted sets in tiny parts with the same ones in memory, and with a replay of their splices.
 
 use super::*;
 use crate::bytes::Rng;
 use crate::structures::list::{End, Fill, List};
+use crate::structures::listpack::Item;
+use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 use crate::structures::stream::{Log, NodeLimits, Order, References, Trim};
+use crate::structures::Limits;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 #[derive(Default)]
@@ -49,10 +52,16 @@ impl Fixture {
         let mut follows_fold = false;
         while let Some(step) = next_step(root, Sizes::of_leaf(48), follows_fold) {
             follows_fold = matches!(step, Step::FoldParts(_));
-            self.last_id += 1;
-            self.apply(step.prepare(root, &self.store, self.last_id).unwrap().0, root, replay);
+            let mut flusher = sorted::Flusher::new(&self.store, Sizes::of_leaf(48), self.last_id + 1);
+            let splice = step.prepare(root, &mut flusher).unwrap();
+            self.last_id = flusher.ids.end - 1;
+            self.apply(splice, root, replay);
         }
-        assert!(root.parts().count() <= 40, "{} parts", root.parts().count());
+        assert!(
+            root.parts().count() <= if root.sorted_set().is_some() { 64 } else { 40 },
+            "{} parts",
+            root.parts().count()
+        );
         assert!(root.parts().all(|(_, part)| part.address().height < 10));
         assert_eq!(root.totals().stored_bytes(), root.parts().map(|(_, part)| part.stored_bytes()).sum::<u64>());
     }
@@ -205,5 +214,99 @@ fn damaged_parts_and_splices_are_errors() {
         let result = list.visit(0, End::Front, |_| true);
         assert!(matches!(result.map_err(StoredError::from), Err(StoredError::Corrupt)), "part {id}");
         flip();
+    }
+}
+
+fn entries(set: &SortedSet, span: Span, reverse: bool) -> Vec<(Vec<u8>, u64)> {
+    let mut all = Vec::new();
+    let add = |member: Item, score: f64| {
+        all.push((member.to_vec(), score.to_bits()));
+        true
+    };
+    set.visit(span, reverse, add).unwrap();
+    all
+}
+
+/// The edits that turn the scores of some members in one set into those in another.
+fn edits_between(before: &SortedSet, after: &SortedSet, members: &BTreeSet<Vec<u8>>) -> Box<[u8]> {
+    let mut records = Vec::new();
+    for member in members {
+        let scores = [before, after].map(|set| set.read_score(member).unwrap());
+        if scores[0].map(f64::to_bits) != scores[1].map(f64::to_bits) {
+            let record =
+                |(score, is_removal): (Option<f64>, bool)| Some(sorted::Record { member, score: score?, is_removal });
+            records.extend(scores.into_iter().zip([true, false]).filter_map(record));
+        }
+    }
+    records.sort_by(|a, b| a.key(Kind::ByScore).cmp(&b.key(Kind::ByScore)));
+    let mut edits = sorted::Builder::default();
+    records.into_iter().for_each(|record| edits.push(record).unwrap());
+    edits.finish().unwrap()
+}
+
+#[test]
+fn a_sorted_set_in_parts_equals_one_in_memory() {
+    const SCORES: [f64; 6] = [0.0, -0.0, f64::INFINITY, f64::NEG_INFINITY, 1.5, -1.5];
+    for seed in 0..12 {
+        let (mut rng, mut fixture) = (Rng::new(seed), Fixture::new());
+        let limits = Limits { entries: 0, value: 0, seed };
+        let [mut plain, mut set, mut replay] = [(); 3].map(|()| SortedSet::sized(1, 1, &limits));
+        [&mut plain, &mut set, &mut replay].into_iter().for_each(|set| _ = set.insert(b"", 0.0, &limits));
+        let mut conversions = 0;
+        for turn in 0..1200 {
+            let is_shrinking = (600..1000).contains(&turn);
+            let mut members = BTreeSet::new();
+            for _ in 0..1 + rng.below(8) {
+                let mut member = format!("member {}", rng.below(900)).into_bytes();
+                if is_shrinking || rng.below(5) == 0 {
+                    member = plain.at(rng.below(plain.len()) * rng.below(2)).unwrap().0.to_vec();
+                    if plain.len() > 1 {
+                        plain.remove(&member);
+                    }
+                } else {
+                    let scores = [7.0, SCORES[rng.below(6)], rng.below(400) as f64];
+                    plain.insert(&member, scores[if seed % 3 == 0 { 0 } else { 1 + rng.below(2) }], &limits);
+                }
+                members.insert(member);
+            }
+            let had_parts = set.has_parts();
+            let edits = edits_between(&set, &plain, &members);
+            for set in [&mut set, &mut replay] {
+                match had_parts {
+                    true => set.apply_edits(set.prepare_edits(sorted::Run::checked(&edits).unwrap()).unwrap()),
+                    false => *set = plain.clone(),
+                }
+            }
+            fixture.tidy(&mut set, &mut replay);
+            conversions += usize::from(had_parts != set.has_parts());
+            assert_eq!((set.len(), replay.len()), (plain.len(), plain.len()), "seed {seed}");
+            let (member, reverse) = (format!("member {}", rng.below(900)).into_bytes(), turn % 2 == 0);
+            assert_eq!(set.read_rank(&member, reverse).unwrap(), plain.rank(&member, reverse), "seed {seed}");
+            let span = Span { start: rng.below(plain.len()), count: rng.below(20) };
+            assert_eq!(entries(&replay, span, reverse), entries(&plain, span, reverse), "seed {seed}");
+            let (min, max) =
+                (ScoreBound::Exclusive(SCORES[rng.below(6)]), ScoreBound::Inclusive(rng.below(400) as f64));
+            assert_eq!(set.read_by_score(min, max).unwrap(), plain.by_score(min, max), "seed {seed}");
+            if seed % 3 == 0 && plain.score(b"").is_none() {
+                let bounds = (LexBound::Exclusive(b"member 3"), LexBound::Inclusive(&member));
+                assert_eq!(
+                    set.read_by_lex(bounds.0, bounds.1).unwrap(),
+                    plain.by_lex(bounds.0, bounds.1),
+                    "seed {seed}"
+                );
+            }
+            if turn % 100 == 0 {
+                let (mut scanned, mut cursor) = (Vec::new(), None);
+                while cursor != Some(0) {
+                    cursor = set.read_scan(cursor.unwrap_or(0), 7, |member, _| scanned.push(member.to_vec())).ok();
+                }
+                scanned.sort();
+                let members: BTreeSet<_> = plain.iter().map(|(member, _)| member.to_vec()).collect();
+                assert!(scanned.iter().eq(&members), "seed {seed}");
+            }
+        }
+        assert!(conversions >= 3, "{conversions} conversions");
+        set.unfold().unwrap();
+        assert!(set.iter().eq(plain.iter()));
     }
 }

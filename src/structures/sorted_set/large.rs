@@ -6,9 +6,11 @@
 //! member's entry.
 
 use super::members::Members;
+use super::parts::Trees;
 use super::tree::{Cursor, Entry, Subtree, Tree, LEAF};
 use super::{Change, LexBound, ScoreBound};
 use crate::memory::{Mover, Relocate};
+use crate::structures::parts::{Totals, IS_BUILT};
 use std::cmp::Ordering;
 
 /// A sorted set in the large encoding.
@@ -20,6 +22,9 @@ pub struct Large {
     /// purged.
     dead: Vec<Subtree>,
     next: Vec<Entry>,
+    /// The root of a set in parts, which has no members of its own. A build without parts has no room for it.
+    trees: [Option<Trees>; IS_BUILT as usize],
+    pub totals: Totals,
 }
 
 impl Relocate for Large {
@@ -28,16 +33,47 @@ impl Relocate for Large {
         self.tree.relocate(mover);
         mover.vector(&mut self.dead);
         mover.vector(&mut self.next);
+        self.trees_mut().into_iter().for_each(|trees| trees.relocate(mover));
     }
 }
 
 impl Large {
     pub fn new(seed: u64) -> Self {
-        Large { members: Members::new(seed), tree: Tree::new(), dead: Vec::new(), next: Vec::new() }
+        Large {
+            members: Members::new(seed),
+            tree: Tree::new(),
+            dead: Vec::new(),
+            next: Vec::new(),
+            trees: Default::default(),
+            totals: Totals::default(),
+        }
+    }
+
+    pub fn seed(&self) -> u64 {
+        self.members.seed()
+    }
+
+    #[inline(always)]
+    pub(super) fn trees(&self) -> Option<&Trees> {
+        self.trees.first()?.as_ref()
+    }
+
+    pub(super) fn trees_mut(&mut self) -> Option<&mut Trees> {
+        self.trees.first_mut()?.as_mut()
+    }
+
+    pub(super) fn trees_or_new(&mut self) -> &mut Trees {
+        self.trees.first_mut().expect("this build has parts").get_or_insert_default()
+    }
+
+    /// A set in parts would otherwise seem empty.
+    #[inline(always)]
+    fn assert_resident(&self) {
+        assert!(self.trees().is_none(), "the set is in parts");
     }
 
     pub fn len(&self) -> usize {
-        self.tree.len()
+        self.trees().map_or(self.tree.len(), Trees::len)
     }
 
     /// The number of members, including dead ones.
@@ -48,6 +84,7 @@ impl Large {
     /// The ID of a member, unless it is missing or dead.
     #[inline]
     fn find(&self, hash: u64, member: &[u8]) -> Option<u32> {
+        self.assert_resident();
         self.members.find(hash, member).filter(|&id| !self.has_dead() || self.is_live(id))
     }
 
@@ -62,6 +99,7 @@ impl Large {
 
     /// Removes the ranks from `start` up to, but excluding, `end`. O(log n).
     pub fn cut(&mut self, start: usize, end: usize) {
+        self.assert_resident();
         let mut loose = Vec::new();
         self.tree.cut(start, end, &mut loose, &mut self.dead);
         loose.into_iter().for_each(|id| self.members.remove(id));
@@ -112,7 +150,10 @@ impl Large {
     }
 
     pub fn heap_bytes(&self) -> usize {
-        self.members.heap_bytes() + self.tree.heap_bytes() + self.dead.capacity() * size_of::<Subtree>()
+        self.trees().map_or(0, Trees::heap_bytes)
+            + self.members.heap_bytes()
+            + self.tree.heap_bytes()
+            + self.dead.capacity() * size_of::<Subtree>()
     }
 
     pub fn score(&self, member: &[u8]) -> Option<f64> {
@@ -176,6 +217,7 @@ impl Large {
     }
 
     pub fn cursor(&self, rank: usize) -> Option<Cursor> {
+        self.assert_resident();
         self.tree.cursor(rank)
     }
 
@@ -187,6 +229,7 @@ impl Large {
 
     pub fn take(&mut self, rank: usize, take: impl FnOnce(&[u8], f64)) -> bool {
         self.tidy();
+        self.assert_resident();
         let Some(place) = self.tree.find_rank(rank) else { return false };
         let (score, id) = self.tree.remove(&place);
         take(self.members.member(id), score);
@@ -195,6 +238,7 @@ impl Large {
     }
 
     pub fn count_below(&self, bound: ScoreBound) -> usize {
+        self.assert_resident();
         self.tree.count_before(|score, _| bound.above(score))
     }
 
@@ -203,6 +247,7 @@ impl Large {
     }
 
     pub fn lex_below(&self, bound: LexBound) -> usize {
+        self.assert_resident();
         self.tree.count_before(|_, id| bound.above(self.members.member(id)))
     }
 
@@ -211,6 +256,7 @@ impl Large {
     }
 
     pub fn scan(&self, cursor: u64, count: usize, mut visit: impl FnMut(&[u8], f64)) -> u64 {
+        self.assert_resident();
         self.members.scan(cursor, count, |id| {
             if !self.has_dead() || self.is_live(id) {
                 visit(self.members.member(id), self.members.score(id));

@@ -123,6 +123,10 @@ impl Members {
         }
     }
 
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
     /// Number of members.
     pub fn len(&self) -> usize {
         self.len

@@ -5,9 +5,12 @@
 //! excluding long members (Redis takes 112). Operations are O(log n), and none rehashes the whole index.
 //!
 //! Scores are never NaN, and -0 equals 0. Ranks count from 0 at the lowest score, or at the highest with `reverse`.
+//!
+//! With `maxstorage`, a large set can be in parts. It is then used through the methods of `parts.rs`, and the others panic.
 
 mod large;
 mod members;
+mod parts;
 mod small;
 #[cfg(test)]
 mod tests;
@@ -19,6 +22,7 @@ use crate::structures::block::PackedBox;
 use crate::structures::listpack::{self, Item, Listpack};
 use crate::structures::Limits;
 use large::Large;
+pub use parts::Excerpt;
 use small::{read_score, Small};
 
 /// The result of an insert.
@@ -130,6 +134,9 @@ impl Relocate for SortedSet {
 
 impl std::fmt::Debug for SortedSet {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.has_parts() {
+            return out.debug_list().entries(self.sorted_parts()).finish();
+        }
         out.debug_list().entries(self.iter()).finish()
     }
 }

@@ -1,0 +1,199 @@
+//! The writes to a sorted set in parts. Each works out its result first, which is all that can fail.
+//!
+//! Usually the result is a run of edits, which the root buffers and the log gets instead of the command (`commands::parts`).
+//! If a write concerns so much of the set that its edits would take more memory than the members, it builds the new set in
+//! memory instead. A write therefore never needs much more memory than it would without parts.
+
+use crate::commands::parts::{log_resolved, reserve_record, EDITS, MAX_LOGGED, MEMBERS};
+use crate::commands::{Context, Size};
+use crate::memory::{note_shortage, room_for, Need};
+use crate::resp::Fault;
+use crate::structures::listpack::Item;
+use crate::structures::order::sort_by;
+use crate::structures::parts::sorted::{Builder, Record, Run, RECORD_BYTES};
+use crate::structures::parts::{ForKey, Kind, Root};
+use crate::structures::sorted_set::{SortedSet, Span};
+
+/// The most members of a set. Only one in parts can get there.
+const MAX_LENGTH: i64 = i32::MAX as i64;
+
+/// While an edit is buffered, it exists about this many times: in both trees, in its record and in the log.
+const COPIES: usize = 5;
+
+/// Changes a set in memory, and returns whether it has.
+type Change<'c> = &'c mut dyn FnMut(&mut SortedSet) -> Result<bool, Fault>;
+
+/// The error if a run of `bytes` does not fit in memory.
+fn shortage(bytes: usize) -> Fault {
+    note_shortage(Need::default().piece(2 * bytes).piece(bytes).blocks(2 * bytes, 0).clone(), 0);
+    Fault::NO_MEMORY
+}
+
+fn open<'c>(ctx: &'c mut Context, key: &[u8]) -> Result<&'c mut SortedSet, Fault> {
+    ctx.keys.opened_sorted_set(key).ok_or(Fault::NoSuchKey)
+}
+
+/// The likely size of some members of a set in parts.
+pub(in crate::commands) fn estimate(set: &SortedSet, count: usize) -> Size {
+    let mut size = Size::default();
+    size.add_many(count, set.mean_member_bytes());
+    size
+}
+
+/// The memory for one edit of each of these members.
+fn need_to_edit(size: Size) -> Need {
+    let bytes = size.with(RECORD_BYTES).min(isize::MAX as usize / COPIES);
+    Need::default().piece(bytes).piece(bytes).blocks((COPIES - 2) * bytes, size.longest).clone()
+}
+
+/// Runs `change` on a set in memory that has at least these members, and repeats what it does in the set at `key`.
+#[inline(never)]
+pub(in crate::commands) fn change_members<'m>(
+    ctx: &mut Context,
+    key: &[u8],
+    members: impl Iterator<Item = &'m [u8]> + Clone,
+    change: Change,
+) -> Result<(), Fault> {
+    let size = members.clone().map(<[u8]>::len).collect();
+    change_named(ctx, key, size, &mut members.map(Item::Bytes), change)
+}
+
+fn change_named(
+    ctx: &mut Context,
+    key: &[u8],
+    size: Size,
+    members: &mut dyn Iterator<Item = Item>,
+    change: Change,
+) -> Result<(), Fault> {
+    let set = open(ctx, key)?;
+    // A new score takes two edits, and the member is copied before and after.
+    let twice = size.plus(size);
+    let whole = estimate(set, set.len()).plus(size).as_sorted_copy();
+    if whole.total() < need_to_edit(twice).total().saturating_add(twice.as_sorted_copy().total()) {
+        ctx.room.reserve(&whole)?;
+        let set = open(ctx, key)?;
+        let mut copy = set.copy_spans(&[set.all()]).for_key(key)?;
+        // The estimate may have been too low.
+        ctx.room.reserve(size.as_sorted_copy().piece(4 * copy.len()))?;
+        return if change(&mut copy)? { replace_and_log(ctx, key, copy) } else { Ok(()) };
+    }
+    ctx.room.reserve(&twice.as_sorted_copy())?;
+    let before = open(ctx, key)?.copy_members(members).for_key(key)?;
+    ctx.room.reserve(&size.as_sorted_copy())?;
+    let mut after = before.clone();
+    if !change(&mut after)? {
+        return Ok(());
+    }
+    let edits = edits_between(&before, &after).ok_or_else(|| shortage(twice.with(size_of::<Record>())))?;
+    drop((before, after));
+    edit_and_log(ctx, key, edits)
+}
+
+/// The edits that turn one set in the large encoding into another. Returns `None` if there is no memory for them.
+fn edits_between(before: &SortedSet, after: &SortedSet) -> Option<Builder> {
+    let mut records = room_for(before.len() + after.len())?;
+    for (set, other, is_removal) in [(before, after, true), (after, before, false)] {
+        for (member, score) in set.iter() {
+            let Item::Bytes(member) = member else { unreachable!("the large encoding has no integers") };
+            if other.score(member).map(f64::to_bits) != Some(score.to_bits()) {
+                records.push(Record { member, score, is_removal });
+            }
+        }
+    }
+    // Sorting allocates a word for each.
+    drop(room_for::<usize>(records.len())?);
+    sort_by(&mut records, |a, b| a.key(Kind::ByScore).cmp(&b.key(Kind::ByScore)));
+    let mut edits = Builder::default();
+    records.into_iter().try_for_each(|record| edits.push(record))?;
+    Some(edits)
+}
+
+/// Removes a span of ranks. If neither its edits nor the other members fit in memory, it is refused before it is read.
+#[inline(never)]
+pub(super) fn remove_span(ctx: &mut Context, key: &[u8], span: Span) -> Result<(), Fault> {
+    if span.count == 0 {
+        return Ok(());
+    }
+    let set = open(ctx, key)?;
+    let removed = estimate(set, span.count);
+    let rest = estimate(set, set.len() - span.count).as_sorted_copy();
+    if rest.total() < need_to_edit(removed).total() {
+        ctx.room.reserve(&rest)?;
+        let set = open(ctx, key)?;
+        let end = span.start + span.count;
+        let kept = [Span { start: 0, count: span.start }, Span { start: end, count: set.len() - end }];
+        let copy = set.copy_spans(&kept).for_key(key)?;
+        return replace_and_log(ctx, key, copy);
+    }
+    ctx.room.reserve(&need_to_edit(removed))?;
+    let mut edits = Builder::default();
+    let pushed = open(ctx, key)?.push_records(span, true, &mut edits).for_key(key)?;
+    pushed.ok_or_else(|| shortage(edits.run().size().max(removed.with(RECORD_BYTES))))?;
+    edit_and_log(ctx, key, edits)
+}
+
+/// The record of a run, once the log has room for it.
+fn record_of(ctx: &mut Context, key: &[u8], tag: u8, run: Builder) -> Result<Box<[u8]>, Fault> {
+    let size = run.run().size();
+    let record = run.finish_after(&[tag]).ok_or_else(|| shortage(size))?;
+    reserve_record(ctx, key, record.len())?;
+    Ok(record)
+}
+
+fn edit_and_log(ctx: &mut Context, key: &[u8], edits: Builder) -> Result<(), Fault> {
+    if open(ctx, key)?.len() as i64 + edits.run().balance() > MAX_LENGTH {
+        return Err(Fault::Text("ERR the sorted set would exceed 2147483647 members"));
+    }
+    let record = record_of(ctx, key, EDITS, edits)?;
+    let set = open(ctx, key)?;
+    set.apply_edits(set.prepare_edits(Run::new(&record[1..])).for_key(key)?);
+    log_resolved(ctx, key, record);
+    Ok(())
+}
+
+/// The log gets the members of a small set. For a large one it gets the command, whose replay reads the parts again.
+fn replace_and_log(ctx: &mut Context, key: &[u8], new: SortedSet) -> Result<(), Fault> {
+    let bytes = new.iter().map(|(member, _)| member.len()).collect::<Size>().with(RECORD_BYTES);
+    if bytes <= MAX_LOGGED {
+        let mut members = Builder::default();
+        new.push_records(new.all(), false, &mut members).for_key(key)?.ok_or_else(|| shortage(bytes))?;
+        let record = record_of(ctx, key, MEMBERS, members)?;
+        log_resolved(ctx, key, record);
+    } else {
+        ctx.keys.space().count_replay_reads(bytes as u64);
+    }
+    let set = open(ctx, key)?;
+    set.become_resident(new);
+    set.totals_mut().note_edit();
+    Ok(())
+}
+
+/// Repeats a logged change.
+pub(in crate::commands) fn replay(ctx: &mut Context, key: &[u8], tag: u8, records: &[u8]) -> Result<(), Fault> {
+    let records = Run::checked(records).ok_or(Fault::Syntax)?;
+    let set = ctx.keys.sorted_set_mut(key)?.ok_or(Fault::NoSuchKey)?;
+    if tag == EDITS && set.has_parts() {
+        set.apply_edits(set.prepare_edits(records).for_key(key)?);
+    } else {
+        replay_in_memory(ctx, key, tag, records)?;
+    }
+    ctx.keys.dirty(1);
+    ctx.keys.remove_if_empty(key);
+    Ok(())
+}
+
+fn replay_in_memory(ctx: &mut Context, key: &[u8], tag: u8, records: Run) -> Result<(), Fault> {
+    let limits = ctx.keys.space().limits.sorted_set;
+    let additions = records.iter().filter(|record| !record.is_removal);
+    ctx.room.reserve(&additions.clone().map(|record| record.member.len()).collect::<Size>().as_sorted_set())?;
+    let set = open(ctx, key)?;
+    if tag == MEMBERS {
+        set.prepare(usize::MAX, &limits);
+        set.replace_members(records);
+        return Ok(());
+    }
+    // A replay lacks the parts if a script had hidden writes from the log.
+    records.iter().filter(|record| record.is_removal).for_each(|record| _ = set.remove(record.member));
+    additions.for_each(|record| _ = set.insert(record.member, record.score, &limits));
+    Ok(())
+}
