@@ -200,13 +200,13 @@ export const MAXSTORAGE_STEPS = {
     await world.absorbEvictions("DEBUG UNLOAD-KEYS");
   },
 
-  /** The steps in `during` write only small keys, within `maxstorage`. However full memory is, all must be kept. */
+  /** The steps in `during` write only small keys or parts, within `maxstorage`. However full memory is, all must be kept. */
   async fits({ statistics }, { during }, run) {
     const before = { ...statistics };
     for (const step of during) await run(step);
     for (const name of ["refusals", "evicted keys"]) {
       const count = statistics[name] - (before[name] ?? 0);
-      if (count > 0) throw new Failure(`${name} although small keys fit in storage`, `${count} ${name}`);
+      if (count > 0) throw new Failure(`${name} although the data fits in storage`, `${count} ${name}`);
     }
   },
 

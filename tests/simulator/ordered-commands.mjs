@@ -1,6 +1,6 @@
 // Generates commands for a few lists and streams of hundreds of elements. Almost all are valid, and reach into the middle.
-// It sees no replies, so it only estimates what a key contains. data.mjs expands its placeholders.
 import { range } from "../memory/support/values.mjs";
+import { argvOf, CollectionCommands, elementOf, KEY_COMMANDS, USUAL_LENGTH } from "./collection-commands.mjs";
 
 export const LISTS = ["l1", "l2", "l3"];
 export const STREAMS = ["x1", "x2", "x3"];
@@ -16,25 +16,12 @@ const CLAIMING_GROUP = "G3";
 const CONSUMERS = ["C1", "C2", "C3"];
 const ENDS = ["LEFT", "RIGHT"];
 
-/** About the length that keys reach. */
-const USUAL_LENGTH = 400;
-
 /** IDs lie in the future, so that `*` only increments the sequence number. */
 const FIRST_MS = 4_000_000_000_000;
 const IDS_PER_MS = 3;
 
-/** Size 0 is an integer. The rare sizes exceed a leaf, and then a node. */
-const SIZES = [0, 0, 8, 8, 8, 12, 20, 70];
-const RARE_SIZES = [300, 300, 5000, 9000];
-const RARE_INTERVAL = 53;
-
 /** These recur all over a list. */
 const COMMON_ELEMENTS = ["a", "b", "7", "", "<member:0:40>"];
-
-function elementOf(index) {
-  const sizes = index % RARE_INTERVAL === 0 ? RARE_SIZES : SIZES;
-  return `<member:${index}:${sizes[index % sizes.length]}>`;
-}
 
 const idOf = (index) => `${FIRST_MS + Math.floor(index / IDS_PER_MS)}-${index % IDS_PER_MS}`;
 
@@ -135,26 +122,10 @@ const PINNING_COMMANDS = {
   XCFGSET: (make, key) => [key, "IDMP-MAXSIZE", make.count(10)],
 };
 
-/** `other` is a key of the same type. */
-const KEY_COMMANDS = {
-  COPY: (make, key, other) => [key, make.inheriting(key, other), "REPLACE"],
-  RENAME: (make, key, other) => [key, make.inheriting(key, other)],
-  RESTORE: (make, key, other) => [make.inheriting(key, other), 0, `<dump:${key}>`, "REPLACE"],
-  PEXPIRE: (make, key) => [key, make.pick([50, 3000, 600_000, 86_400_000])],
-  PERSIST: (_, key) => [key],
-  UNLINK: (_, key) => [key],
-  OBJECT: (_, key) => ["ENCODING", key],
-};
-
 /** Scattered removals leave tombstones, whose merging depends on their number. */
 const FREQUENT = ["LREM", "LINSERT", "LSET", "XDEL", "XDEL", "XREADGROUP", "XREADGROUP", "XADD", "COPY"];
 
-const isBlocking = ([name]) => name.startsWith("B");
-
-export class OrderedCommands {
-  #random;
-  /** For each key, the number of elements or IDs that have been generated. */
-  #added = new Map([...LISTS, ...STREAMS].map((key) => [key, 1]));
+export class OrderedCommands extends CollectionCommands {
   #approximatePercent;
   #listCommands;
 
@@ -166,82 +137,35 @@ export class OrderedCommands {
    * @param {boolean} [options.claimsInAnyOrder] only for streams that are never reloaded
    */
   constructor(random, { approximatePercent, storesSorts, claimsInAnyOrder = false }) {
+    super(random, [...LISTS, ...STREAMS]);
     this.#listCommands = { ...LIST_COMMANDS, ...(storesSorts && { SORT }) };
     this.claimsInAnyOrder = claimsInAnyOrder;
-    this.#random = random;
     this.#approximatePercent = approximatePercent;
   }
 
-  pick(items) {
-    return this.#random.pick(items);
-  }
-
-  maybe(...words) {
-    return this.#random.percent(50) ? words : [];
-  }
-
-  rarely(...words) {
-    return this.#random.percent(20) ? words : [];
-  }
-
-  count(max = USUAL_LENGTH) {
-    return this.#random.logUniform(1, max);
-  }
-
-  /** A distance from one end: short, or anywhere. */
-  #distance() {
-    return this.pick([this.count() - 1, this.#random.below(USUAL_LENGTH)]);
-  }
-
-  position() {
-    return this.pick([this.#distance(), -1 - this.#distance()]);
-  }
-
-  limit() {
-    return this.maybe("LIMIT", this.#distance(), this.count());
-  }
-
-  #next(key) {
-    const index = this.#added.get(key);
-    this.#added.set(key, index + 1);
-    return index;
-  }
-
-  #recent(key) {
-    const added = this.#added.get(key);
-    return added - (this.#distance() % added);
-  }
-
-  /** Notes that `target` receives the contents of `source`, and returns it. */
-  inheriting(source, target) {
-    const added = Math.max(this.#added.get(source), this.#added.get(target));
-    this.#added.set(source, added).set(target, added);
-    return target;
-  }
-
   element(key) {
-    return this.pick([this.pick(COMMON_ELEMENTS), elementOf(this.#recent(key))]);
+    return this.pick([this.pick(COMMON_ELEMENTS), elementOf(this.recent(key))]);
   }
 
   /** Some are a run of equal elements, whose removal empties whole leaves. */
   newElements(key, count) {
-    if (this.#random.percent(10)) return Array(count).fill(this.pick(COMMON_ELEMENTS));
-    return range(count, () => (this.#random.percent(30) ? this.pick(COMMON_ELEMENTS) : elementOf(this.#next(key))));
+    if (this.random.percent(10)) return Array(count).fill(this.pick(COMMON_ELEMENTS));
+    return range(count, () => (this.random.percent(30) ? this.pick(COMMON_ELEMENTS) : elementOf(this.next(key))));
   }
 
   id(key) {
-    return idOf(this.#recent(key));
+    return idOf(this.recent(key));
   }
 
   newId(key) {
-    return idOf(this.#next(key));
+    return idOf(this.next(key));
   }
 
   /** Scattered IDs, which may repeat, or consecutive ones. */
   ids(key) {
     const count = this.count(60);
-    if (this.#random.percent(60)) return range(count, () => this.id(key));
-    const first = this.#recent(key);
+    if (this.random.percent(60)) return range(count, () => this.id(key));
+    const first = this.recent(key);
     return range(count, (at) => idOf(first + at));
   }
 
@@ -256,7 +180,7 @@ export class OrderedCommands {
 
   /** Most entries have the fields of their node's first entry, which are then stored only once. */
   newEntry(key) {
-    const index = this.#next(key);
+    const index = this.next(key);
     return [idOf(index), "f", elementOf(index), this.rarely("g", this.pick(COMMON_ELEMENTS))];
   }
 
@@ -265,13 +189,13 @@ export class OrderedCommands {
   }
 
   trimming(key) {
-    const length = this.#random.percent(5) ? this.count() - 1 : USUAL_LENGTH / 4 + this.#random.below(USUAL_LENGTH);
-    const oldest = idOf(Math.max(0, this.#added.get(key) - length));
+    const length = this.random.percent(5) ? this.count() - 1 : USUAL_LENGTH / 4 + this.random.below(USUAL_LENGTH);
+    const oldest = idOf(Math.max(0, this.added.get(key) - length));
     const [strategy, threshold] = this.pick([
       ["MAXLEN", length],
       ["MINID", oldest],
     ]);
-    if (!this.#random.percent(this.#approximatePercent)) return [this.references(), strategy, threshold];
+    if (!this.random.percent(this.#approximatePercent)) return [this.references(), strategy, threshold];
     return [this.references(), strategy, "~", threshold, this.maybe("LIMIT", this.count(100) - 1)];
   }
 
@@ -283,43 +207,22 @@ export class OrderedCommands {
     return this.pick([0, 0, 1000]);
   }
 
-  #command(key) {
+  command(key) {
     const isList = LISTS.includes(key);
     const usual = isList ? this.#listCommands : STREAM_COMMANDS;
     const rare = key === STREAMS.at(-1) ? this.pick([KEY_COMMANDS, PINNING_COMMANDS]) : KEY_COMMANDS;
-    const commands = this.#random.percent(12) ? rare : usual;
+    const commands = this.random.percent(12) ? rare : usual;
     const name = this.pick([...Object.keys(commands), ...FREQUENT.filter((other) => other in commands)]);
-    return [name, commands[name](this, key, this.pick(isList ? LISTS : STREAMS))].flat(Infinity).map(String);
-  }
-
-  anyKey() {
-    return this.pick([...LISTS, ...STREAMS]);
+    return argvOf(name, commands[name](this, key, this.pick(isList ? LISTS : STREAMS)));
   }
 
   /** A `request` step that adds many elements to a key. */
-  growth(key = this.anyKey(), count = 20 + this.#random.below(USUAL_LENGTH / 2)) {
+  growth(key = this.anyKey(), count = 20 + this.random.below(USUAL_LENGTH / 2)) {
     const create = (group) => ["XGROUP", "CREATE", key, group, "0"];
     const groups = ["G1", ...this.rarely("G2"), ...this.rarely(CLAIMING_GROUP)];
     const commands = LISTS.includes(key)
       ? range(4, () => [this.pick(["LPUSH", "RPUSH"]), key, ...this.newElements(key, Math.ceil(count / 4))])
       : [...range(count, () => ["XADD", key, ...this.newEntry(key).flat()]), ...groups.map(create)];
     return { kind: "request", form: this.pick(["plain", "plain", "multi"]), commands };
-  }
-
-  /** The steps that give every key its first elements. */
-  firstSteps() {
-    return [...LISTS, ...STREAMS].map((key) => this.growth(key, USUAL_LENGTH / 2 + this.#random.below(USUAL_LENGTH)));
-  }
-
-  /** A `request` step with one command, or with several that mostly use the same key. */
-  request() {
-    const random = this.#random;
-    if (random.percent(8)) return this.growth();
-    const key = this.anyKey();
-    const count = random.percent(70) ? 1 : 2 + random.below(5);
-    const commands = range(count, () => this.#command(random.percent(80) ? key : this.anyKey()));
-    // Inside a transaction, a blocking command returns at once.
-    if (commands.some(isBlocking)) return { kind: "request", form: "multi", commands };
-    return { kind: "request", form: count === 1 ? "plain" : this.pick(["multi", "eval", "fcall"]), commands };
   }
 }

@@ -11,9 +11,16 @@ import {
   tokensOf,
 } from "./commands.mjs";
 import { DATABASES, JSON_SHAPES, ORDERS } from "./data.mjs";
-import { partSettings, withParts } from "./parts.mjs";
+import { partSettings, sortedSetSettings, withParts } from "./parts.mjs";
 import { Random } from "./random.mjs";
-import { hasTinyParts, scenarioOf, scenarioSettings, scenarioSteps, temporaryNeeds } from "./scenarios.mjs";
+import {
+  hasTinyParts,
+  scenarioOf,
+  scenarioSettings,
+  scenarioSteps,
+  temporaryNeeds,
+  usesSortedSets,
+} from "./scenarios.mjs";
 
 /**
  * @typedef {object} Settings
@@ -27,6 +34,7 @@ import { hasTinyParts, scenarioOf, scenarioSettings, scenarioSteps, temporaryNee
  * @property {number} [maxstorage]
  * @property {"packs" | "rows" | "sqlite"} [disk] with `maxstorage`: a store that can fail, see disk.mjs and sqlite-disk.mjs
  * @property {number} [partSize] the argument of DEBUG PART-SIZE
+ * @property {boolean} [usesSortedSets] whether most requests use sorted sets in parts, instead of lists and streams
  * @property {string} [appendfsync]
  * @property {boolean} [replicaHasMaxstorage]
  * @property {"redis" | "redis8" | null} reference
@@ -464,6 +472,7 @@ export function planOf(seed, references, hasMaxstorage = usesMaxstorage(seed)) {
   const scenario = hasMaxstorage ? scenarioOf(seed) : undefined;
   if (scenario) Object.assign(settings, scenarioSettings(scenario, random));
   if (hasMaxstorage && hasTinyParts(seed)) Object.assign(settings, partSettings(settings, random));
+  if (hasMaxstorage && usesSortedSets(seed)) Object.assign(settings, sortedSetSettings(settings, random));
   const hasTurnover = !hasMaxstorage && startsWithTurnover(seed, settings.memoryLimit);
   const types = Object.keys(KEYS_BY_GROUP);
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));

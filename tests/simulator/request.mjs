@@ -55,6 +55,10 @@ export class Request {
     return this.declarations.some(({ name, keys }) => keys.length === 0 || name.startsWith("sort"));
   }
 
+  get usesSortedSets() {
+    return this.declarations.some(({ group }) => group === "sorted-set" || group === "geo");
+  }
+
   get bytes() {
     return this.wire.reduce((sum, argv) => argv.reduce((total, arg) => total + arg.length + 16, sum), 0);
   }

@@ -17,7 +17,7 @@ const MAX_PAGED_BYTES = 12 << 10;
 /** The pages of one hash tag take at least this many keys, with the smallest `memoryLimit` of any plan. */
 const MAX_TAGGED_KEYS = 10_000;
 
-const TYPES_WITH_PARTS = ["list", "stream"];
+const TYPES_WITH_PARTS = ["list", "stream", "zset"];
 
 /** A stored root rounds by up to a 1,024th. Tiny parts can take four times the memory of their elements. */
 const ROUNDING_SHARE = 4 / 1024;

@@ -348,6 +348,9 @@ const PARTS_SCENARIOS = {
 
 export const hasTinyParts = (seed) => seed > 5000 && seed % PARTS_INTERVAL in PARTS_SCENARIOS;
 
+/** From seed 8001 on, about half of those use sorted sets. */
+export const usesSortedSets = (seed) => hasTinyParts(seed) && seed > 8000 && seed % 29 < 15;
+
 /** Returns undefined for a seed that mixes all steps. */
 export function scenarioOf(seed) {
   if (hasTinyParts(seed)) return PARTS_SCENARIOS[seed % PARTS_INTERVAL];

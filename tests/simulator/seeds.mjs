@@ -16,7 +16,12 @@ export const MAXSTORAGE_SEEDS = [65, 110, 227, 236, 290, 308, 371, 407, 479, 118
 export const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
 
 /** These have tiny parts: in a full SQLite, with rollbacks, with changed limits, and with faults, replicas and a migration. */
-export const PARTS_SEEDS = [5348, 5276, 5771, 6338, 5123];
+const LIST_SEEDS = [5348, 5276, 5771, 6338, 5123];
+
+/** These have sorted sets in tiny parts: with faults, with a replica and a migration, with changed limits, and with rollbacks. */
+export const SORTED_SET_SEEDS = [8066, 8219, 8336, 8354];
+
+export const PARTS_SEEDS = [...LIST_SEEDS, ...SORTED_SET_SEEDS];
 
 /** These follow stall-scenarios.mjs. In the first group, a limit refuses the growth of collections, or KEYS. */
 export const REFUSAL_SEEDS = [4421, 4214, 3251, 4674, 4766, 4973];

@@ -13,6 +13,7 @@ import {
   PAGING_SEEDS,
   PARTS_SEEDS,
   REFUSAL_SEEDS,
+  SORTED_SET_SEEDS,
   STALL_SEEDS,
 } from "./seeds.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
@@ -78,6 +79,23 @@ test("the seeds with tiny parts read them, but not in a replay", async () => {
     replays += statistics["replays without reads"] ?? 0;
   }
   assert.ok(replays > 0);
+});
+
+test("the seeds with sorted sets in parts read them, execute each of their commands, and scan across restarts", async () => {
+  const totals = {};
+  for (const seed of SORTED_SET_SEEDS) {
+    const { statistics } = await outcomeOf(seed);
+    assert.ok(statistics["sorted-set requests that read parts"] > 0, `seed ${seed}`);
+    for (const [name, count] of Object.entries(statistics)) totals[name] = (totals[name] ?? 0) + count;
+  }
+  const commands = DATA_COMMANDS.filter(({ group }) => group === "sorted-set" || group === "geo");
+  const checks = ["complete scans", "scans that continued after a restart", "replays without reads"];
+  const events = ["injected faults", "crashes", "rolled back transactions", "changes of limits", "migrations"];
+  const expected = [...commands.map(({ name }) => `command ${name}`), ...checks, ...events];
+  assert.deepEqual(
+    expected.filter((name) => !totals[name]),
+    [],
+  );
 });
 
 test("the seeds with growing collections and with KEYS reach their limit", async () => {

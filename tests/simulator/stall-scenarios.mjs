@@ -21,17 +21,22 @@ function sessions(prefix, bytes, size) {
   return { kind: "populate", group: "string", prefix, first: 0, count, size, ttls: [LONG_TTL] };
 }
 
-/** Collections grow until each is refused, one after another or in turn. A queue and small keys must keep working. */
+/**
+ * Collections grow one after another or in turn: a hash or a set until it is refused, and one in parts beyond the memory.
+ * A queue and small keys must keep working.
+ */
 const growingCollections = {
   settings: (random) => ({ ...OBJECT, memoryLimit: random.pick([6, 8]) * MB, policy: "noeviction" }),
   steps({ random, capacity, settings }) {
-    const group = random.pick(["sorted-set", "sorted-set", "set", "hash", "list"]);
+    const group = random.pick(["hash", "sorted-set", "set", "hash", "list"]);
     const size = random.logUniform(50, 400);
     const jobs = Math.ceil((random.pick([0.05, 0.15]) * capacity) / 50);
     const fill = { kind: "fill", first: 0, order: "sorted", ttl: 0 };
     const keys = range(random.pick([2, 3, 3, 4]), (at) => `large:${at}`);
     // The writes are small, so that the last one leaves no room by chance.
     const growth = { ...fill, group, size, count: Math.ceil(capacity / size), batch: Math.ceil(8000 / size) };
+    if (group === "sorted-set") growth.order = "shuffled";
+    const hasParts = group === "list" || group === "sorted-set";
     // Taking turns loads and stores a whole collection for each write, so it uses fewer.
     const inTurn = { ...growth, kind: "grow", keys, batch: 8 * growth.batch };
     const growths = settings.seed % 2 ? keys.map((key) => ({ ...growth, key })) : [inTurn];
@@ -39,7 +44,7 @@ const growingCollections = {
     return [
       { ...fill, group: "list", key: "jobs", size: 50, count: jobs, batch: 1000 },
       sessions("session:", 50_000, 300),
-      ...growths.flatMap((step) => [step, ...others]),
+      ...growths.flatMap((step) => [hasParts ? { kind: "fits", during: [step] } : step, ...others]),
       { kind: "restart", downtime: 0, compare: false },
       ...others,
       // A comparison needs room to read them.

@@ -5,6 +5,7 @@ import { MAXSTORAGE_STEPS } from "./maxstorage.mjs";
 import { MIGRATION_STEPS } from "./migration.mjs";
 import { REOPENING_STEPS } from "./reopening.mjs";
 import { ROLLBACK_STEPS } from "./rollbacks.mjs";
+import { SCAN_STEPS } from "./scans.mjs";
 import { ask } from "./wire.mjs";
 
 /** Filling stops after this many pipelines that a limit has interfered with. */
@@ -73,6 +74,7 @@ const STEPS = {
   ...MIGRATION_STEPS,
   ...REOPENING_STEPS,
   ...ROLLBACK_STEPS,
+  ...SCAN_STEPS,
 
   async request(world, { form, commands }) {
     if (world.statistics["reply bytes"] > MAX_REPLY_BYTES || world.statistics["reply lines"] > MAX_REPLY_LINES) return;

@@ -11,6 +11,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @typedef {object} Demand What a request asks for.
  * @property {number} keys the number of keys that it names
  * @property {number} bytes the memory of its arguments, its reply and its keys
+ * @property {number} [tinyLeaves] with DEBUG PART-SIZE, how many leaves of a sorted set those bytes fill
  *
  * @typedef {object} Database
  * @property {number} memoryLimit
@@ -39,6 +40,9 @@ const COLD_READ_BYTES = 32 << 10;
 
 /** A smaller value leaves memory only in a page. */
 const MIN_STORED_BYTES = 1024;
+
+/** A sorted set has two trees, and a tiny index page is rewritten about as often as a leaf, because it buffers few edits. */
+const PARTS_PER_TINY_LEAF = 4;
 
 /** A checkpoint passes at most this much to the store at once. */
 const SLICE_BYTES = MB;
@@ -83,7 +87,7 @@ function workToFree(bytes, database) {
  * @param {Database} database
  * @returns {Work}
  */
-function usualWork({ keys, bytes }, database) {
+function usualWork({ keys, bytes, tinyLeaves = 0 }, database) {
   // A chunk that it loads, or that a checkpoint encodes, needs memory too.
   const room = bytes + CHUNK_BYTES + database.largest;
   const { rewrittenBytes, values } = workToFree(room, database);
@@ -92,7 +96,7 @@ function usualWork({ keys, bytes }, database) {
   return {
     bytesRead: loaded + rewrittenBytes,
     bytesStored: (1 + CATCH_UP) * bytes + SLICE_BYTES + room + rewrittenBytes,
-    valuesStored: values,
+    valuesStored: values + PARTS_PER_TINY_LEAF * tinyLeaves,
     // Each new page replaces an old one.
     deletions: values + SLICE_DELETIONS,
   };

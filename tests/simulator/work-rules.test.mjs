@@ -52,6 +52,12 @@ test("a large collection may be loaded and stored whole", () => {
   assert.equal(verdict("small", { bytesRead: 8 * MB, bytesStored: 8 * MB }, { largest: 8 * MB }), "ok");
 });
 
+test("a write to a sorted set in tiny parts may store a few parts for each leaf that it fills", () => {
+  const demand = { ...ONE_KEY, tinyLeaves: 100 };
+  assert.equal(verdict("small", { valuesStored: 800 }, { demand }), "ok");
+  assert.equal(verdict("small", ALL_SEGMENTS, { demand }), REWRITES);
+});
+
 test("a refused command may read everything, but not move data out", () => {
   assert.equal(verdict("refused", { bytesRead: 500 * MB }), "ok");
   assert.equal(verdict("refused", ALL_SEGMENTS), "a refused request rewrites too many pages and values");

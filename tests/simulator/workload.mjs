@@ -85,7 +85,9 @@ export class Workload {
     return this.#check(WORK_RULES.small, label, work, { keys, bytes }, async () => {
       const { result, reply, named } = await costOf();
       const total = Math.max(bytes, result) + reply + named;
-      return total <= maxBytes ? { keys, bytes: total } : undefined;
+      const { partSize } = this.#world.settings;
+      const tinyLeaves = partSize && request.writes && request.usesSortedSets ? total / partSize : 0;
+      return total <= maxBytes ? { keys, bytes: total, tinyLeaves } : undefined;
     });
   }
 

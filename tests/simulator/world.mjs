@@ -213,7 +213,10 @@ export class World {
     }
     const reported = subject.takeEvicted();
     this.rules.checkSpared(request, used, reported);
+    const partsRead = this.statistics["parts read"];
     const later = await this.#observe(reported.length);
+    if (request.usesSortedSets && this.statistics["parts read"] > partsRead)
+      this.count("sorted-set requests that read parts");
     // Otherwise the keys were evicted before the request ran, or it makes no difference.
     const isUsed = ({ key }) => request.usesOtherKeys || request.keyNames.includes(key);
     let isOpen =
@@ -485,8 +488,9 @@ export class World {
     if (request.keyNames.length > 8 || this.expiry.affects(request) || this.isShared) return;
     const options = { keys: request.keyNames, hasFieldTtls: await this.model.hasFieldTtls() };
     const actual = await this.subject.contents(options).catch((error) => {
-      // While the store fails, no data can move out to make room for reading.
-      if (!(error.message.startsWith("OOM") && this.rules.hasRecentFault)) throw error;
+      // While the store fails, no data can move out to make room for reading parts.
+      const mayLackRoom = this.rules.hasRecentFault && this.statistics["parts written"] > 0;
+      if (!(mayLackRoom && error.message.startsWith("OOM"))) throw error;
     });
     if ((await this.absorbEvictions("comparison")) > 0 || !actual) return;
     const expected = await contentsOf(this.model.control, options);
