@@ -17,7 +17,7 @@ use crate::structures::listpack::Item;
 use crate::structures::pair::Pair;
 use crate::structures::parts::StoredError;
 use crate::structures::set::Set;
-use crate::structures::sorted_set::{SortedSet, Span};
+use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::{Entry as LogEntry, Fields, Group, Log, Order, Stream, StreamId};
 use std::borrow::Cow;
 
@@ -152,13 +152,13 @@ fn copy_elements(list: &List, index: usize) -> Result<Words<'static>, StoredErro
     elements.into_iter().collect()
 }
 
-/// Copies the scores and members for one command, from a rank of a set in parts on.
+/// Copies the scores and members of a set in parts for one command. They come in the order in which the target looks them up.
 fn copy_members(set: &SortedSet, start: usize) -> Result<Vec<Element<'static>>, StoredError> {
     let mut members = Vec::new();
     let mut size = 0;
     let mut missed = None;
-    set.visit(Span { start, count: set.len() - start }, false, |member, score| {
-        let Some(name) = crate::memory::copy_sparing(member.bytes(&mut [0; 20])) else {
+    set.visit_by_member(start, &mut |member, score| {
+        let Some(name) = crate::memory::copy_sparing(member) else {
             missed = Some(member.len());
             return false;
         };

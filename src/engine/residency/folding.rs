@@ -48,7 +48,8 @@ impl Engine {
     pub(in crate::engine) fn has_roots_to_tidy(&self) -> bool {
         let stored = &self.keyspace.stored;
         // Splices take the room that a transaction has reserved in the log, but far less than the nodes that they free.
-        let can_wait = || self.memory.running.is_in_transaction() && !self.memory.is_over_budget();
+        let is_pressing = || self.memory.is_over_budget() || stored.are_steps_pressing();
+        let can_wait = || self.memory.running.is_in_transaction() && !is_pressing();
         let may_run = || self.may_move_out() && !can_wait() && stored.folding_sizes().is_some();
         stored.next_untidy().is_some() && may_run()
     }

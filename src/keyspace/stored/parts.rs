@@ -22,6 +22,8 @@ pub(super) struct Parts {
     pub(super) store: Option<PartStore>,
     sizes: Sizes,
     untidy: Vec<Handle>,
+    /// One of those is a sorted set whose writes get slower until its steps run.
+    is_pressing: bool,
 }
 
 /// Cached parts refer to the store that caches them.
@@ -138,9 +140,17 @@ impl StoredValues {
         self.parts.first()?.untidy.first().copied()
     }
 
-    /// Removes it from the list.
+    /// Whether the steps should not wait for the end of a transaction.
+    pub fn are_steps_pressing(&self) -> bool {
+        self.parts.first().is_some_and(|parts| parts.is_pressing)
+    }
+
+    /// Removes the root of [`StoredValues::next_untidy`] from the list.
     pub fn pop_untidy(&mut self) {
-        self.parts.iter_mut().for_each(|parts| _ = parts.untidy.remove(0));
+        for parts in &mut self.parts {
+            parts.untidy.remove(0);
+            parts.is_pressing &= !parts.untidy.is_empty();
+        }
     }
 
     /// Begins a step that writes parts. [`StoredValues::end_writing`] must follow, before any other value is stored.
@@ -196,8 +206,10 @@ impl Keyspace {
         };
         let released = root.totals_mut().take_released();
         let may_be_untidy = root.may_be_untidy(sizes);
+        let has_long_edits = root.sorted_set().is_some_and(|set| set.most_edit_bytes() > sizes.leaf_bytes());
         self.release_parts(released);
-        let Some(Parts { untidy, .. }) = self.stored.parts.first_mut() else { return };
+        let Some(Parts { untidy, is_pressing, .. }) = self.stored.parts.first_mut() else { return };
+        *is_pressing |= has_long_edits && !self.replays;
         if may_be_untidy && !self.replays && untidy.len() < MAX_UNTIDY && !untidy.contains(&key) {
             _ = push_sparing(untidy, key);
         }

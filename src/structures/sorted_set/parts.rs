@@ -225,6 +225,12 @@ impl SortedSet {
         Ok(())
     }
 
+    /// Visits the members of a set in parts in the order of their hashes, after the first `skip`, until `visit` returns false.
+    pub fn visit_by_member(&self, skip: usize, visit: &mut dyn FnMut(&[u8], f64) -> bool) -> Read<()> {
+        let tree = self.trees().expect("the set has parts").tree(Kind::ByMember);
+        sorted::visit(tree, skip as u64, Direction::Up, &mut |record| visit(record.member, record.score))
+    }
+
     /// The ranks of all members.
     #[inline(always)]
     pub fn all(&self) -> Span {
@@ -328,12 +334,11 @@ impl SortedSet {
 
     /// Whether [`SortedSet::add_new`] has added a member again. It reads the whole tree by member.
     pub fn has_repeats(&self) -> Read<bool> {
-        let Some(trees) = self.trees() else { return Ok(false) };
         let mut previous = None;
         let mut is_repeated = false;
-        sorted::visit(trees.tree(Kind::ByMember), 0, Direction::Up, &mut |record| {
+        self.visit_by_member(0, &mut |member, _| {
             // The longer hash needs four bytes.
-            let hash = Some(if record.member.len() < 4 { [xxh3(record.member), 0] } else { xxh3_128(record.member) });
+            let hash = Some(if member.len() < 4 { [xxh3(member), 0] } else { xxh3_128(member) });
             is_repeated = std::mem::replace(&mut previous, hash) == hash;
             !is_repeated
         })?;
