@@ -10,11 +10,12 @@
 //!          4 | run                          all the members that are left in a sorted set
 //! ```
 
-use super::{lists, sorted_sets, Context, DataHandler, Handled, Outcome, Size};
+use super::{lists, sorted_sets, Context, DataHandler, Handled, Outcome, Room, Size};
 use crate::keyspace::{Unfolded, Value, ValueRef};
-use crate::memory::{Need, RESERVE};
+use crate::memory::{promise, promised, Need, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::parts::{replay_splice, ForKey, Read, Splice};
+use crate::structures::sorted_set::{SortedSet, Span};
 
 /// The name of the effect, and the first bytes of its records.
 pub const EFFECT: &[u8] = b"PARTS";
@@ -77,15 +78,25 @@ fn unfold_parts(ctx: &mut Context, key: &[u8], in_way: InWay) -> Result<(), Faul
     Ok(())
 }
 
-/// Checks that all parts of a key would fit in memory, for a command that needs the whole collection.
+/// Checks for memory that the command will fill from parts. Each read checks again, so it must not leave this much free as well.
+pub(super) fn reserve_for_reads(room: &mut dyn Room, need: &Need) -> Result<(), Fault> {
+    let before = promised();
+    room.reserve(need).inspect(|()| promise(before))
+}
+
+/// A copy in memory of some members of a sorted set in parts. If they cannot fit, it fails before it reads them.
+pub(super) fn copy_spans(room: &mut dyn Room, key: &[u8], set: &SortedSet, spans: &[Span]) -> Result<SortedSet, Fault> {
+    let count = spans.iter().map(|span| span.count).sum();
+    reserve_for_reads(room, &sorted_sets::estimate(set, count).as_sorted_copy())?;
+    set.copy_spans(spans).for_key(key)
+}
+
+/// Checks that all parts of a list would fit in memory, for a command that needs the whole collection.
 pub(super) fn reserve_whole(ctx: &mut Context, key: &[u8]) -> Result<(), Fault> {
-    if let Some(ValueRef::SortedSet(set)) = ctx.keys.held(key) {
-        return ctx.room.reserve(&sorted_sets::estimate(set, set.len()).as_sorted_copy());
-    }
     let (stored, root) = ctx.keys.peek(key).map_or((0, 0), |entry| (entry.value().part_bytes(), entry.value_bytes(0)));
     let bytes =
         usize::try_from(stored + stored / 8).unwrap_or(usize::MAX).saturating_add(root).min(isize::MAX as usize);
-    ctx.room.reserve(Need::default().blocks(bytes, 0).piece(RESERVE))
+    reserve_for_reads(ctx.room, Need::default().blocks(bytes, 0).piece(RESERVE))
 }
 
 /// Checks for the memory of a record in the log.
@@ -108,16 +119,14 @@ pub(super) fn whole_copy(ctx: &mut Context, key: &[u8]) -> Result<Option<Value>,
     if !ctx.keys.may_have_parts() || !ctx.keys.held(key).is_some_and(ValueRef::has_parts) {
         return Ok(None);
     }
+    if let Some(ValueRef::SortedSet(set)) = ctx.keys.held(key) {
+        return Ok(Some(Value::SortedSet(copy_spans(ctx.room, key, set, &[set.all()])?)));
+    }
     reserve_whole(ctx, key)?;
-    Ok(match ctx.keys.held(key) {
-        Some(ValueRef::List(list)) => {
-            let mut whole = list.clone();
-            whole.root_mut().unfold_all().for_key(key)?;
-            Some(Value::List(whole))
-        }
-        Some(ValueRef::SortedSet(set)) => Some(Value::SortedSet(set.copy_spans(&[set.all()]).for_key(key)?)),
-        _ => None,
-    })
+    let Some(ValueRef::List(list)) = ctx.keys.held(key) else { return Ok(None) };
+    let mut whole = list.clone();
+    whole.root_mut().unfold_all().for_key(key)?;
+    Ok(Some(Value::List(whole)))
 }
 
 fn replay(ctx: &mut Context, args: Args) -> Handled {

@@ -1,6 +1,8 @@
 //! GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands. They share one implementation, and differ in the order
 //! of their arguments and in whether they store the result.
 
+mod parts;
+
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
 use crate::commands::gather::{gather, reply_need, Destination, Top};
@@ -14,8 +16,9 @@ use crate::structures::geohash::search::{Area, Shape};
 use crate::structures::geohash::{self, Cell, Point};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
-use crate::structures::parts::{ForKey, Read};
+use crate::structures::parts::ForKey;
 use crate::structures::sorted_set::{ScoreBound, SortedSet, Span};
+use std::cmp::Ordering;
 
 /// How a command specifies the center of the search.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -243,6 +246,19 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
+    fn order(&self, a: &Match, b: &Match) -> Ordering {
+        match self.descending {
+            Some(true) => b.distance.total_cmp(&a.distance),
+            _ => a.distance.total_cmp(&b.distance),
+        }
+    }
+
+    /// Whether COUNT selects so few of the candidates that only the best should be kept.
+    #[inline(always)]
+    fn wants_few_of(&self, candidates: usize) -> bool {
+        !self.any && (1..candidates / 2).contains(&self.count) && candidates > ALWAYS_GATHERED
+    }
+
     /// Returns the matches in `set`, in their final order. `distance_inside` filters the members in `cells`.
     fn find_matches<'s>(
         &self,
@@ -260,18 +276,15 @@ impl<'a> Search<'a> {
         };
         // COUNT without an order and without ANY selects the nearest members.
         let descending = self.descending.or((self.count > 0 && !self.any).then_some(false));
-        let order = |a: &Match, b: &Match| match descending {
-            Some(true) => b.distance.total_cmp(&a.distance),
-            _ => a.distance.total_cmp(&b.distance),
-        };
+        let order = |a: &Match, b: &Match| self.order(a, b);
         let candidate_total = candidate_count(set, cells);
         let mut nearest = None;
-        if !self.any && (1..candidate_total / 2).contains(&self.count) && candidate_total > ALWAYS_GATHERED {
+        if self.wants_few_of(candidate_total) {
             let rest = || destination(Size { count: self.count, bytes: self.count.saturating_mul(16), longest: 16 });
             let mut top = Top::new(self.count + 1, candidate_total, &order, &rest)?;
             visit(&mut |found, _| top.push(found));
             let mut found = top.finish(0..self.count + 1);
-            let has_ties = found.windows(2).any(|pair| order(&pair[0], &pair[1]).is_eq());
+            let has_ties = has_ties(&found);
             found.truncate(self.count);
             // Redis' order of equal distances depends on all matches, so they are gathered if there is memory for that.
             if !has_ties {
@@ -295,32 +308,6 @@ impl<'a> Search<'a> {
         found.truncate(count);
         found.shrink_to_fit();
         Ok(found)
-    }
-
-    /// A set in memory with the members of a set in parts that [`Search::find_matches`] can return.
-    fn copy_matches(
-        &self,
-        set: &SortedSet,
-        cells: &[Cell],
-        distance_inside: &dyn Fn(Point) -> Option<f64>,
-    ) -> Read<SortedSet> {
-        let mut excerpt = set.excerpt();
-        let mut left = if self.any { self.count } else { usize::MAX };
-        for cell in cells {
-            let (min, max) = cell.scores();
-            let span = set.read_by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max))?;
-            let mut result = Ok(());
-            set.visit(span, false, |member, score| {
-                if distance_inside(geohash::point(score)).is_none() {
-                    return true;
-                }
-                result = excerpt.add(member.bytes(&mut [0; 20]), score);
-                left = left.saturating_sub(1);
-                result.is_ok() && left > 0
-            })?;
-            result?;
-        }
-        Ok(excerpt.finish())
     }
 
     /// Writes the matches to the reply.
@@ -357,6 +344,11 @@ fn spans<'a>(set: &'a SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = Span
 
 fn candidates<'s: 'a, 'a>(set: &'s SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = (Item<'s>, f64)> + 'a {
     spans(set, cells).flat_map(move |span| set.range(span.start, span.count, false))
+}
+
+#[inline(always)]
+fn has_ties(sorted: &[Match]) -> bool {
+    sorted.windows(2).any(|pair| pair[0].distance.total_cmp(&pair[1].distance).is_eq())
 }
 
 fn candidate_count(set: &SortedSet, cells: &[Cell]) -> usize {
@@ -396,8 +388,10 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         Some(polygon) => polygon.distance_inside(point),
         None => area.as_ref()?.distance_inside(point),
     };
-    let copy = set.filter(|set| set.has_parts()).map(|set| search.copy_matches(set, &cells, distance_inside));
-    let copy = copy.transpose().for_key(form.source(args))?;
+    let mut copy = None;
+    if let Some(set) = set.filter(|set| set.has_parts()) {
+        copy = Some(parts::Source::new(set, form.source(args), &cells, distance_inside)?.copy_matches(&search)?);
+    }
     let mut found = match copy.as_ref().or(set) {
         Some(set) => search.find_matches(set, &cells, distance_inside, &need)?,
         None => Vec::new(),

@@ -10,7 +10,7 @@ use crate::bytes::number::push_f64;
 use crate::commands::gather::{
     argument_list, gather, gather_distinct, list_arguments, reply_need, Destination, Distinct,
 };
-use crate::commands::parts::{whole_copy, MAX_LOGGED};
+use crate::commands::parts::{reserve_for_reads, whole_copy, MAX_LOGGED};
 use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Keys, Value, ValueRef};
 use crate::memory::Need;
@@ -225,7 +225,7 @@ fn copy_inputs(ctx: &mut Context, inputs: &mut [Input], operation: Operation) ->
             inputs[index].copy.fill(whole_copy(ctx, key)?.map(Rc::new));
             continue;
         }
-        ctx.room.reserve(&estimate(set, inputs[0].len.min(set.len())).as_sorted_copy())?;
+        reserve_for_reads(ctx.room, &estimate(set, inputs[0].len.min(set.len())).as_sorted_copy())?;
         let copy = match inputs[0].source(&ctx.keys)? {
             Source::Missing => Ok(SortedSet::new()),
             Source::Set(first) => set.copy_members(&mut first.iter()),
@@ -362,21 +362,22 @@ fn reply_result(ctx: &mut Context, args: Args, operation: Operation) -> Handled 
 fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     let parsed = read(ctx, args, 2, operation, Purpose::Store)?;
     let limits = ctx.keys.space().limits.sorted_set;
-    let has_parts = IS_BUILT && parsed.inputs.iter().any(|input| input.copy().is_some());
-    // Redis 7.4 cannot replay AGGREGATE COUNT, and a replay of the command would read the parts again.
-    let score_length = (parsed.has_count || has_parts).then(|| parsed.score_length());
-    let is_too_large = |size: Size| has_parts && !parsed.has_count && size.with(SCORE_TEXT) > MAX_LOGGED;
-    let recorded_score = |size| score_length.filter(|_| !is_too_large(size));
-    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score(size));
+    let recorded_score = parsed.has_count.then(|| parsed.score_length());
+    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score);
     let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
-    let need = destination(size);
+    // A replay of the command would read the parts again.
+    let has_parts = IS_BUILT && parsed.inputs.iter().any(|input| input.copy().is_some());
+    let spares_reads = has_parts && size.with(SCORE_TEXT) <= MAX_LOGGED;
+    let need =
+        if spares_reads { need_to_store(&*ctx.room, args.at(1), size, Some(SCORE_TEXT)) } else { destination(size) };
     ctx.room.reserve(&need)?;
     // Choose the final encoding from the start, because an intermediate listpack would turn -0 into 0.
     let mut set = SortedSet::sized(size.count, size.longest, &limits);
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
-    if recorded_score(size).is_some() {
+    // Redis 7.4 cannot replay AGGREGATE COUNT.
+    if parsed.has_count || spares_reads {
         record_stored(&mut ctx.keys, args.at(1), &set);
     } else if has_parts {
         ctx.keys.space().count_replay_reads(set.heap_bytes() as u64);

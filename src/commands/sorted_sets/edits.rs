@@ -4,7 +4,7 @@
 //! If a write concerns so much of the set that its edits would take more memory than the members, it builds the new set in
 //! memory instead. A write therefore never needs much more memory than it would without parts.
 
-use crate::commands::parts::{log_resolved, reserve_record, EDITS, MAX_LOGGED, MEMBERS};
+use crate::commands::parts::{copy_spans, log_resolved, reserve_for_reads, reserve_record, EDITS, MAX_LOGGED, MEMBERS};
 use crate::commands::{Context, Size};
 use crate::memory::{note_shortage, room_for, Need};
 use crate::resp::Fault;
@@ -70,14 +70,14 @@ fn change_named(
     let twice = size.plus(size);
     let whole = estimate(set, set.len()).plus(size).as_sorted_copy();
     if whole.total() < need_to_edit(twice).total().saturating_add(twice.as_sorted_copy().total()) {
-        ctx.room.reserve(&whole)?;
+        reserve_for_reads(ctx.room, &whole)?;
         let set = open(ctx, key)?;
         let mut copy = set.copy_spans(&[set.all()]).for_key(key)?;
         // The estimate may have been too low.
         ctx.room.reserve(size.as_sorted_copy().piece(4 * copy.len()))?;
         return if change(&mut copy)? { replace_and_log(ctx, key, copy) } else { Ok(()) };
     }
-    ctx.room.reserve(&twice.as_sorted_copy())?;
+    reserve_for_reads(ctx.room, &twice.as_sorted_copy())?;
     let before = open(ctx, key)?.copy_members(members).for_key(key)?;
     ctx.room.reserve(&size.as_sorted_copy())?;
     let mut after = before.clone();
@@ -118,14 +118,13 @@ pub(super) fn remove_span(ctx: &mut Context, key: &[u8], span: Span) -> Result<(
     let removed = estimate(set, span.count);
     let rest = estimate(set, set.len() - span.count).as_sorted_copy();
     if rest.total() < need_to_edit(removed).total() {
-        ctx.room.reserve(&rest)?;
-        let set = open(ctx, key)?;
+        let set = ctx.keys.opened_sorted_set(key).ok_or(Fault::NoSuchKey)?;
         let end = span.start + span.count;
         let kept = [Span { start: 0, count: span.start }, Span { start: end, count: set.len() - end }];
-        let copy = set.copy_spans(&kept).for_key(key)?;
+        let copy = copy_spans(ctx.room, key, set, &kept)?;
         return replace_and_log(ctx, key, copy);
     }
-    ctx.room.reserve(&need_to_edit(removed))?;
+    reserve_for_reads(ctx.room, &need_to_edit(removed))?;
     let mut edits = Builder::default();
     let pushed = open(ctx, key)?.push_records(span, true, &mut edits).for_key(key)?;
     pushed.ok_or_else(|| shortage(edits.run().size().max(removed.with(RECORD_BYTES))))?;

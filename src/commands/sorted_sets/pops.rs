@@ -3,6 +3,7 @@
 use super::{edits, note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
+use crate::commands::parts::copy_spans;
 use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, Fault, Reply};
@@ -235,8 +236,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
     let is_dense = set.has_parts() && wanted.unsigned_abs() > (set.len() / MEMBERS_PER_DRAW) as u64;
     let mut copy = None;
     if is_dense && wanted < 0 {
-        ctx.room.reserve(&edits::estimate(set, set.len()).as_sorted_copy())?;
-        copy = Some(set.copy_spans(&[set.all()]).for_key(args.at(1))?);
+        copy = Some(copy_spans(ctx.room, args.at(1), set, &[set.all()])?);
     }
     let set = copy.as_ref().unwrap_or(set);
     if wanted < 0 {

@@ -3,7 +3,7 @@
 use super::{edits, need_to_store, note_removed, record_stored, store, write_range, SCORE_TEXT};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_f64;
-use crate::commands::parts::MAX_LOGGED;
+use crate::commands::parts::{copy_spans, MAX_LOGGED};
 use crate::commands::{int, Context, Handled, Options, Outcome, Size};
 use crate::resp::{Args, Fault};
 use crate::structures::parts::{ForKey, Read};
@@ -48,13 +48,8 @@ impl<'a> Bounds<'a> {
             Bounds::Score(min, max) => set.read_by_score(min, max)?,
             Bounds::Lex(min, max) => set.read_by_lex(min, max)?,
         };
-        Ok(if reverse { mirrored(span, len) } else { span })
+        Ok(if reverse { span.mirrored(len) } else { span })
     }
-}
-
-/// The same members, counted from the other end.
-fn mirrored(span: Span, len: usize) -> Span {
-    Span { start: len.saturating_sub(span.start + span.count), count: span.count }
 }
 
 fn score_bound(text: &[u8]) -> Result<ScoreBound, Fault> {
@@ -151,11 +146,10 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
         write_range(&mut ctx.reply, set, span, reverse, scores).for_key(key)?;
         return Ok(Outcome::Done);
     }
-    let ascending = if reverse { mirrored(span, set.len()) } else { span };
+    let ascending = if reverse { span.mirrored(set.len()) } else { span };
     let mut copy = None;
     if set.has_parts() {
-        ctx.room.reserve(&edits::estimate(set, span.count).as_sorted_copy())?;
-        copy = Some(set.copy_spans(&[ascending]).for_key(key)?);
+        copy = Some(copy_spans(ctx.room, key, set, &[ascending])?);
     }
     if let Some(copy) = &copy {
         (set, span) = (copy, copy.all());

@@ -10,7 +10,7 @@ use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Unfolded, Words};
 use crate::memory::copy_sparing;
 use crate::resp::{Args, Fault};
-use crate::structures::parts::{next_step, ForKey, Step, StoredError};
+use crate::structures::parts::{next_step, ForKey, Sizes, Step, StoredError};
 
 /// The steps that any write or tick may run. Each takes a fraction of a millisecond.
 const MIN_STEPS: usize = 16;
@@ -59,31 +59,30 @@ impl Engine {
     pub(in crate::engine) fn tidy_roots(&mut self) {
         let mut steps = MIN_STEPS.saturating_add(std::mem::take(&mut self.residency.extra_steps));
         while let Some(key) = self.keyspace.stored.next_untidy().filter(|_| self.has_roots_to_tidy()) {
-            if self.tidy_root(key, &mut steps) == Progress::Paused {
+            if self.tidy_root(key, self.keyspace.stored.part_sizes(), &mut steps) == Progress::Paused {
                 return;
             }
             self.keyspace.stored.pop_untidy();
         }
     }
 
-    /// Folds some nodes of a collection that is too large to be stored whole, and returns whether that has freed any. Returns
-    /// `None` for any other value.
+    /// Folds some pieces of a collection that should shrink rather than be stored whole, and returns whether that has freed any.
+    /// Returns `None` for any other value.
     pub(super) fn fold_for_memory(&mut self, db: usize, key: &[u8]) -> Option<bool> {
         let sizes = self.keyspace.stored.folding_sizes()?;
         let foldable_bytes = |engine: &Engine| {
             engine.keyspace.find(db, key).filter(|entry| entry.is_foldable(sizes)).map(|entry| entry.value_bytes(1))
         };
         let before = foldable_bytes(self)?;
-        self.tidy_root(self.keyspace.handle(db, key), &mut { MIN_STEPS * MIN_STEPS });
+        self.tidy_root(self.keyspace.handle(db, key), sizes.for_short_memory(), &mut { MIN_STEPS * MIN_STEPS });
         Some(foldable_bytes(self).is_none_or(|after| after < before))
     }
 
-    fn tidy_root(&mut self, key: Handle, steps: &mut usize) -> Progress {
+    fn tidy_root(&mut self, key: Handle, sizes: Sizes, steps: &mut usize) -> Progress {
         let mut name = None;
         let mut follows_fold = false;
         loop {
             let entry = self.keyspace.entry_of(key, |entry| entry.root().is_some() && entry.key().len() <= MAX_KEY);
-            let sizes = self.keyspace.stored.part_sizes();
             let Some(step) = entry.and_then(Entry::root).and_then(|root| next_step(root, sizes, follows_fold)) else {
                 self.keyspace.note_tidy(key);
                 return Progress::Tidy;
@@ -151,7 +150,7 @@ impl Engine {
 
     /// Whether a transaction or a script has no room left in the log for the contents of parts.
     fn is_log_crowded(&self) -> bool {
-        self.effects.is_in_unit() && self.persist.buffer_bytes() > self.memory.hard_limit() / LOGGED_SHARE
+        self.effects.is_in_unit() && self.persist.log_buffer_bytes() > self.memory.hard_limit() / LOGGED_SHARE
     }
 
     /// Logs the splices of a handler, ahead of its effects. Without room for one, a replay reads that part instead.

@@ -18,6 +18,9 @@ const ROOT_PAGES: usize = 4;
 /// A sorted set has two trees, and keeps more of each, because an index page costs each lookup another read.
 const SORTED_ROOT_PAGES: usize = 4 * ROOT_PAGES;
 
+/// An index page may have this many parts, however large they are, so that a split leaves two in each half.
+const MIN_CHILDREN: usize = 3;
+
 /// A sorted set returns to memory when its parts have this fraction of the size at which it is folded.
 const UNFOLDED_SHARE: u64 = 8;
 
@@ -49,6 +52,8 @@ pub struct Sizes {
     children: usize,
     /// The edits that a sorted set buffers while it is read from a file, or 0 at any other time.
     loading_edit_bytes: usize,
+    /// The root of a sorted set gives up its leaves for index pages.
+    is_memory_short: bool,
 }
 
 impl Default for Sizes {
@@ -61,7 +66,18 @@ impl Default for Sizes {
 impl Sizes {
     /// The sizes that go with leaves of `bytes`.
     pub fn of_leaf(bytes: usize) -> Self {
-        Sizes { leaf_bytes: bytes.max(1), children: if bytes < 1024 { 4 } else { 64 }, loading_edit_bytes: 0 }
+        Sizes {
+            leaf_bytes: bytes.max(1),
+            children: if bytes < 1024 { 4 } else { 64 },
+            loading_edit_bytes: 0,
+            is_memory_short: false,
+        }
+    }
+
+    /// The same for a root that would otherwise have to leave memory. A sorted set then needs one more read for each lookup, but
+    /// its root shrinks to a few parts and their edits, so that many sets can be in use at once.
+    pub fn for_short_memory(self) -> Self {
+        Sizes { is_memory_short: true, ..self }
     }
 
     /// The same while a sorted set is read from a file into this much memory. Its members arrive in no order of their hashes,
@@ -91,8 +107,10 @@ impl Sizes {
         FOLDED_LEAVES * self.leaf_bytes.next_power_of_two()
     }
 
-    pub(super) fn children(self) -> usize {
-        self.children
+    /// The most of these parts in one index page. Those of a sorted set can have long bounds.
+    pub(super) fn children_among(self, parts: &[Piece]) -> usize {
+        let longest = parts.iter().filter_map(|(_, node)| node.part()).map(|part| part.low().member.len()).max();
+        (RESIDENT_LEAVES * self.leaf_bytes / longest.unwrap_or(0).max(1)).clamp(MIN_CHILDREN, self.children)
     }
 
     /// The size of the edits in an index page of a sorted set: 12 KB by default.
@@ -102,9 +120,17 @@ impl Sizes {
 
     /// Whether a sorted set needs a step. O(1).
     pub(super) fn is_sorted_set_untidy(self, set: &SortedSet) -> bool {
-        self.has_too_many_edits(set)
-            || self.is_convertible(set)
-            || set.piece_count() > SORTED_ROOT_PAGES * self.children
+        self.has_too_many_edits(set) || self.is_convertible(set) || self.is_crowded(set)
+    }
+
+    fn is_crowded(self, set: &SortedSet) -> bool {
+        set.piece_count() > SORTED_ROOT_PAGES * self.children || set.bound_bytes() > self.folded_bytes()
+    }
+
+    /// The leaves in the root of a sorted set that are worth an index page when memory is short.
+    fn spare_leaves(self, set: &SortedSet) -> Option<Range<usize>> {
+        let run = longest_run(set, 0, self.children_among(set.sorted_parts()));
+        (run.len() >= self.children.div_ceil(ROOT_PAGES).max(2)).then_some(run)
     }
 
     /// Each write copies the edits of its part, so those at the busy end of a sliding window must stay few as well.
@@ -188,10 +214,13 @@ fn resident_bytes(root: &dyn Root) -> usize {
     root.pieces().filter(|(_, node)| node.part().is_none()).map(|(_, node)| node.heap_bytes()).sum()
 }
 
-/// Whether it has so many nodes in memory that it is folded instead of being stored whole. O(pieces).
+/// Whether it has so many pieces in memory that it is folded instead of being stored whole. O(pieces).
 pub fn is_foldable(root: &dyn Root, sizes: Sizes) -> bool {
     if let Some(set) = root.sorted_set() {
-        return if set.has_parts() { set.edit_bytes() > 2 * sizes.folded_bytes() } else { sizes.is_convertible(set) };
+        if !set.has_parts() {
+            return sizes.is_convertible(set);
+        }
+        return set.edit_bytes() > 2 * sizes.folded_bytes() || sizes.spare_leaves(set).is_some();
     }
     resident_bytes(root) > sizes.folded_bytes() && next_leaf(root, sizes).is_some()
 }
@@ -207,7 +236,7 @@ pub fn next_step(root: &dyn Root, sizes: Sizes, follows_fold: bool) -> Option<St
     }
     let max_parts = ROOT_PAGES * sizes.children / if follows_fold { 2 } else { 1 };
     let is_crowded = root.parts().count() > max_parts;
-    if let Some(range) = is_crowded.then(|| next_index_page(root, sizes)).flatten() {
+    if let Some(range) = is_crowded.then(|| next_index_page(root, sizes.children)).flatten() {
         return Some(Step::FoldParts(range));
     }
     next_leaf(root, sizes).map(Step::FoldNodes).or_else(|| next_merge(root, sizes, is_crowded && !follows_fold))
@@ -221,8 +250,10 @@ fn next_sorted_step(set: &SortedSet, sizes: Sizes) -> Option<Step> {
         let edit_bytes = |index: &usize| set.sorted_parts()[*index].1.part().map_or(0, Part::edit_bytes);
         return (0..set.piece_count()).max_by_key(edit_bytes).map(Step::Flush);
     }
-    let is_crowded = set.piece_count() > SORTED_ROOT_PAGES * sizes.children;
-    is_crowded.then(|| next_index_page(set, sizes)).flatten().map(Step::FoldParts)
+    if sizes.is_crowded(set) {
+        return next_index_page(set, sizes.children_among(set.sorted_parts())).map(Step::FoldParts);
+    }
+    sizes.is_memory_short.then(|| sizes.spare_leaves(set)).flatten().map(Step::FoldParts)
 }
 
 /// The first run of nodes that fills a leaf, or else the largest run if the root has too many nodes.
@@ -257,12 +288,12 @@ fn next_leaf(root: &dyn Root, sizes: Sizes) -> Option<Range<usize>> {
 }
 
 /// The parts for an index page: the lowest run that fills a good share of one, or else the longest.
-fn next_index_page(root: &dyn Root, sizes: Sizes) -> Option<Range<usize>> {
+fn next_index_page(root: &dyn Root, children: usize) -> Option<Range<usize>> {
     let tallest = root.parts().map(|(_, part)| part.address().height).max()?;
     let mut longest = 0..0;
     for height in 0..=tallest {
-        let run = longest_run(root, height, sizes.children);
-        if run.len() > sizes.children / 2 {
+        let run = longest_run(root, height, children);
+        if run.len() > children / 2 {
             return Some(run);
         }
         if run.len() > longest.len() {

@@ -6,7 +6,7 @@
 //!
 //! Scores are never NaN, and -0 equals 0. Ranks count from 0 at the lowest score, or at the highest with `reverse`.
 //!
-//! With `maxstorage`, a large set can be in parts. It is then used through the methods of `parts.rs`, and the others panic.
+//! With `maxstorage`, a large set can be in parts. It is then used through the methods in `parts/`, and the others panic.
 
 mod large;
 mod members;
@@ -22,7 +22,6 @@ use crate::structures::block::PackedBox;
 use crate::structures::listpack::{self, Item, Listpack};
 use crate::structures::Limits;
 use large::Large;
-pub use parts::Excerpt;
 use small::{read_score, Small};
 
 /// The result of an insert.
@@ -109,6 +108,14 @@ pub struct Span {
     pub start: usize,
     /// Number of entries.
     pub count: usize,
+}
+
+impl Span {
+    /// The same members of a set of `len`, counted from the other end.
+    #[inline]
+    pub fn mirrored(self, len: usize) -> Span {
+        Span { start: len.saturating_sub(self.start + self.count), count: self.count }
+    }
 }
 
 #[derive(Clone)]

@@ -150,7 +150,7 @@ impl Flusher {
         if children.len() == 1 {
             return Ok(children);
         }
-        let size = children.len().div_ceil(children.len().div_ceil(self.sizes.children()));
+        let size = children.len().div_ceil(children.len().div_ceil(self.sizes.children_among(&children)));
         let write = |pieces: &[Piece]| {
             let pieces: Vec<PieceRef> = pieces.iter().map(|(base, node)| (*base, node)).collect();
             Ok((StreamId::MIN, Node::Part(self.write(page.kind(), &pieces)?)))
