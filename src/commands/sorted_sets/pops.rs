@@ -3,7 +3,6 @@
 use super::{edits, note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
-use crate::commands::parts::copy_spans;
 use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, Fault, Reply};
@@ -232,12 +231,10 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         reply.array(0);
         return Ok(Outcome::Done);
     };
-    // Each draw from parts reads a leaf, so many are drawn from a copy, or in one walk.
+    // Each draw from parts reads a leaf, so many are drawn from a copy if that fits, or in one walk.
     let is_dense = set.has_parts() && wanted.unsigned_abs() > (set.len() / MEMBERS_PER_DRAW) as u64;
-    let mut copy = None;
-    if is_dense && wanted < 0 {
-        copy = Some(copy_spans(ctx.room, args.at(1), set, &[set.all()])?);
-    }
+    let is_copied = is_dense && wanted < 0 && edits::estimate(set, set.len()).as_sorted_copy().fits();
+    let copy = is_copied.then(|| set.copy_spans(&[set.all()])).transpose().for_key(args.at(1))?;
     let set = copy.as_ref().unwrap_or(set);
     if wanted < 0 {
         // Redis would grow the reply until it runs out of memory. Here it is limited to `proto-max-bulk-len`.
@@ -248,6 +245,9 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         open_entries(reply, count as usize, scores);
         for _ in 0..count {
             write_rank(reply, args.at(1), set, rng.below(set.len()), scores)?;
+            if set.has_parts() && reply.is_hopeless() {
+                break;
+            }
             if reply.written() - start > bulk {
                 return Err(Fault::OutOfRange);
             }
