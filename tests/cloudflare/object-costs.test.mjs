@@ -109,13 +109,13 @@ async function assertSignsIn() {
   assert.equal(await (await worker.dispatchFetch("http://worker/", { headers: { cookie } })).text(), "Hello, ada\n");
 }
 
-/** Adds 500 members to each sorted set in turn, until all are refused. Returns their sizes. */
+/** Adds 500 fields to each hash in turn, until all are refused. Returns their sizes. */
 async function growUntilRefused(name, keys) {
   const sizes = new Map(keys.map((key) => [key, 0]));
   for (const growing = new Set(keys); growing.size > 0;) {
     for (const key of growing) {
-      const members = range(500).flatMap((at) => [at, `player:${sizes.get(key) + at}`]);
-      const reply = await call(name, "ZADD", key, ...members);
+      const fields = range(500).flatMap((at) => [`player:${sizes.get(key) + at}`, at]);
+      const reply = await call(name, "HSET", key, ...fields);
       if (reply === 500) {
         sizes.set(key, sizes.get(key) + 500);
         continue;
@@ -130,7 +130,7 @@ async function growUntilRefused(name, keys) {
 const ORDERS = { "one after another": [["a"], ["b"], ["c"]], ...(runsAllCases && { together: [["a", "b", "c"]] }) };
 
 for (const [order, groups] of Object.entries(ORDERS)) {
-  test(`sorted sets that grow ${order} until they are refused block no other key`, async () => {
+  test(`hashes that grow ${order} until they are refused block no other key`, async () => {
     await pipeline("app", [["FLUSHALL"]]);
     for (const batch of range(60))
       await call("app", "RPUSH", "jobs", ...range(BATCH).map((at) => text(batch * BATCH + at, 100)));
@@ -139,8 +139,8 @@ for (const [order, groups] of Object.entries(ORDERS)) {
     for (const round of range(2)) {
       await assertSignsIn();
       for (const [at, [key, size]] of sizes.entries()) {
-        assert.equal(await call("app", "ZREM", key, `player:${round}`), 1);
-        assert.equal(await call("app", "ZCARD", key), size - round - 1);
+        assert.equal(await call("app", "HDEL", key, `player:${round}`), 1);
+        assert.equal(await call("app", "HLEN", key), size - round - 1);
         assert.equal(await call("app", "SET", "session:1", "ada"), "OK");
         assert.equal(await call("app", "LPOP", "jobs"), text(round * sizes.length + at, 100));
       }

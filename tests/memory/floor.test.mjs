@@ -200,7 +200,7 @@ for (const [turn, [name, [commandOf, expected]]] of Object.entries(FUTILE_WRITES
       });
 
 /** These values live in parts, so they are never too large to move. */
-const IN_PARTS = ["XADD", "RPUSH"];
+const IN_PARTS = ["XADD", "RPUSH", "ZADD"];
 
 for (const [turn, name] of IN_PARTS.entries())
   for (const form of alternate(FORMS, turn))

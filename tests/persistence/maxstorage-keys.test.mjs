@@ -183,7 +183,7 @@ test("one hash tag can exceed memory, and its limit has a clear error", () => {
 });
 
 const growTag = (at) => ["SET", `{tag}${at}`, session(at)];
-const growValue = (at) => ["ZADD", "board", at, text(at, 1000)];
+const growValue = (at) => ["HSET", "board", at, text(at, 1000)];
 
 for (const [kind, write, refusal, memoryLimit, maxmemory] of [
   ["hash tag", growTag, /OOM too many keys have the same hash tag/, 6, 3],

@@ -111,13 +111,16 @@ test("a read does not load every chunk in search of a key to evict", () => {
   assert.ok(read.size > 0 && read.size <= 2, [...read].join());
 });
 
-/** Grows a sorted set until it is refused, and returns its size. */
+/** The padding compresses well, so even a hash that fills the memory leaves room for the copy that stores it. */
+const playerOf = (at) => `player:${at}`.padEnd(72, "p");
+
+/** Grows a hash until it is refused, and returns its size. */
 function growUntilRefused(place, key) {
-  const member = (at) => [at, `player:${at}`.padEnd(40, "p")];
+  const field = (at) => [playerOf(at), at];
   let size = 0;
   for (let step = 1000; step >= 10; place.pass(5)) {
     try {
-      size += place.db.call("ZADD", key, ...range(step).flatMap((at) => member(size + at)));
+      size += place.db.call("HSET", key, ...range(step).flatMap((at) => field(size + at)));
     } catch (error) {
       assert.match(error.message, /^OOM/);
       step /= 10;
@@ -133,21 +136,21 @@ for (const [megabytes, jobs, boards] of [
   [8, 13_000, 2],
   [16, 16_000, 1],
 ]) {
-  test(`${boards} full sorted sets and ${jobs} jobs leave room for new keys and their pages in ${megabytes} MB`, () => {
+  test(`${boards} full hashes and ${jobs} jobs leave room for new keys and their pages in ${megabytes} MB`, () => {
     const config = { maxmemory: (megabytes * MB) / 2 };
     const place = new Place({ memoryLimit: megabytes * MB, seed: [1, 1], config });
     place.wake();
     for (const _ of range(jobs / 500)) place.db.rpush("jobs", ...Array(500).fill(text(1, 200)));
     const sizes = range(boards).map((at) => growUntilRefused(place, `board:${at}`));
     for (const round of range(2)) {
-      assert.deepEqual([place.db.zscore("board:0", "nobody"), place.db.llen("jobs")], [null, jobs]);
+      assert.deepEqual([place.db.hget("board:0", "nobody"), place.db.llen("jobs")], [null, jobs]);
       for (const at of range(5000)) {
         place.db.call("SET", `session:${round}:${at}`, text(at, 300), "EX", 3600);
         if (at % 500 === 0) place.pass(20);
       }
       place.wake();
     }
-    for (const [at, size] of sizes.entries()) assert.equal(place.db.zcard(`board:${at}`), size);
+    for (const [at, size] of sizes.entries()) assert.equal(place.db.hlen(`board:${at}`), size);
     for (const at of range(5000)) assert.equal(place.db.get(`session:0:${at}`), text(at, 300));
   });
 }
@@ -175,7 +178,7 @@ for (const [megabytes, kind] of [
   [4, "hashes with field TTLs"],
   [16, "hashes with field TTLs"],
 ]) {
-  test(`${kind} leave room to load a full sorted set that has moved out of ${megabytes} MB`, () => {
+  test(`${kind} leave room to load a full hash that has moved out of ${megabytes} MB`, () => {
     const config = { maxmemory: (megabytes * MB) / 2 };
     const place = new Place({ memoryLimit: megabytes * MB, seed: [1, 1], config });
     place.wake();
@@ -186,9 +189,9 @@ for (const [megabytes, kind] of [
     }
     place.wake();
     fillUntilRefused(place, IMMOVABLE_KEYS[kind]);
-    assert.ok(place.info("stored_values_bytes") > 0, "the set has moved out");
-    assert.equal(place.db.zrange("board", 0, 0).length, 1);
-    assert.equal(place.wake().zcard("board"), size);
+    assert.ok(place.info("stored_values_bytes") > 0, "the hash has moved out");
+    assert.equal(place.db.hget("board", playerOf(0)), "0");
+    assert.equal(place.wake().hlen("board"), size);
   });
 }
 

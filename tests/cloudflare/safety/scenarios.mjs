@@ -166,13 +166,13 @@ const SCENARIOS = {
   async wakeAfterUpdates(env, pageBytes) {
     const object = new Subject(env.Docs, {});
     await object.signIn();
-    const members = range(5000).flatMap((index) => [index, `player:${index}`]);
-    await object.each(150, (db, index) => db.call("ZADD", `board:${index}`, ...members), 1);
+    const fields = range(5000).flatMap((index) => [`player:${index}`, index]);
+    await object.each(150, (db, index) => db.call("HSET", `board:${index}`, ...fields), 1);
     await object.fill("page:", 5000, pageBytes);
     await sleep(2000);
     const before = await object.bytesPerWake("page:");
     const scores = range(150).fill(0);
-    const increment = (db, index) => same(db.zincrby(`board:${index}`, 1, "player:0"), ++scores[index], "the score");
+    const increment = (db, index) => same(db.hincrby(`board:${index}`, "player:0", 1), ++scores[index], "the score");
     takeCounts();
     await object.each(250, (db) => increment(db, below(150)), 1);
     const { rowsWritten, bytesWritten } = takeCounts();
