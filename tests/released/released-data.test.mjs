@@ -99,6 +99,9 @@ for (const name of ["plain", "on-demand"]) {
     check(`format 9: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
       callIn("Node", fixture("parts-1/verify.mjs"), "verify", store("parts-1", name), { loadOnDemand }),
     );
+    check(`format 10: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
+      callIn("Node", fixture("parts-2/verify.mjs"), "verify", store("parts-2", name), { loadOnDemand }),
+    );
     check(`allkeys-auto: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
       callIn("Node", fixture("auto-1/verify.mjs"), "verify", store("auto-1", name), name, { loadOnDemand }),
     );
