@@ -1,5 +1,5 @@
 // needs: redis-server
-// Full synchronization of a list and a stream that exceed the memory of a server with `maxstorage`.
+// Full synchronization of a list, a stream and a sorted set that exceed the memory of a server with `maxstorage`.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,13 +45,15 @@ async function fill(server) {
 
 const stat = async (server, name) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(await server.call("INFO"))[1]);
 
-/** Uses both keys as queues until the replica has loaded its snapshot. */
+/** Uses the keys as queues until the replica has loaded its snapshot. */
 async function followWhileBusy(replica, master) {
   await replica.call("REPLICAOF", "127.0.0.1", master.port);
   for (let at = 0; (await standing(replica)).master_link_status !== "up"; at++) {
     await master.call("RPUSH", "list", text(at, 100));
     await master.call("LPOP", "list");
     await master.call("XADD", "stream", "MAXLEN", 11_000, "*", "job", text(at, 100));
+    await master.call("ZINCRBY", "zset", 0.5, text(at, 1000));
+    await master.call("ZPOPMIN", "zset");
   }
 }
 
@@ -74,6 +76,7 @@ test("a master with a full memory makes room for huge elements", async (t) => {
   for (const read of [
     ["LINDEX", "list", 2],
     ["XRANGE", "stream", 3, 3],
+    ["ZRANGE", "zset", 2, 2],
   ])
     assert.deepEqual(await replica.link.call(...read), await master.link.call(...read));
 });

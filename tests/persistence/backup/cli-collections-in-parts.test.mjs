@@ -1,4 +1,4 @@
-// `cachelet import` and `cachelet export` with lists and streams that exceed the server's memory.
+// `cachelet import` and `cachelet export` with collections that exceed the server's memory.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

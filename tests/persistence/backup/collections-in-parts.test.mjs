@@ -1,4 +1,4 @@
-// Exports and imports of lists and streams that `maxstorage` keeps in parts.
+// Exports and imports of lists, streams and sorted sets that `maxstorage` keeps in parts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSync } from "../../../dist/platform/node.js";
@@ -45,6 +45,7 @@ function withParts(t, state) {
 function overwrite(place) {
   place.db.call("LTRIM", "list", -1, -1);
   place.db.call("XTRIM", "stream", "MAXLEN", 1);
+  place.db.call("ZREMRANGEBYRANK", "zset", 0, -2);
   place.pass(10_000);
 }
 
@@ -71,6 +72,7 @@ test("exports make room for huge elements in a full memory", (t) => {
   const copy = inMemory(t, rdbOf(db));
   assert.deepEqual(copy.lrange("list", 0, -1), model.lrange("list", 0, -1));
   assert.deepEqual(copy.xrange("stream", "-", "+"), model.xrange("stream", "-", "+"));
+  assert.deepEqual(copy.zrange("zset", 0, -1), model.zrange("zset", 0, -1));
 });
 
 for (const state of Object.keys(STATES)) {
@@ -104,7 +106,7 @@ for (const state of ["resident", "stored"]) {
     const pieces = exportRdb(db);
     pieces.next();
     failReads(place);
-    assert.throws(() => [...pieces], UNREADABLE("(?:list|stream)"));
+    assert.throws(() => [...pieces], UNREADABLE("(?:list|stream|zset)"));
     for (const key of KEYS) {
       const readAll = () => {
         for (let cursor = "0"; (cursor = String(Buffer.from(dumpPart(db, key, cursor)[0]))) !== "0";);
@@ -178,6 +180,14 @@ test("a short file whose list exceeds memory is durable when its import returns"
   assert.equal(digestOf(place.wake()), digestOf(db));
 });
 
+test("DUMP and RESTORE copy collections in parts that fit in memory", (t) => {
+  const { db, digest } = withParts(t, "stored");
+  const target = wake(t);
+  for (const key of KEYS) target.db.call("RESTORE", key, 0, db.binary().call("DUMP", key));
+  assert.ok(target.info("stored_parts_writes") > 0);
+  assert.equal(digestOf(target.wake()), digest);
+});
+
 test("a snapshot in the middle of a value does not let a sweep delete its first parts", (t) => {
   const place = wake(t);
   fillQueues(place.db, 1000, 1000);
@@ -201,6 +211,17 @@ const FAILURES = {
     place.onCall = (name) => assert.ok(name !== "put" || ++puts !== 200, "the disk has failed");
     return [LARGE.file, /cannot store a part of a collection: the disk has failed/];
   },
+  "a sorted set with a repeated member, far apart": () => {
+    const db = openSync({ config: { rdbcompression: "no" } });
+    const [early, last] = ["early", "later"].map((name) => name + text(0, 1000));
+    for (const at of range(10_000)) db.call("ZADD", "zset", at, text(at, 1000));
+    db.call("ZADD", "zset", 10.5, early, 9990.5, last);
+    const file = rdbOf(db);
+    void db.close();
+    file.write("early", file.indexOf("later0:"));
+    // This checksum means that there is none.
+    return [file.fill(0, file.length - 8), /duplicate|twice|repeat/i];
+  },
   "a value beyond maxstorage": (place) => {
     place.db.call("CONFIG", "SET", "maxstorage", "5mb");
     return [LARGE.file, /memory/];
@@ -216,6 +237,9 @@ for (const [name, prepare] of Object.entries(FAILURES)) {
     assert.equal(place.info("stored_values_bytes"), 0);
     place.pass(10_000);
     assert.equal(place.size, 0);
-    assert.deepEqual(place.wake().call("MGET", ...KEYS), ["before", "before"]);
+    assert.deepEqual(
+      place.wake().call("MGET", ...KEYS),
+      KEYS.map(() => "before"),
+    );
   });
 }

@@ -1,13 +1,14 @@
-// Lists and streams in tiny parts must reply as they do in memory. `CACHELET_SEEDS` sets the number of random runs, and
+// Collections in tiny parts must reply as they do in memory. `CACHELET_SEEDS` sets the number of random runs, and
 // `CACHELET_FIRST_SEED` the first.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertContents, contentsOf, targetOf } from "../../simulator/contents.mjs";
 import { expand } from "../../simulator/data.mjs";
 import { LISTS, OrderedCommands, STREAMS } from "../../simulator/ordered-commands.mjs";
-import { applyPartSize, nodeSizesOf, partSettings } from "../../simulator/parts.mjs";
+import { applyPartSize, nodeSizesOf, partSettings, sortedSetSettings } from "../../simulator/parts.mjs";
 import { Random } from "../../simulator/random.mjs";
 import { Request } from "../../simulator/request.mjs";
+import { SORTED_SETS, SortedCommands } from "../../simulator/sorted-commands.mjs";
 import { ask, EngineConnection } from "../../simulator/wire.mjs";
 import { Pair, UNLOADS } from "./pair.mjs";
 import { range } from "./place.mjs";
@@ -24,6 +25,8 @@ async function expanded(pair, argument) {
 }
 
 async function send(pair, step) {
+  // Only the shapes of random replies are compared.
+  if (step.kind === "sample") return pair.send([["ZRANDMEMBER", step.key, String(step.count)]]);
   const commands = [];
   for (const argv of step.commands) {
     const args = [];
@@ -62,12 +65,39 @@ async function reopen(pair, settings, loadOnDemand) {
   applyPartSize(pair.place.db, settings);
 }
 
-async function run(pair, random, firstSettings, reloads) {
-  const generator = new OrderedCommands(random, {
-    approximatePercent: 50,
-    storesSorts: true,
-    claimsInAnyOrder: !reloads,
-  });
+/**
+ * Parts that two keys share count twice as live data, and a stored root rounds their size up. So `lastCommands` leave one key of
+ * each type, and return it to memory with a write.
+ */
+const FAMILIES = {
+  "lists and streams": {
+    seeds: SEEDS,
+    settings: (random) => partSettings({}, random),
+    generator: (random, reloads) =>
+      new OrderedCommands(random, { approximatePercent: 50, storesSorts: true, claimsInAnyOrder: !reloads }),
+    lastCommands: [
+      ["DEL", ...LISTS.slice(1), ...STREAMS.slice(1)],
+      ["RPUSH", LISTS[0], "last"],
+      ["XADD", STREAMS[0], "*", "f", "last"],
+    ],
+  },
+  "sorted sets": {
+    seeds: Math.ceil(SEEDS / 3),
+    settings(random) {
+      const settings = partSettings({}, random);
+      return { ...settings, ...sortedSetSettings(settings, random) };
+    },
+    // Loading a set as a listpack turns -0 into 0.
+    generator: (random, reloads) => new SortedCommands(random, { storesSorts: true, hasNegativeZero: !reloads }),
+    lastCommands: [
+      ["DEL", ...SORTED_SETS.slice(1), ...LISTS],
+      ["ZADD", SORTED_SETS[0], "0", "last"],
+    ],
+  },
+};
+
+async function run(pair, random, family, firstSettings, reloads) {
+  const generator = family.generator(random, reloads);
   let settings = firstSettings;
   let partsRead = 0;
   const steps = {
@@ -86,7 +116,7 @@ async function run(pair, random, firstSettings, reloads) {
     },
     async reopen() {
       partsRead += pair.place.info("stored_parts_reads");
-      if (random.percent(40)) settings = partSettings({}, random);
+      if (random.percent(40)) settings = family.settings(random);
       await reopen(pair, settings, random.percent(50));
     },
   };
@@ -102,23 +132,19 @@ async function run(pair, random, firstSettings, reloads) {
   for (let step = 0; step < STEPS; step++) await steps[random.weighted(weights)]();
   await steps.reopen();
   assert.ok(partsRead > 0, "no command has read a part");
-  // Parts that two keys share count twice as live data, and a stored root rounds their size up. A write returns it to memory.
-  await pair.send([
-    ["DEL", ...LISTS.slice(1), ...STREAMS.slice(1)],
-    ["RPUSH", LISTS[0], "last"],
-    ["XADD", STREAMS[0], "*", "f", "last"],
-  ]);
+  await pair.send(family.lastCommands);
   await pair.checkNoLeak();
 }
 
-for (const seed of range(SEEDS).map((at) => FIRST_SEED + at)) {
-  test(`random commands on lists and streams in parts, seed ${seed}`, async (t) => {
-    const random = new Random(seed);
-    const settings = partSettings({}, random);
-    const pair = await Pair.open(seed, settings.config);
-    t.after(() => pair.close());
-    await run(pair, random, settings, seed % 3 > 0).catch((error) => {
-      throw new Error(`${error.message}\nThe last steps were:\n${pair.history}`, { cause: error });
+for (const [name, family] of Object.entries(FAMILIES))
+  for (const seed of range(family.seeds).map((at) => FIRST_SEED + at)) {
+    test(`random commands on ${name} in parts, seed ${seed}`, async (t) => {
+      const random = new Random(seed);
+      const settings = family.settings(random);
+      const pair = await Pair.open(seed, settings.config);
+      t.after(() => pair.close());
+      await run(pair, random, family, settings, seed % 3 > 0).catch((error) => {
+        throw new Error(`${error.message}\nThe last steps were:\n${pair.history}`, { cause: error });
+      });
     });
-  });
-}
+  }

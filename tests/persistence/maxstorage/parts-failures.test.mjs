@@ -1,11 +1,23 @@
-// Lists and streams in parts, when the store fails, is corrupt or is full.
+// Collections in parts, when the store fails, is corrupt or is full. See also sorted-failures.test.mjs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Simulation } from "../../memory/support/simulation.mjs";
 import { SqliteDisk } from "../../simulator/sqlite-disk.mjs";
 import { ask, EngineConnection } from "../../simulator/wire.mjs";
 import { MB, Place, range } from "./place.mjs";
-import { addJobs, checkJobs, idOf, job, MEDIUM, modelOf, placeWith, QUEUES, sweep, TYPES } from "./queues.mjs";
+import {
+  addJobs,
+  checkJobs,
+  copiesOf,
+  idOf,
+  job,
+  MEDIUM,
+  modelOf,
+  placeWith,
+  QUEUES,
+  sweep,
+  TYPES,
+} from "./queues.mjs";
 
 const scattered = (first) => range(5).map((at) => idOf(first + 1000 * at));
 
@@ -89,7 +101,7 @@ function runWithFailures(place, command, checkUnchanged) {
   }
 }
 
-for (const type of TYPES) {
+for (const type of Object.keys(READING_COMMANDS)) {
   test(`a command on a ${type} whose read fails names the key, and changes nothing`, (t) => {
     const place = placeWith(type, MEDIUM);
     place.options = { ...place.options, memoryLimit: 64 * MB };
@@ -108,7 +120,9 @@ for (const type of TYPES) {
     }
     assert.equal(place.wake().call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
   });
+}
 
+for (const type of TYPES) {
   const corruptions = {
     "a corrupt part": (rows, id) => rows.set(id, [rows.get(id)[0].map((byte, at) => (at === 100 ? byte ^ 1 : byte))]),
     "a missing part": (rows, id) => rows.delete(id),
@@ -150,10 +164,10 @@ for (const type of TYPES) {
     const db = place.wake();
     assert.throws(() => addJobs(db, type, "jobs", 30_000), /OOM .*maxstorage/);
     const count = QUEUES[type].length(db, "jobs");
-    assert.ok(count > 10_000, `${count} jobs`);
+    assert.ok(count > 10_000 / copiesOf(type), `${count} jobs`);
     drain(place.wake(), type, count);
     place.pass();
-    addJobs(place.db, type, "jobs", 10_000, count);
+    addJobs(place.db, type, "jobs", 10_000 / copiesOf(type), count);
   });
 
   test(`a ${type} that has filled SQLite can be drained, and then accepts jobs again`, async (t) => {
@@ -171,7 +185,7 @@ for (const type of TYPES) {
     disk.restart();
     db = await open();
     const count = QUEUES[type].length(db, "jobs");
-    assert.ok(count >= acknowledged && acknowledged > 8000, `${count} of ${acknowledged} jobs`);
+    assert.ok(count >= acknowledged && acknowledged > 8000 / copiesOf(type), `${count} of ${acknowledged} jobs`);
     for (let next = 0; next < count;) {
       const jobs = await disk.event(simulation, () => QUEUES[type].consume(db, "jobs"));
       assert.equal(jobs[0], job(next));
@@ -179,7 +193,7 @@ for (const type of TYPES) {
       await disk.event(simulation, () => simulation.step());
     }
     for (let round = 0; round < 300; round++) await disk.event(simulation, () => simulation.step());
-    for (let index = count; index < count + 6000; index += 20) await add(index);
+    for (let index = count; index < count + 6000 / copiesOf(type); index += 20) await add(index);
   });
 }
 

@@ -1,10 +1,16 @@
 // Stores take the format of parts only when they need it, and give their parts up without `maxstorage`.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
-import { COMMANDS } from "../../released/4eaf528f/data.mjs";
-import { MB, Place, range } from "./place.mjs";
+import { open } from "../../../dist/platform/node.js";
+import { files } from "../../../dist/storage/files.js";
+import { COMMANDS as QUEUE_COMMANDS } from "../../released/4eaf528f/data.mjs";
+import { COMMANDS as FORMAT_9_COMMANDS } from "../../released/parts-1/data.mjs";
+import { COMMANDS as SORTED_COMMANDS } from "../../released/whole-sorted-1/data.mjs";
+import { DEBUG, MB, Place, range } from "./place.mjs";
 import {
   addJobs,
   checkJobs,
@@ -18,15 +24,21 @@ import {
   TYPES,
 } from "./queues.mjs";
 
-const PARTS_FORMAT = 9;
+const PARTS_FORMAT = 10;
+const LAST_WHOLE_FORMAT = 8;
 const WITHOUT_MAXSTORAGE = { memoryLimit: 64 * MB, config: { maxstorage: 0 } };
 
 /** The highest format version among the frames that begin the store's manifest and logs. */
 const formatOf = ({ objects }) =>
   Math.max(...[...objects].filter(([name]) => /^(manifest|log)/.test(name)).map(([, bytes]) => bytes[13]));
 
-function storeOfFormat8() {
-  const file = readFileSync(new URL("../../released/4eaf528f/store.json.br", import.meta.url));
+const FORMAT_8 = [
+  ["lists and streams", "4eaf528f", QUEUE_COMMANDS],
+  ["sorted sets", "whole-sorted-1", SORTED_COMMANDS],
+];
+
+function storeOfFormat8(directory) {
+  const file = readFileSync(new URL(`../../released/${directory}/store.json.br`, import.meta.url));
   const { objects, rows } = JSON.parse(brotliDecompressSync(file));
   const bytesOf = (text) => new Uint8Array(Buffer.from(text, "latin1"));
   return Object.assign(new Place(), {
@@ -36,22 +48,41 @@ function storeOfFormat8() {
 }
 
 for (const loadOnDemand of [true, false]) {
-  test(`a store of format 8 opens whole, and converts each key that is written (loadOnDemand: ${loadOnDemand})`, (t) => {
-    const place = storeOfFormat8();
-    const model = modelOf(t, place);
-    for (const command of Object.values(COMMANDS).flat()) model.call(...command);
-    const db = place.wake({ loadOnDemand });
-    assert.equal(db.call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
-    assert.equal(formatOf(place), 8);
-    for (const key of model.keys("*:*")) {
-      const before = place.info("stored_parts_writes");
-      for (const side of [db, model]) addJobs(side, model.type(key), key, 1, 1000);
-      place.pass();
-      assert.ok(place.info("stored_parts_writes") > before, key);
+  for (const [types, directory, commands] of FORMAT_8) {
+    test(`${types} of format 8 open whole, and convert when they are written (loadOnDemand: ${loadOnDemand})`, (t) => {
+      const place = storeOfFormat8(directory);
+      const model = modelOf(t, place);
+      for (const command of Object.values(commands).flat()) model.call(...command);
+      const db = place.wake({ loadOnDemand });
+      assert.equal(db.call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
+      assert.equal(formatOf(place), LAST_WHOLE_FORMAT);
+      for (const key of model.keys("*:*")) {
+        const before = place.info("stored_parts_writes");
+        for (const side of [db, model]) addJobs(side, model.type(key), key, 1, 1000);
+        place.pass();
+        assert.ok(place.info("stored_parts_writes") > before, key);
+      }
+      assert.equal(formatOf(place), PARTS_FORMAT);
+      assert.equal(place.wake({ loadOnDemand }).call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
+      checkNoLeak(place);
+    });
+  }
+
+  test(`a store of format 9 takes the current format, and keeps its parts (loadOnDemand: ${loadOnDemand})`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), "cachelet-parts-"));
+    t.after(() => rmSync(directory, { recursive: true }));
+    const filter = (path) => !path.includes(".lock-");
+    cpSync(new URL("../../released/parts-1/stores/plain", import.meta.url), directory, { recursive: true, filter });
+    const model = modelOf(t, { now: Date.now() });
+    for (const command of Object.values(FORMAT_9_COMMANDS).flat()) model.call(...command);
+    for (const first of [0, 400, 800]) {
+      const db = await open({ storage: files(directory), loadOnDemand, config: { ...DEBUG, maxstorage: "1gb" } });
+      assert.equal(db.call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
+      for (const side of [db, model]) addJobs(side, "zset", "jobs", 400, first);
+      await db.close();
+      const objects = readdirSync(directory).map((name) => [name, readFileSync(join(directory, name))]);
+      assert.equal(formatOf({ objects }), PARTS_FORMAT);
     }
-    assert.equal(formatOf(place), PARTS_FORMAT);
-    assert.equal(place.wake({ loadOnDemand }).call("DEBUG", "DIGEST"), model.call("DEBUG", "DIGEST"));
-    checkNoLeak(place);
   });
 
   for (const type of TYPES) {
@@ -98,6 +129,6 @@ for (const type of TYPES) {
     place.db.call("DEBUG", "UNLOAD-VALUES");
     sweep(place);
     assert.equal(place.info("stored_parts_writes"), 0);
-    assert.ok(formatOf(place) < PARTS_FORMAT);
+    assert.ok(formatOf(place) <= LAST_WHOLE_FORMAT);
   });
 }

@@ -1,4 +1,5 @@
-// Lists and streams that exceed the memory: what their commands read, and the space that they take.
+// Collections that exceed the memory: what their commands read, and the space that they take.
+// sorted-large.test.mjs has the tests that concern only sorted sets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ask, EngineConnection } from "../../simulator/wire.mjs";
@@ -8,6 +9,7 @@ import {
   checkJobs,
   checkNoLeak,
   checkSpace,
+  copiesOf,
   idOf,
   job,
   JOB_BYTES,
@@ -50,6 +52,22 @@ const EDITS = {
     ["XSETID", "jobs", idOf(2 * LARGE)],
     ["COPY", "jobs", "copy"],
   ],
+  zset: [
+    ["ZADD", "jobs", "GT", 9000.5, job(5000), 1, job(6000), 2, "new"],
+    ["ZINCRBY", "jobs", 1000, job(15_000)],
+    ["GEOADD", "jobs", 13, 38, job(16_000)],
+    ["ZREM", "jobs", job(7000), job(20_000)],
+    ["ZPOPMIN", "jobs", 50],
+    ["ZMPOP", 1, "jobs", "MAX", "COUNT", 50],
+    ["BZPOPMAX", "jobs", 0],
+    ["ZREMRANGEBYRANK", "jobs", 12_000, 12_050],
+    ["ZREMRANGEBYSCORE", "jobs", 3000, 3050],
+    ["EVAL", "return redis.call('ZINCRBY', KEYS[1], 1, ARGV[1])", 1, "jobs", job(8000)],
+    ["ZRANGESTORE", "copy", "jobs", 4000, 4020],
+    ["ZINTERSTORE", "copy", 2, "copy", "jobs"],
+    ["GEOSEARCHSTORE", "copy", "jobs", "FROMMEMBER", job(17_000), "BYRADIUS", 1, "m", "COUNT", 5, "ANY"],
+    ["COPY", "jobs", "copy", "REPLACE"],
+  ],
 };
 
 const REMOVALS = {
@@ -79,6 +97,7 @@ function mostCalls(place, kind, milliseconds) {
 
 for (const type of TYPES) {
   const queue = QUEUES[type];
+  const copies = copiesOf(type);
 
   test(`a ${type} exceeds the memory, and a command reads only the parts that it uses`, () => {
     const place = placeWith(type, LARGE);
@@ -86,7 +105,7 @@ for (const type of TYPES) {
     assert.equal(queue.read(db, "jobs", 12_000, 11_999)[0], job(12_000));
     assert.ok(partReads(place) > 0 && partReads(place) < 16, `${partReads(place)} parts`);
     checkJobs(db, type, "jobs", range(LARGE));
-    checkSpace(place, LARGE);
+    checkSpace(place, copies * LARGE);
   });
 
   for (const loadOnDemand of [true, false]) {
@@ -125,6 +144,24 @@ for (const type of TYPES) {
     checkSpace(place, 0);
   });
 
+  test(`a copy of a ${type} is independent of the original`, () => {
+    const place = placeWith(type, LARGE);
+    assert.equal(place.wake().call("COPY", "jobs", "copy"), 1);
+    queue.keepLast(place.db, "copy", 20_000);
+    addJobs(place.db, type, "copy", 1000, LARGE);
+    sweep(place);
+    checkJobs(place.wake(), type, "jobs", range(LARGE));
+    place.db.call("DEL", "jobs");
+    checkNoLeak(place);
+    checkJobs(place.wake(), type, "copy", range(LARGE + 1000).slice(-21_000));
+    checkSpace(place, copies * 21_000);
+  });
+}
+
+// The members of a range are scattered over a sorted set's tree by member, so it has other bounds.
+for (const type of ["list", "stream"]) {
+  const queue = QUEUES[type];
+
   test(`trimming a ${type} frees its parts without reading them`, () => {
     const place = placeWith(type, LARGE);
     queue.keepLast(place.wake(), "jobs", 2001);
@@ -143,19 +180,6 @@ for (const type of TYPES) {
       place.pass(10);
     }
     checkSpace(place, 1.8 * LARGE);
-  });
-
-  test(`a copy of a ${type} is independent of the original`, () => {
-    const place = placeWith(type, LARGE);
-    assert.equal(place.wake().call("COPY", "jobs", "copy"), 1);
-    queue.keepLast(place.db, "copy", 20_000);
-    addJobs(place.db, type, "copy", 1000, LARGE);
-    sweep(place);
-    checkJobs(place.wake(), type, "jobs", range(LARGE));
-    place.db.call("DEL", "jobs");
-    checkNoLeak(place);
-    checkJobs(place.wake(), type, "copy", range(LARGE + 1000).slice(-21_000));
-    checkSpace(place, 21_000);
   });
 }
 

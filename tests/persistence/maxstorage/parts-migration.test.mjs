@@ -1,15 +1,17 @@
-// Slot migration of lists and streams in parts, while they are written.
+// Slot migration of lists, streams and sorted sets in parts, while they are written.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Slots } from "../../../dist/database/slots.js";
 import { Chance } from "../../js/oracle/generate.mjs";
 import { MB, Place, range, text } from "./place.mjs";
+import { addJobs, checkJobs, QUEUES } from "./queues.mjs";
 
 const ALL_SLOTS = [[0, 16383]];
 const OWNER = { name: "source", slots: ALL_SLOTS };
 const LISTS = ["{t}jobs", "{t}active"];
 const STREAM = "{t}events";
-const KEYS = [...LISTS, STREAM, "{t}short", "{t}copy"];
+const BOARD = "{t}board";
+const KEYS = [...LISTS, STREAM, BOARD, "{t}top", "{t}short", "{t}copy"];
 
 /** Tiny nodes and parts, so that a few KB make a tree. */
 const TINY = { config: { "list-max-listpack-size": "4", "stream-node-max-entries": "4" }, partBytes: 128 };
@@ -89,17 +91,26 @@ function streamState(db, key) {
   return [counters.map(field), db.call("XRANGE", key, "-", "+"), db.call("XINFO", "GROUPS", key), pending];
 }
 
+const READERS = {
+  list: (db, key) => db.call("LRANGE", key, 0, -1),
+  stream: streamState,
+  zset: (db, key) => db.call("ZRANGE", key, 0, -1, "WITHSCORES"),
+};
+
 function contents(db) {
   return KEYS.map((key) => {
     const type = db.call("TYPE", key);
-    const value = type === "stream" ? streamState(db, key) : db.call("LRANGE", key, 0, -1);
-    return { key, type, value, expiry: db.call("PEXPIRETIME", key) };
+    return { key, type, value: READERS[type]?.(db, key), expiry: db.call("PEXPIRETIME", key) };
   });
 }
 
 const job = (index) => text(index, 40);
 
+const addPlayers = (call, key, count) =>
+  call("ZADD", key, ...range(count).flatMap((index) => [index % 100, job(index)]));
+
 function fill({ call }, count) {
+  addPlayers(call, BOARD, count);
   for (const key of LISTS) call("RPUSH", key, ...range(count).map(job));
   call("XGROUP", "CREATE", STREAM, "g", 0, "MKSTREAM");
   for (const index of range(count)) call("XADD", STREAM, "*", "job", job(index));
@@ -141,6 +152,20 @@ function write({ call }, chance) {
     () => call("XACK", STREAM, "g", pendingId()),
     () => call("XAUTOCLAIM", STREAM, "g", "claimer", 0, 0, "COUNT", 2),
     () => call("XDEL", STREAM, someId()),
+    () => call("ZADD", BOARD, chance.pick(["CH", "GT", "NX"]), chance.below(100), element),
+    () => call("ZINCRBY", BOARD, 0.1, element),
+    () => call("ZREM", BOARD, element),
+    () =>
+      call(
+        ...chance.pick([
+          ["ZPOPMIN", BOARD],
+          ["BZPOPMAX", BOARD, 0],
+          ["ZMPOP", 2, "{t}none", BOARD, "MIN", "COUNT", 2],
+        ]),
+      ),
+    () => call("ZREMRANGEBYRANK", BOARD, 200, 201),
+    () => call("GEOADD", BOARD, 13, 38, element),
+    () => call("ZRANGESTORE", "{t}top", BOARD, 0, 2, "REV"),
     () => call("DEBUG", chance.pick(["UNLOAD-VALUES", "UNLOAD-KEYS"])),
   ])();
 }
@@ -185,6 +210,8 @@ test("a key that is replaced starts again, as does a source that restarts", (t) 
       (key) => [refill("{t}copy"), call("RENAME", "{t}copy", key)],
       (key) => call("COPY", key, "{t}copy", "REPLACE"),
       (key) => call("RESTORE", key, 0, move.source.db.binary().call("DUMP", LISTS[0]), "REPLACE"),
+      () => call("ZUNIONSTORE", BOARD, 1, BOARD, "WEIGHTS", 2),
+      () => [call("ZREMRANGEBYRANK", BOARD, 3, -1), addPlayers(call, BOARD, 500)],
       () => [call("FLUSHALL"), fill(move, 500)],
       () => move.restartSource(),
     ];
@@ -227,6 +254,25 @@ test("a list and a backlog that both exceed memory move once, and leave nothing 
   ]);
   assert.ok(move.bytes < 35e6, `${move.bytes} bytes`);
   move.call("DEL", key);
+  move.pass(600_000);
+  assert.ok(move.source.size < MB, `${move.source.size} bytes`);
+});
+
+test("a sorted set that exceeds memory moves once while it is written", (t) => {
+  const move = new Move(t, { memoryLimit: 8 * MB });
+  const { db } = move.source;
+  const length = 10_000;
+  let taken = 0;
+  addJobs(db, "zset", BOARD, length);
+  while (move.send({ size: MB / 2 }) > 0) {
+    addJobs(db, "zset", BOARD, 100, length + taken);
+    taken += QUEUES.zset.consume(db, BOARD).length;
+    move.pass(100);
+  }
+  assert.ok(move.finish((side) => side.call("ZCARD", BOARD)) < MB / 2);
+  assert.ok(move.bytes < 1.1 * 1000 * (length + taken), `${move.bytes} bytes for ${length + taken} members`);
+  checkJobs(move.target.db, "zset", BOARD, range(length + taken).slice(taken));
+  move.call("DEL", BOARD);
   move.pass(600_000);
   assert.ok(move.source.size < MB, `${move.source.size} bytes`);
 });

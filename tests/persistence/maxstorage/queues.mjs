@@ -1,4 +1,4 @@
-// Lists and streams of numbered jobs, at the real size of parts. One description covers both types.
+// Lists, streams and sorted sets of numbered jobs, at the real size of parts. One description covers all three types.
 import assert from "node:assert/strict";
 import { openSync } from "../../../dist/platform/node.js";
 import { DEBUG, MB, Place, range, text } from "./place.mjs";
@@ -42,7 +42,22 @@ export const QUEUES = {
       return entries.map(([, [, value]]) => value);
     },
   },
+  zset: {
+    add: (db, key, indexes) => db.call("ZADD", key, ...indexes.flatMap((index) => [index, job(index)])),
+    length: (db, key) => db.call("ZCARD", key),
+    read: (db, key, position) => db.call("ZRANGE", key, position, position + BATCH - 1),
+    /** One command can remove only as many members as fit in memory. */
+    keepLast(db, key, count) {
+      for (let excess = db.call("ZCARD", key) - count; excess > 0; excess -= BATCH)
+        db.call("ZREMRANGEBYRANK", key, 0, Math.min(excess, BATCH) - 1);
+    },
+    consume: (db, key) => db.call("ZPOPMIN", key, BATCH).map(([member]) => member),
+    copies: 2,
+  },
 };
+
+/** How often a type stores each job. A sorted set has it in both of its trees. */
+export const copiesOf = (type) => QUEUES[type].copies ?? 1;
 
 export const TYPES = Object.keys(QUEUES);
 
@@ -50,6 +65,25 @@ export const TYPES = Object.keys(QUEUES);
 export function addJobs(db, type, key, count, first = 0) {
   const indexes = range(count).map((at) => first + at);
   for (let at = 0; at < count; at += BATCH) QUEUES[type].add(db, key, indexes.slice(at, at + BATCH));
+}
+
+/** The members of a sorted set with their scores, which ZSCAN takes from the tree by member. */
+export function* scanned(db, key) {
+  let cursor = "0";
+  do {
+    const [next, page] = db.call("ZSCAN", key, cursor, "COUNT", BATCH);
+    for (let at = 0; at < page.length; at += 2) yield [page[at], Number(page[at + 1])];
+    cursor = next;
+  } while (cursor !== "0");
+}
+
+function checkScores(db, key, indexes) {
+  const scores = [];
+  for (const [member, score] of scanned(db, key)) {
+    assert.ok(member === job(score), `${key} has another member with the score ${score}`);
+    scores.push(score);
+  }
+  assert.ok(String(scores.sort((a, b) => a - b)) === String(indexes), `a scan of ${key} has other members`);
 }
 
 /** Checks that a key has exactly the jobs with these indexes. */
@@ -60,6 +94,7 @@ export function checkJobs(db, type, key, indexes) {
     const expected = indexes.slice(at, at + BATCH).map(job);
     assert.ok(jobs.join() === expected.join(), `${key} differs after position ${at}`);
   }
+  if (type === "zset") checkScores(db, key, indexes);
 }
 
 const originals = new Map();
