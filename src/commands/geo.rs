@@ -6,7 +6,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use super::sorted_sets::{change_members, score_in, update_member};
+use super::sorted_sets::{change_members, score_in, update_member, Edit};
 use super::{double, Context, DataHandler, Handled, Outcome};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
@@ -202,7 +202,7 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
         Ok(added + updated > 0)
     };
     match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => change_members(ctx, key, members, &mut apply)?,
+        Some(set) if set.has_parts() => change_members(ctx, key, members, Edit::Add(&mut apply))?,
         Some(set) => {
             if !ctx.pass.is_measuring() {
                 set.prepare(words / 3, &limits);

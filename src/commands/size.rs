@@ -99,8 +99,13 @@ impl Size {
         self.as_value(SORTED_SET_MEMBER)
     }
 
-    /// The same for one that does not add to the data.
+    /// The least memory of a copy of these members of a sorted set in parts, which checks for more as it grows.
     pub(super) fn as_sorted_copy(self) -> Need {
+        Need::default().blocks(self.with(SORTED_SET_MEMBER / 2), self.longest).clone()
+    }
+
+    /// The most memory of such a copy.
+    pub(super) fn as_sorted_copy_at_most(self) -> Need {
         Need::default().blocks(self.with(SORTED_SET_MEMBER), self.longest).piece(self.count).clone()
     }
 

@@ -20,7 +20,7 @@ use crate::structures::sorted_set::{Change, SortedSet, Span};
 use crate::structures::Limits;
 pub(super) use combine::{need_to_store, record_stored, SCORE_TEXT};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
-pub(super) use edits::{change_members, estimate, replay as replay_edits};
+pub(super) use edits::{change_members, estimate, replay as replay_edits, Edit};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{
     zcount, zlexcount, zrange, zrangebylex, zrangebyscore, zrangestore, zremrangebylex, zremrangebyrank,
@@ -464,7 +464,9 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
         Ok(added + updated > 0)
     };
     match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => change_members(ctx, key, args.iter_from(at + 1).step_by(2), &mut apply)?,
+        Some(set) if set.has_parts() => {
+            change_members(ctx, key, args.iter_from(at + 1).step_by(2), Edit::Add(&mut apply))?
+        }
         Some(set) => {
             if !ctx.pass.is_measuring() {
                 set.prepare(words / 2, &limits);
@@ -496,10 +498,15 @@ fn zrem(ctx: &mut Context, args: Args) -> Handled {
     let mut removed = 0;
     let remove = |set: &mut SortedSet| args.iter_from(2).filter(|member| set.remove(member).is_some()).count();
     match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => change_members(ctx, key, args.iter_from(2), &mut |set| {
-            removed = remove(set);
-            Ok(removed > 0)
-        })?,
+        Some(set) if set.has_parts() => change_members(
+            ctx,
+            key,
+            args.iter_from(2),
+            Edit::Remove(&mut |set| {
+                removed = remove(set);
+                Ok(removed > 0)
+            }),
+        )?,
         Some(set) => removed = remove(set),
         None => {}
     }

@@ -137,8 +137,8 @@ impl Decoder {
         let mut sizes = *sizes;
         if let Partial::SortedParts(parts) = &mut self.partial {
             parts.batch_bytes = sizes.loading_edit_bytes() / 2;
-            if self.left == 0 && !parts.has_batch() {
-                sizes = sizes.after_loading();
+            if self.left > 0 || parts.has_batch() {
+                sizes = sizes.for_loading();
             }
         }
         self.root().filter(|root| root.may_be_untidy(sizes)).map_or(Ok(()), |root| fold(root, sizes))

@@ -21,7 +21,13 @@ const MAX_LENGTH: i64 = i32::MAX as i64;
 const COPIES: usize = 5;
 
 /// Changes a set in memory, and returns whether it has.
-type Change<'c> = &'c mut dyn FnMut(&mut SortedSet) -> Result<bool, Fault>;
+type Apply<'c> = &'c mut dyn FnMut(&mut SortedSet) -> Result<bool, Fault>;
+
+/// What a command does to the members that it names.
+pub(in crate::commands) enum Edit<'c> {
+    Add(Apply<'c>),
+    Remove(Apply<'c>),
+}
 
 /// The error if a run of `bytes` does not fit in memory.
 fn shortage(bytes: usize) -> Fault {
@@ -46,16 +52,16 @@ fn need_to_edit(size: Size) -> Need {
     Need::default().piece(bytes).piece(bytes).blocks((COPIES - 2) * bytes, size.longest).clone()
 }
 
-/// Runs `change` on a set in memory that has at least these members, and repeats what it does in the set at `key`.
+/// Runs `edit` on a set in memory that has at least these members, and repeats what it does in the set at `key`.
 #[inline(never)]
 pub(in crate::commands) fn change_members<'m>(
     ctx: &mut Context,
     key: &[u8],
     members: impl Iterator<Item = &'m [u8]> + Clone,
-    change: Change,
+    edit: Edit,
 ) -> Result<(), Fault> {
     let size = members.clone().map(<[u8]>::len).collect();
-    change_named(ctx, key, size, &mut members.map(Item::Bytes), change)
+    change_named(ctx, key, size, &mut members.map(Item::Bytes), edit)
 }
 
 fn change_named(
@@ -63,28 +69,30 @@ fn change_named(
     key: &[u8],
     size: Size,
     members: &mut dyn Iterator<Item = Item>,
-    change: Change,
+    edit: Edit,
 ) -> Result<(), Fault> {
-    let set = open(ctx, key)?;
-    // A new score takes two edits, and the member is copied before and after.
-    let twice = size.plus(size);
-    let whole = estimate(set, set.len()).plus(size).as_sorted_copy();
-    if whole.total() < need_to_edit(twice).total().saturating_add(twice.as_sorted_copy().total()) {
-        reserve_for_reads(ctx.room, &whole)?;
-        let set = open(ctx, key)?;
-        let mut copy = set.copy_spans(&[set.all()]).for_key(key)?;
-        // The estimate may have been too low.
-        ctx.room.reserve(size.as_sorted_copy().piece(4 * copy.len()))?;
-        return if change(&mut copy)? { replace_and_log(ctx, key, copy) } else { Ok(()) };
+    // A new score takes two edits.
+    let (apply, added, edited) = match edit {
+        Edit::Add(apply) => (apply, size, size.plus(size)),
+        Edit::Remove(apply) => (apply, Size::default(), size),
+    };
+    let is_too_long = added.longest > ctx.keys.space().stored.part_sizes().max_member_bytes();
+    let set = ctx.keys.opened_sorted_set(key).ok_or(Fault::NoSuchKey)?;
+    let before_and_after = size.plus(size).as_sorted_copy_at_most();
+    let whole = estimate(set, set.len()).as_sorted_copy();
+    if is_too_long || whole.total() < need_to_edit(edited).total().saturating_add(before_and_after.total()) {
+        let mut copy = copy_spans(ctx.room, key, set, &[set.all()])?;
+        ctx.room.reserve(&added.as_sorted_copy_at_most())?;
+        return if apply(&mut copy)? { replace_and_log(ctx, key, copy) } else { Ok(()) };
     }
-    reserve_for_reads(ctx.room, &twice.as_sorted_copy())?;
-    let before = open(ctx, key)?.copy_members(members).for_key(key)?;
-    ctx.room.reserve(&size.as_sorted_copy())?;
+    reserve_for_reads(ctx.room, &before_and_after)?;
+    let before = set.copy_members(members).for_key(key)?;
+    ctx.room.reserve(&size.as_sorted_copy_at_most())?;
     let mut after = before.clone();
-    if !change(&mut after)? {
+    if !apply(&mut after)? {
         return Ok(());
     }
-    let edits = edits_between(&before, &after).ok_or_else(|| shortage(twice.with(size_of::<Record>())))?;
+    let edits = edits_between(&before, &after).ok_or_else(|| shortage(edited.with(size_of::<Record>())))?;
     drop((before, after));
     edit_and_log(ctx, key, edits)
 }
@@ -116,7 +124,7 @@ pub(super) fn remove_span(ctx: &mut Context, key: &[u8], span: Span) -> Result<(
     }
     let set = open(ctx, key)?;
     let removed = estimate(set, span.count);
-    let rest = estimate(set, set.len() - span.count).as_sorted_copy();
+    let rest = estimate(set, set.len() - span.count).as_sorted_copy_at_most();
     if rest.total() < need_to_edit(removed).total() {
         let set = ctx.keys.opened_sorted_set(key).ok_or(Fault::NoSuchKey)?;
         let end = span.start + span.count;

@@ -233,7 +233,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
     };
     // Each draw from parts reads a leaf, so many are drawn from a copy if that fits, or in one walk.
     let is_dense = set.has_parts() && wanted.unsigned_abs() > (set.len() / MEMBERS_PER_DRAW) as u64;
-    let is_copied = is_dense && wanted < 0 && edits::estimate(set, set.len()).as_sorted_copy().fits();
+    let is_copied = is_dense && wanted < 0 && edits::estimate(set, set.len()).as_sorted_copy_at_most().fits();
     let copy = is_copied.then(|| set.copy_spans(&[set.all()])).transpose().for_key(args.at(1))?;
     let set = copy.as_ref().unwrap_or(set);
     if wanted < 0 {

@@ -230,6 +230,7 @@ impl Engine {
         if self.has_roots_to_tidy() {
             self.tidy_roots();
         }
+        self.lend_spare_memory();
         if self.keyspace.stored.is_active() && spec.has(flags::WRITE) {
             self.release_for(0, Some(Search::Sample));
         }

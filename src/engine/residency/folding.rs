@@ -10,7 +10,8 @@ use crate::engine::Engine;
 use crate::keyspace::{Entry, Handle, Unfolded, Words};
 use crate::memory::copy_sparing;
 use crate::resp::{Args, Fault};
-use crate::structures::parts::{next_step, ForKey, Sizes, Step, StoredError};
+use crate::structures::parts::{next_step, ForKey, Root, Sizes, Step, StoredError};
+use crate::structures::sorted_set::SortedSet;
 
 /// The steps that any write or tick may run. Each takes a fraction of a millisecond.
 const MIN_STEPS: usize = 16;
@@ -76,6 +77,20 @@ impl Engine {
         let before = foldable_bytes(self)?;
         self.tidy_root(self.keyspace.handle(db, key), sizes.for_short_memory(), &mut { MIN_STEPS * MIN_STEPS });
         Some(foldable_bytes(self).is_none_or(|after| after < before))
+    }
+
+    /// Merges the edits of the sorted set that has the most, as far as the store has room. Returns whether it has merged any.
+    pub(super) fn merge_for_storage(&mut self) -> bool {
+        let space = &self.keyspace;
+        let edit_bytes = |entry: &Entry| entry.root().and_then(Root::sorted_set).map_or(0, SortedSet::edit_bytes);
+        let entries = (0..space.databases()).flat_map(|db| space.database(db).iter().map(move |entry| (db, entry)));
+        let Some((db, entry)) = entries.max_by_key(|(_, entry)| edit_bytes(entry)) else { return false };
+        let (key, before) = (space.handle(db, entry.key()), edit_bytes(entry));
+        if before == 0 || !self.may_move_out() {
+            return false;
+        }
+        self.tidy_root(key, self.keyspace.stored.part_sizes().for_short_storage(), &mut { usize::MAX });
+        self.keyspace.entry_of(key, |entry| entry.root().is_some()).is_some_and(|entry| edit_bytes(entry) < before)
     }
 
     fn tidy_root(&mut self, key: Handle, sizes: Sizes, steps: &mut usize) -> Progress {

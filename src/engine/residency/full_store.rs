@@ -8,6 +8,7 @@
 use crate::engine::memory::{Cause, Choice, MAX_BULK};
 use crate::engine::Engine;
 use crate::keyspace::{Ledger, Victims};
+use crate::persist::measure_snapshot;
 use crate::rdb::pages::compact;
 
 /// A full store frees this fraction of its values beyond what it lacks, so that the next writes fit, including the
@@ -19,6 +20,9 @@ const MAX_PAGE_HEADROOM: u64 = 1 << 20;
 
 /// A rewrite must free this fraction of the space that it replaces. Otherwise every few writes could cause another.
 const MIN_GAIN_SHARE: u64 = 9;
+
+/// The space beside a new snapshot in which the next edits of a sorted set can be merged.
+const MERGE_ROOM: u64 = 128 << 10;
 
 /// The space to free after a write of `bytes` was refused.
 fn goal(bytes: u64, ledger: Ledger) -> u64 {
@@ -40,16 +44,15 @@ impl Engine {
         if !is_wanted || self.is_loading_keyspace() || self.load_all_chunks().is_err() {
             return false;
         }
-        self.replication.with_position(&mut self.persist, |persist| persist.rewrite_in_place(&mut self.keyspace));
-        self.residency.retry_store();
-        self.finish();
+        self.start_over();
         true
     }
 
     /// Follows the deletion of all objects, which took `object_bytes`. While their space is free, this rewrites the pages
     /// with the most dead records, until that frees enough for a write of `bytes` and pays for the rewrite.
     ///
-    /// Deleting or expiring paged keys first takes space, so a full store could otherwise not shrink.
+    /// Deleting or expiring paged keys first takes space, so a full store could otherwise not shrink. So does removing members
+    /// of a sorted set in parts, whose edits are therefore merged until the snapshot fits.
     pub fn compact_pages(&mut self, bytes: u64, object_bytes: u64) {
         let mut wanted = bytes + (object_bytes / MIN_GAIN_SHARE).max(MAX_PAGE_HEADROOM);
         while wanted > 0 {
@@ -61,6 +64,22 @@ impl Engine {
             self.keyspace.delete_released_now();
             wanted = wanted.saturating_sub(dead_bytes);
         }
+        while self.keyspace.stored.may_have_parts() && !self.has_space_for_snapshot() && self.merge_for_storage() {
+            // Only a sweep can tell that no copy shares the replaced parts.
+            self.start_over();
+        }
+    }
+
+    /// Deletes all unused values, and queues a snapshot for a store without objects.
+    fn start_over(&mut self) {
+        self.replication.with_position(&mut self.persist, |persist| persist.rewrite_in_place(&mut self.keyspace));
+        self.residency.retry_store();
+        self.finish();
+    }
+
+    fn has_space_for_snapshot(&self) -> bool {
+        let bytes = measure_snapshot(&self.keyspace).unwrap_or(self.resident_bytes() as u64);
+        self.keyspace.stored.disk().is_none_or(|disk| disk.store.has_space(bytes + bytes / MIN_GAIN_SHARE + MERGE_ROOM))
     }
 
     /// Whether a snapshot would take at most `max_bytes`.

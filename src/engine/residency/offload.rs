@@ -117,7 +117,7 @@ impl Engine {
     #[inline(never)]
     fn shed_anything(&mut self, goal: Goal, search: Search) -> bool {
         let drop_parts = |engine: &Engine| engine.keyspace.stored.part_store().is_some_and(PartStore::drop_cached);
-        if self.shed_excess_keys(goal) || self.shed_loaded() || drop_parts(self) {
+        if self.recall_spare_memory() || self.shed_excess_keys(goal) || self.shed_loaded() || drop_parts(self) {
             return true;
         }
         // The resident values of a chunk count towards memory, but can be moved out only once they are loaded.
@@ -139,6 +139,19 @@ impl Engine {
         self.memory.storage_limit > 0 && self.shed_keys(moves)
             || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
             || self.may_move_out() && self.is_crowded_by_oversized(goal) && self.move_out_oversized(0)
+    }
+
+    /// Lends the unused part of the budget to the cache of parts.
+    #[inline(always)]
+    pub(in crate::engine) fn lend_spare_memory(&self) {
+        if let Some(store) = self.keyspace.stored.part_store().filter(|store| store.wants_memory()) {
+            store.borrow_memory(self.memory.budget(), self.memory.data_bytes());
+        }
+    }
+
+    /// Takes it back before any data is unloaded, and returns whether that has freed anything.
+    fn recall_spare_memory(&self) -> bool {
+        self.keyspace.stored.part_store().is_some_and(PartStore::return_memory)
     }
 
     fn is_crowded_by_oversized(&mut self, goal: Goal) -> bool {
@@ -233,6 +246,9 @@ impl Engine {
         }
         if incoming > 0 {
             self.memory.working_set.shrink_to(self.memory.max_storable().saturating_sub(incoming));
+        }
+        if self.memory.data_bytes().saturating_add(incoming) > budget {
+            self.recall_spare_memory();
         }
         let mut quota = None;
         let mut freed = 0;

@@ -121,7 +121,7 @@ impl StoredValues {
 
     /// The sizes of new parts.
     pub fn part_sizes(&self) -> Sizes {
-        self.parts.first().map(|parts| parts.sizes).unwrap_or_default()
+        self.parts.first().map(|parts| parts.sizes.in_memory(self.memory_size())).unwrap_or_default()
     }
 
     /// Sets them for a test.
@@ -206,7 +206,7 @@ impl Keyspace {
         };
         let released = root.totals_mut().take_released();
         let may_be_untidy = root.may_be_untidy(sizes);
-        let has_long_edits = root.sorted_set().is_some_and(|set| set.most_edit_bytes() > sizes.leaf_bytes());
+        let has_long_edits = root.sorted_set().is_some_and(|set| set.busiest_edit_bytes() > sizes.leaf_bytes());
         self.release_parts(released);
         let Some(Parts { untidy, is_pressing, .. }) = self.stored.parts.first_mut() else { return };
         *is_pressing |= has_long_edits && !self.replays;

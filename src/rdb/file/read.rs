@@ -346,7 +346,7 @@ impl FileReader {
         let stored = owner.unwrap_or(&mut space.stored);
         // No effect can describe a value with parts.
         let may_fold = STORES_VALUES && stored.limit() > 0 && (self.may_omit_effects || !space.changes.record_effects);
-        let sizes = may_fold.then(|| stored.part_sizes().for_loading(stored.memory_size()));
+        let sizes = may_fold.then(|| stored.part_sizes());
         let fold = &mut |root: &mut dyn Root, sizes| fold(root, sizes, stored, is_beside);
         let value = decoder.resume_folding(reader, &space.limits, sizes.map(|sizes| (sizes, fold as _)));
         let part_bytes = value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().part_bytes());

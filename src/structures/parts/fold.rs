@@ -24,6 +24,9 @@ const MIN_CHILDREN: usize = 3;
 /// A sorted set returns to memory when its parts have this fraction of the size at which it is folded.
 const UNFOLDED_SHARE: u64 = 8;
 
+/// It stays whole if a member exceeds this fraction of memory, because editing and merging one takes about ten copies.
+const MEMBER_SHARE: usize = 32;
+
 /// Its root buffers edits up to this fraction of the size of its parts.
 const EDITS_SHARE: u64 = 8;
 
@@ -50,8 +53,10 @@ pub struct Sizes {
     leaf_bytes: usize,
     /// The most parts in an index page.
     children: usize,
-    /// The edits that a sorted set buffers while it is read from a file, or 0 at any other time.
-    loading_edit_bytes: usize,
+    /// The memory limit.
+    memory_bytes: usize,
+    /// The size of the edits that a sorted set buffers, in place of the usual limits.
+    edit_bytes: Option<usize>,
     /// The root of a sorted set gives up its leaves for index pages.
     is_memory_short: bool,
 }
@@ -69,7 +74,8 @@ impl Sizes {
         Sizes {
             leaf_bytes: bytes.max(1),
             children: if bytes < 1024 { 4 } else { 64 },
-            loading_edit_bytes: 0,
+            memory_bytes: usize::MAX,
+            edit_bytes: None,
             is_memory_short: false,
         }
     }
@@ -80,21 +86,30 @@ impl Sizes {
         Sizes { is_memory_short: true, ..self }
     }
 
-    /// The same while a sorted set is read from a file into this much memory. Its members arrive in no order of their hashes,
-    /// so the more of them it buffers, the less often it rewrites each leaf.
-    pub fn for_loading(self, memory_bytes: usize) -> Self {
-        let folded = self.folded_bytes();
-        Sizes { loading_edit_bytes: (memory_bytes / LOADING_SHARE).clamp(folded, MAX_LOADING_FACTOR * folded), ..self }
+    /// The same under a memory limit.
+    pub fn in_memory(self, memory_bytes: usize) -> Self {
+        Sizes { memory_bytes, ..self }
     }
 
-    /// The same once all its members have been read.
-    pub fn after_loading(self) -> Self {
-        Sizes { loading_edit_bytes: 0, ..self }
+    /// The same for a full store, in which merging the removals from a sorted set frees space.
+    pub fn for_short_storage(self) -> Self {
+        Sizes { edit_bytes: Some(0), ..self }
+    }
+
+    /// The same while a sorted set is read from a file. Its members arrive in no order of their hashes, so the more of them it
+    /// buffers, the less often it rewrites each leaf.
+    pub fn for_loading(self) -> Self {
+        Sizes { edit_bytes: Some(self.loading_edit_bytes()), ..self }
     }
 
     /// See [`Sizes::for_loading`].
     pub fn loading_edit_bytes(self) -> usize {
-        self.loading_edit_bytes
+        (self.memory_bytes / LOADING_SHARE).clamp(self.folded_bytes(), MAX_LOADING_FACTOR * self.folded_bytes())
+    }
+
+    /// The length of the longest member of a sorted set in parts.
+    pub fn max_member_bytes(self) -> usize {
+        self.memory_bytes / MEMBER_SHARE
     }
 
     /// The size of a leaf.
@@ -135,16 +150,17 @@ impl Sizes {
 
     /// Each write copies the edits of its part, so those at the busy end of a sliding window must stay few as well.
     fn has_too_many_edits(self, set: &SortedSet) -> bool {
-        if self.loading_edit_bytes > 0 {
-            return set.edit_bytes() > self.loading_edit_bytes;
+        if let Some(limit) = self.edit_bytes {
+            return set.edit_bytes() > limit;
         }
         let limit = (set.totals().stored_bytes() / EDITS_SHARE).min(self.folded_bytes() as u64);
-        set.edit_bytes() as u64 > limit || set.most_edit_bytes() > self.leaf_bytes / PART_EDITS_SHARE
+        set.edit_bytes() as u64 > limit || set.busiest_edit_bytes() > self.leaf_bytes / PART_EDITS_SHARE
     }
 
     fn is_convertible(self, set: &SortedSet) -> bool {
         if !set.has_parts() {
-            return set.heap_bytes() > self.folded_bytes() + EMPTY_SET_BYTES;
+            let can_merge = set.longest_member() <= self.max_member_bytes();
+            return can_merge && set.heap_bytes() > self.folded_bytes() + EMPTY_SET_BYTES;
         }
         set.totals().stored_bytes() + (set.edit_bytes() as u64) < self.folded_bytes() as u64 / UNFOLDED_SHARE
     }

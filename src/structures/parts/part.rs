@@ -102,7 +102,7 @@ impl Summary {
 
 impl Part {
     fn new(store: &PartStore, summary: Summary) -> Self {
-        store.note_use();
+        store.note_use(summary.kind);
         Part(Box::new((summary, store.clone())), store.built())
     }
 

@@ -4,7 +4,7 @@
 //! stored part:  pieces (see `codec.rs`) | their XXH3 hash, XOR the part's ID, u64 LE
 //! ```
 
-use super::{codec, Address, Built, PartError, Piece, PieceRef, Read, StoredError};
+use super::{codec, Address, Built, Kind, PartError, Piece, PieceRef, Read, StoredError};
 use crate::bytes::xxh3::xxh3_128;
 use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
 use crate::structures::listpack::Listpack;
@@ -19,9 +19,12 @@ const CHECKSUM: usize = 8;
 /// The least memory of the cache: enough for the paths to a few leaves.
 const MIN_CACHE_BYTES: usize = 192 << 10;
 
-/// It may take this fraction of the memory limit, up to a size at which searching it is still cheap.
+/// It may take this fraction of the memory limit, up to a maximum.
 const CACHE_SHARE: usize = 16;
-const MAX_CACHE_BYTES: usize = 4 << 20;
+const MAX_OWN_BYTES: usize = 4 << 20;
+
+/// With borrowed memory, it stays at a size at which searching it is still cheap.
+const MAX_CACHE_BYTES: usize = 16 << 20;
 
 /// A decoded index page takes at most this many times its size.
 const INDEX_EXPANSION: usize = 12;
@@ -63,6 +66,8 @@ struct Shared {
     /// The most recently used comes first.
     cache: RefCell<VecDeque<Cached>>,
     cached_bytes: Cell<usize>,
+    /// The size that it may always have, and the size with the memory that it has borrowed.
+    own_bytes: Cell<usize>,
     max_bytes: Cell<usize>,
     is_pinning: Cell<bool>,
     /// The results of lookups, by the IDs of a root's part and of an entry.
@@ -73,6 +78,7 @@ struct Shared {
     /// The memory that the last refused read or write has asked for.
     lacked: Cell<usize>,
     is_used: Cell<bool>,
+    has_sorted_sets: Cell<bool>,
     reads: Cell<u64>,
     writes: Cell<u64>,
 }
@@ -127,6 +133,7 @@ impl PartStore {
             blobs,
             cache: RefCell::default(),
             cached_bytes: Cell::new(0),
+            own_bytes: Cell::new(MIN_CACHE_BYTES),
             max_bytes: Cell::new(MIN_CACHE_BYTES),
             is_pinning: Cell::new(false),
             found: RefCell::default(),
@@ -134,6 +141,7 @@ impl PartStore {
             holds: Cell::new(0),
             lacked: Cell::new(0),
             is_used: Cell::new(false),
+            has_sorted_sets: Cell::new(false),
             reads: Cell::new(0),
             writes: Cell::new(0),
         };
@@ -146,8 +154,9 @@ impl PartStore {
         self.0.is_used.get()
     }
 
-    pub(super) fn note_use(&self) {
+    pub(super) fn note_use(&self, kind: Kind) {
         self.0.is_used.set(true);
+        self.0.has_sorted_sets.set(self.0.has_sorted_sets.get() || kind.is_sorted());
     }
 
     /// The numbers of parts that have been read from the store, and written to it.
@@ -199,7 +208,28 @@ impl PartStore {
 
     /// Sizes the cache for a memory limit.
     pub fn set_memory_size(&self, bytes: usize) {
-        self.0.max_bytes.set((bytes / CACHE_SHARE).clamp(MIN_CACHE_BYTES, MAX_CACHE_BYTES));
+        self.0.own_bytes.set((bytes / CACHE_SHARE).clamp(MIN_CACHE_BYTES, MAX_OWN_BYTES));
+        self.0.max_bytes.set(self.0.own_bytes.get());
+    }
+
+    /// Whether a larger cache would help. A queue reads each part once, but a sorted set reads them at random.
+    #[inline]
+    pub fn wants_memory(&self) -> bool {
+        self.0.has_sorted_sets.get()
+    }
+
+    /// Lets the cache borrow most of the `budget` that other data leaves, when `used` bytes are in use. It shrinks as that grows.
+    pub fn borrow_memory(&self, budget: usize, used: usize) {
+        let spare = budget.saturating_sub(used.saturating_sub(self.cached_bytes()));
+        self.0.max_bytes.set((spare - spare / 4).clamp(self.0.own_bytes.get(), MAX_CACHE_BYTES));
+        self.shrink_cache(self.0.max_bytes.get());
+    }
+
+    /// Shrinks the cache to its own size, and returns whether that has freed anything.
+    pub fn return_memory(&self) -> bool {
+        let before = self.cached_bytes();
+        self.borrow_memory(0, 0);
+        self.cached_bytes() < before
     }
 
     /// The memory of the cache, and of everything that is pinned.

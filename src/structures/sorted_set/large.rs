@@ -25,6 +25,8 @@ pub struct Large {
     /// The root of a set in parts, which has no members of its own. A build without parts has no room for it.
     trees: [Option<Trees>; IS_BUILT as usize],
     pub totals: Totals,
+    /// The length of the longest member that it has had. Only parts depend on it.
+    pub longest: [usize; IS_BUILT as usize],
 }
 
 impl Relocate for Large {
@@ -46,6 +48,7 @@ impl Large {
             next: Vec::new(),
             trees: Default::default(),
             totals: Totals::default(),
+            longest: Default::default(),
         }
     }
 
@@ -168,6 +171,7 @@ impl Large {
     }
 
     fn add_hashed(&mut self, hash: u64, member: &[u8], score: f64) {
+        self.longest.iter_mut().for_each(|longest| *longest = member.len().max(*longest));
         let id = self.members.insert(hash, member, score);
         let members = &self.members;
         self.tree.insert((score, id), |s, i| order(members, (s, i), score, member) == Ordering::Less);

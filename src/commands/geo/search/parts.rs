@@ -63,7 +63,7 @@ impl<'s> Source<'s> {
         })?;
         let best = top.finish(0..search.count + 1);
         // As in memory, Redis' order of equal distances is kept if all matches fit.
-        let needs_all = has_ties(&best) && estimate(self.set, matches).as_sorted_copy().fits();
+        let needs_all = has_ties(&best) && estimate(self.set, matches).as_sorted_copy_at_most().fits();
         Ok(best.get(search.count - 1).copied().filter(|_| !needs_all))
     }
 

@@ -93,13 +93,31 @@ impl Walk<'_> {
         if !part.is_leaf() {
             return self.parts(&contents, edits);
         }
-        let merged = (!edits.is_empty()).then(|| part.merged(records_of(&contents), edits)).transpose()?;
-        let records = merged.as_deref().map_or(records_of(&contents), Run::new);
-        let skip = records.len().min(std::mem::take(&mut self.skip) as usize);
-        Ok(match self.direction {
+        Ok(self.leaf(records_of(&contents), edits, part.kind()))
+    }
+
+    fn leaf(&mut self, mut records: Run, edits: Run, kind: Kind) -> bool {
+        let is_up = self.direction == Direction::Up;
+        for turn in 0..edits.len() {
+            let index = if is_up { turn } else { edits.len() - 1 - turn };
+            let (lower, is_cancelled, upper) = records.split_around(edits.get(index), kind);
+            let (near, far) = if is_up { (lower, upper) } else { (upper, lower) };
+            let added = edits.slice(index..index + usize::from(!is_cancelled));
+            if ![near, added].into_iter().all(|run| self.records(run)) {
+                return false;
+            }
+            records = far;
+        }
+        self.records(records)
+    }
+
+    fn records(&mut self, records: Run) -> bool {
+        let skip = self.skip.min(records.len() as u64) as usize;
+        self.skip -= skip as u64;
+        match self.direction {
             Direction::Up => records.slice(skip..records.len()).iter().all(&mut *self.visit),
             Direction::Down => records.slice(0..records.len() - skip).iter().rev().all(&mut *self.visit),
-        })
+        }
     }
 }
 

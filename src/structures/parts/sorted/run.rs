@@ -161,6 +161,18 @@ impl<'a> Run<'a> {
         range.start
     }
 
+    /// The records before a newer edit, whether that cancels a record, and those after both.
+    pub(super) fn split_around(self, edit: Record, kind: Kind) -> (Run<'a>, bool, Run<'a>) {
+        let key = edit.key(kind);
+        // The edits of a sliding window are consecutive.
+        let is_first = self.is_empty() || key <= self.get(0).key(kind);
+        let before = if is_first { 0 } else { self.count_before(kind, &|other| other < key) };
+        // Only a damaged file adds a record twice. Both stay, so that its decoder finds them.
+        let is_opposite = |older: Record| older.is_removal != edit.is_removal && older.key(kind) == key;
+        let is_cancelled = before < self.len() && is_opposite(self.get(before));
+        (self.slice(0..before), is_cancelled, self.slice(before + usize::from(is_cancelled)..self.len()))
+    }
+
     /// This run after newer edits. Returns `None` if there is no memory for it.
     pub fn merged(self, edits: Run, kind: Kind) -> Option<Box<[u8]>> {
         let mut merged = Builder::with_room(self.len() + edits.len(), self.size() + edits.size())?;
@@ -170,19 +182,12 @@ impl<'a> Run<'a> {
                 merged.extend(edits.slice(index..edits.len()));
                 break;
             }
-            let edit = edits.get(index);
-            let key = edit.key(kind);
-            // The edits of a sliding window are consecutive.
-            let is_next = key <= rest.get(0).key(kind);
-            let before = if is_next { 0 } else { rest.count_before(kind, &|other| other < key) };
-            // Only a damaged file adds a record twice. Both stay, so that its decoder finds them.
-            let is_opposite = |older: Record| older.key(kind) == key && older.is_removal != edit.is_removal;
-            let is_cancelled = before < rest.len() && is_opposite(rest.get(before));
-            merged.extend(rest.slice(0..before));
+            let (lower, is_cancelled, upper) = rest.split_around(edits.get(index), kind);
+            merged.extend(lower);
             if !is_cancelled {
                 merged.extend(edits.slice(index..index + 1));
             }
-            rest = rest.slice(before + usize::from(is_cancelled)..rest.len());
+            rest = upper;
         }
         merged.extend(rest);
         merged.finish()

@@ -18,6 +18,9 @@ use crate::structures::stream::StreamId;
 use std::cmp::Ordering;
 use std::ops::Range;
 
+/// See [`busy_edit_bytes`].
+const BUSY_EDITS: usize = 32;
+
 /// The root of a set in parts.
 #[derive(Clone, Default)]
 pub(super) struct Trees {
@@ -29,8 +32,8 @@ pub(super) struct Trees {
     heap_bytes: usize,
     bound_bytes: usize,
     edit_bytes: usize,
-    /// No part has more edits than this. It is exact after each step.
-    most_edit_bytes: usize,
+    /// An upper bound on [`busy_edit_bytes`] of its parts. It is exact after each step.
+    busiest_edit_bytes: usize,
 }
 
 impl Relocate for Trees {
@@ -110,6 +113,11 @@ impl SortedSet {
         matches!(self.form, Form::Large(_)).then_some(self)
     }
 
+    /// An upper bound on the length of the members of a root in memory.
+    pub fn longest_member(&self) -> usize {
+        self.large().longest.first().copied().unwrap_or(0)
+    }
+
     /// The parts of both trees.
     pub fn sorted_parts(&self) -> &[Piece] {
         self.trees().map_or(&[], |trees| &trees.parts)
@@ -125,9 +133,9 @@ impl SortedSet {
         self.trees().map_or(0, |trees| trees.edit_bytes)
     }
 
-    /// An upper bound on those of any one part.
-    pub fn most_edit_bytes(&self) -> usize {
-        self.trees().map_or(0, |trees| trees.most_edit_bytes)
+    /// An upper bound on those of any one part that has many.
+    pub fn busiest_edit_bytes(&self) -> usize {
+        self.trees().map_or(0, |trees| trees.busiest_edit_bytes)
     }
 
     /// The store of its parts, if it has any.
@@ -180,6 +188,15 @@ impl SortedSet {
     }
 }
 
+/// The size of a part's edits, or 0 if they are few. Merging a few long members would write a leaf for each.
+fn busy_edit_bytes(edits: Run) -> usize {
+    if edits.len() < BUSY_EDITS {
+        0
+    } else {
+        edits.size()
+    }
+}
+
 /// The indexes below `count` in some order. `None` without memory.
 fn sorted_indexes(count: usize, compare: &mut dyn FnMut(&usize, &usize) -> Ordering) -> Option<Vec<usize>> {
     let mut order = room_for(count)?;
@@ -223,8 +240,8 @@ impl Root for SortedSet {
         trees.parts.splice(range, pieces).for_each(|(_, node)| totals.remove(&node));
         added.clone().for_each(|index| trees.count(index, usize::wrapping_add));
         let parts = trees.parts[if is_appended { added.start } else { 0 }..].iter().filter_map(|(_, node)| node.part());
-        let earlier = if is_appended { trees.most_edit_bytes } else { 0 };
-        trees.most_edit_bytes = parts.map(Part::edit_bytes).fold(earlier, usize::max);
+        let earlier = if is_appended { trees.busiest_edit_bytes } else { 0 };
+        trees.busiest_edit_bytes = parts.map(|part| busy_edit_bytes(part.edits())).fold(earlier, usize::max);
         large.totals = totals;
     }
 

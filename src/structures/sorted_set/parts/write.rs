@@ -1,6 +1,6 @@
 //! Buffers the edits of a sorted set in parts, and stores the members of one in memory as its first leaves.
 
-use super::sorted_indexes;
+use super::{busy_edit_bytes, sorted_indexes};
 use crate::bytes::xxh3::{xxh3, xxh3_128};
 use crate::memory::room_for;
 use crate::structures::parts::sorted::{self, Builder, Flusher, Record, Run};
@@ -41,7 +41,7 @@ impl SortedSet {
         large.totals.note_edit();
         let Some(trees) = large.trees_mut() else { return };
         for (index, edits) in changed {
-            trees.most_edit_bytes = trees.most_edit_bytes.max(edits.len());
+            trees.busiest_edit_bytes = trees.busiest_edit_bytes.max(busy_edit_bytes(Run::new(&edits)));
             trees.count(index, usize::wrapping_sub);
             if let Some(part) = trees.parts[index].1.part_mut() {
                 part.set_edits(edits);
