@@ -136,7 +136,7 @@ impl Decoder {
     fn fold(&mut self, (sizes, fold): &mut Fold) -> Result<(), StoredError> {
         let mut sizes = *sizes;
         if let Partial::SortedParts(parts) = &mut self.partial {
-            parts.batch_bytes = sizes.loading_edit_bytes() / 2;
+            parts.sizes = sizes;
             if self.left > 0 || parts.has_batch() {
                 sizes = sizes.for_loading();
             }
@@ -157,6 +157,10 @@ impl Decoder {
             #[cfg(feature = "json")]
             Partial::Json(json) => return json.step(reader, limits),
             Partial::SortedParts(_) if !parts::IS_BUILT => return Ok(None),
+            Partial::SortedParts(parts) if parts.has_long_member() => {
+                self.partial = Partial::SortedSet(parts.unfold(reader)?);
+                return Ok(None);
+            }
             Partial::SortedParts(parts) if self.left == 0 && parts.has_batch() => {
                 return parts.add_batch(reader, &limits.sorted_set).map(|()| None);
             }

@@ -6,7 +6,7 @@ use super::decode::{read_part, refuse_for_store, score};
 use super::read::{Read, Reader};
 use crate::bytes::number::I64_TEXT;
 use crate::memory::{Mover, Relocate};
-use crate::structures::parts::{self, PartStore};
+use crate::structures::parts::{self, PartStore, Sizes};
 use crate::structures::sorted_set::{Change, SortedSet};
 use crate::structures::Limits;
 
@@ -14,8 +14,8 @@ pub(super) struct SortedParts {
     pub(super) set: SortedSet,
     /// The members that `set` does not have yet, if they come from a file.
     batch: Option<SortedSet>,
-    /// The memory at which those become edits together.
-    pub(super) batch_bytes: usize,
+    /// They decide when those become edits together.
+    pub(super) sizes: Sizes,
     store: PartStore,
 }
 
@@ -33,18 +33,22 @@ fn empty(limits: &Limits) -> SortedSet {
 impl SortedParts {
     /// Begins a root.
     pub(super) fn of_root(store: PartStore, limits: &Limits) -> Self {
-        SortedParts { set: empty(limits), batch: None, batch_bytes: 0, store }
+        SortedParts { set: empty(limits), batch: None, sizes: Sizes::default(), store }
     }
 
     /// Takes over a set that has parts.
     pub(super) fn of_file(set: &mut SortedSet, limits: &Limits) -> Option<Self> {
         let store = set.part_store()?.clone();
-        Some(SortedParts { set: std::mem::take(set), batch: Some(empty(limits)), batch_bytes: 0, store })
+        Some(SortedParts { set: std::mem::take(set), batch: Some(empty(limits)), sizes: Sizes::default(), store })
     }
 
     /// Reads the next part or member, and returns false if it is out of place or repeated. `kind` is the RDB type.
     pub(super) fn step(&mut self, reader: &mut Reader, kind: u8, limits: &Limits) -> Read<bool> {
-        if self.batch.as_ref().is_some_and(|batch| !batch.is_empty() && batch.heap_bytes() >= self.batch_bytes) {
+        if self
+            .batch
+            .as_ref()
+            .is_some_and(|batch| !batch.is_empty() && 2 * batch.heap_bytes() >= self.sizes.loading_edit_bytes())
+        {
             self.add_batch(reader, limits)?;
         }
         let Some(batch) = &mut self.batch else {
@@ -54,6 +58,22 @@ impl SortedParts {
         reader.index_bytes = 2 * batch.len();
         let (member, score) = (reader.element()?, score(kind, reader)?);
         Ok(batch.insert(member.bytes(&mut [0; I64_TEXT]), score, limits) == Change::Added)
+    }
+
+    /// Whether the batch has a member that is too long for parts.
+    pub(super) fn has_long_member(&self) -> bool {
+        self.batch.as_ref().is_some_and(|batch| batch.longest_member() > self.sizes.max_member_bytes())
+    }
+
+    /// Returns all members so far as a set in memory, whose totals count its former parts as released.
+    pub(super) fn unfold(&mut self, reader: &mut Reader) -> Read<SortedSet> {
+        let batch = self.batch.as_ref().expect("a file has a batch");
+        let copy = self.set.copy_with(batch).or_else(|error| refuse_for_store(reader, error.into()))?;
+        if copy.len() != self.set.len() + batch.len() {
+            return reader.damage(Kind::Duplicate);
+        }
+        self.set.become_resident(copy);
+        Ok(std::mem::take(&mut self.set))
     }
 
     /// Whether `set` lacks members that have been read.

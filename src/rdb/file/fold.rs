@@ -40,6 +40,11 @@ pub(super) fn fold(
     Ok(())
 }
 
+/// The size of the parts that have been kept for a root, including those of a sorted set that has returned to memory.
+pub(super) fn written_bytes(root: &dyn Root) -> u64 {
+    root.totals().stored_bytes() + root.totals().released_bytes()
+}
+
 /// Counts live parts as orphans.
 pub(super) fn orphan(stored: &mut StoredValues, bytes: u64) {
     stored.update(|ledger| {

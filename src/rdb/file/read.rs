@@ -9,7 +9,7 @@
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
 use super::super::{versions, FOOTER, NEWEST, UNIT};
-use super::fold::{fold, orphan};
+use super::fold::{fold, orphan, written_bytes};
 use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Changes, Expiry, Keyspace, StoredValues, Value, STORES_VALUES};
@@ -208,7 +208,7 @@ impl FileReader {
     /// The size of the parts of the incomplete value.
     pub fn part_bytes(&mut self) -> u64 {
         let decoder = self.decoder.as_mut().filter(|_| STORES_VALUES);
-        decoder.and_then(Decoder::root).map_or(0, |root| root.totals().stored_bytes())
+        decoder.and_then(Decoder::root).map_or(0, |root| written_bytes(root))
     }
 
     /// The number of bytes of the file that have been consumed.
@@ -349,7 +349,8 @@ impl FileReader {
         let sizes = may_fold.then(|| stored.part_sizes());
         let fold = &mut |root: &mut dyn Root, sizes| fold(root, sizes, stored, is_beside);
         let value = decoder.resume_folding(reader, &space.limits, sizes.map(|sizes| (sizes, fold as _)));
-        let part_bytes = value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().part_bytes());
+        let part_bytes =
+            value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().root().map_or(0, written_bytes));
         let kind = self.payload[0];
         let is_foreign = value.as_ref().is_err_and(|damage| matches!(damage.kind, Kind::Module(_) | Kind::Array));
         if is_foreign && self.skips_unsupported && kind != types::MODULE_PRE_GA {

@@ -13,7 +13,7 @@ mod score;
 
 pub use flush::Flusher;
 pub use read::{count_before, find, visit, Direction};
-pub use run::{hash_of, Builder, Key, Record, Run, RECORD_BYTES};
+pub use run::{hash_of, Builder, Key, Record, Run, HASH_BITS, RECORD_BYTES};
 
 use super::{Node, Part, Piece, Read};
 

@@ -21,7 +21,7 @@ const SIGN: u64 = 1 << 63;
 pub const RECORD_BYTES: usize = WORD + score::MAX_BYTES;
 
 /// The bits of a member's hash. They fit in a cursor of ZSCAN.
-const HASH_BITS: u32 = 48;
+pub const HASH_BITS: u32 = 48;
 
 /// The addition or the removal of a member with a score.
 #[derive(Clone, Copy, Debug)]

@@ -33,6 +33,15 @@ impl Excerpt {
         Ok(())
     }
 
+    fn add_span(&mut self, source: &SortedSet, span: Span) -> Read<()> {
+        let mut result = Ok(());
+        source.visit(span, false, |member, score| {
+            result = self.add(member.bytes(&mut [0; 20]), score);
+            result.is_ok()
+        })?;
+        result
+    }
+
     /// The set.
     pub fn finish(self) -> SortedSet {
         self.set
@@ -67,14 +76,14 @@ impl SortedSet {
     /// The same with the members of some spans.
     pub fn copy_spans(&self, spans: &[Span]) -> Read<SortedSet> {
         let mut excerpt = self.excerpt();
-        let mut result = Ok(());
-        for &span in spans {
-            self.visit(span, false, |member, score| {
-                result = excerpt.add(member.bytes(&mut [0; 20]), score);
-                result.is_ok()
-            })?;
-            std::mem::replace(&mut result, Ok(()))?;
-        }
+        spans.iter().try_for_each(|&span| excerpt.add_span(self, span))?;
+        Ok(excerpt.finish())
+    }
+
+    /// The same with all its members, and those of another set.
+    pub fn copy_with(&self, other: &SortedSet) -> Read<SortedSet> {
+        let mut excerpt = self.excerpt();
+        [self, other].into_iter().try_for_each(|set| excerpt.add_span(set, set.all()))?;
         Ok(excerpt.finish())
     }
 }

@@ -2,10 +2,17 @@
 
 use super::{busy_edit_bytes, sorted_indexes};
 use crate::bytes::xxh3::{xxh3, xxh3_128};
-use crate::memory::room_for;
-use crate::structures::parts::sorted::{self, Builder, Flusher, Record, Run};
+use crate::memory::{push_sparing, room_for};
+use crate::structures::listpack::Item;
+use crate::structures::parts::sorted::{self, hash_of, Builder, Flusher, Record, Run, HASH_BITS};
 use crate::structures::parts::{Kind, Piece, Read};
 use crate::structures::sorted_set::{SortedSet, Span};
+
+/// The memory for sorting a member by its hash: its rank in a list that doubles, its hash and its index.
+const SORTING_BYTES: usize = 16;
+
+/// Storing a set takes at most 2 to the power of this many passes over its members.
+const MAX_PASS_BITS: u32 = 6;
 
 /// The new edits of some of a root's parts. Computing them can fail, and applying them cannot.
 pub struct Prepared(Vec<(usize, Box<[u8]>)>);
@@ -80,9 +87,21 @@ impl SortedSet {
             let (member, score) = large.walk(&mut cursor, false);
             Record { member, score, is_removal: false }
         };
-        let order = order_by_member(self.len(), &record_at).ok_or_else(|| flusher.store.lack(16 * self.len()))?;
+        // A set that fills memory leaves no room to sort all its members at once, so each pass takes a range of hashes.
+        let store = flusher.store.clone();
+        let bytes_to_sort = |bits: u32| SORTING_BYTES * (self.len() >> bits);
+        let has_room = |&bits: &u32| store.check_memory(2 * bytes_to_sort(bits)).is_ok();
+        let bits = (0..MAX_PASS_BITS).find(has_room).unwrap_or(MAX_PASS_BITS);
+        let lack = || store.lack(2 * bytes_to_sort(bits));
         let mut by_member = flusher.leaves(Kind::ByMember);
-        order.into_iter().try_for_each(|rank| by_member.push(record_at(rank)))?;
+        for pass in 0..1 << bits {
+            let is_in_pass = |member: Item| hash_of(member.bytes(&mut [0; 20])) >> (HASH_BITS - bits) == pass;
+            let mut ranks = Vec::new();
+            let mut members = self.iter().enumerate().filter(|(_, (member, _))| is_in_pass(*member));
+            members.try_for_each(|(rank, _)| push_sparing(&mut ranks, rank)).ok_or_else(lack)?;
+            let order = order_by_member(ranks.len(), &|index| record_at(ranks[index])).ok_or_else(lack)?;
+            order.into_iter().try_for_each(|index| by_member.push(record_at(ranks[index])))?;
+        }
         let mut parts = by_member.finish()?;
         let mut by_score = flusher.leaves(Kind::ByScore);
         for (member, score) in self.iter() {
