@@ -11,6 +11,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @typedef {object} Demand What a request asks for.
  * @property {number} keys the number of keys that it names
  * @property {number} bytes the memory of its arguments, its reply and its keys
+ * @property {number} [calls] how many calls it consists of. Each has its own write, which advances an overdue sweep
  * @property {number} [tinyLeaves] with DEBUG PART-SIZE, how many leaves of a sorted set those bytes fill
  *
  * @typedef {object} Database
@@ -87,7 +88,7 @@ function workToFree(bytes, database) {
  * @param {Database} database
  * @returns {Work}
  */
-function usualWork({ keys, bytes, tinyLeaves = 0 }, database) {
+function usualWork({ keys, bytes, calls = 1, tinyLeaves = 0 }, database) {
   // A chunk that it loads, or that a checkpoint encodes, needs memory too.
   const room = bytes + CHUNK_BYTES + database.largest;
   const { rewrittenBytes, values } = workToFree(room, database);
@@ -98,7 +99,7 @@ function usualWork({ keys, bytes, tinyLeaves = 0 }, database) {
     bytesStored: (1 + CATCH_UP) * bytes + SLICE_BYTES + room + rewrittenBytes,
     valuesStored: values + PARTS_PER_TINY_LEAF * tinyLeaves,
     // Each new page replaces an old one.
-    deletions: values + SLICE_DELETIONS,
+    deletions: values + calls * SLICE_DELETIONS,
   };
 }
 

@@ -58,6 +58,10 @@ test("a write to a sorted set in tiny parts may store a few parts for each leaf 
   assert.equal(verdict("small", ALL_SEGMENTS, { demand }), REWRITES);
 });
 
+test("each call of an in-process pipeline may advance a sweep", () => {
+  assert.equal(verdict("small", { deletions: 2048 }, { demand: { ...ONE_KEY, calls: 8 } }), "ok");
+});
+
 test("a refused command may read everything, but not move data out", () => {
   assert.equal(verdict("refused", { bytesRead: 500 * MB }), "ok");
   assert.equal(verdict("refused", ALL_SEGMENTS), "a refused request rewrites too many pages and values");

@@ -85,9 +85,10 @@ export class Workload {
     return this.#check(WORK_RULES.small, label, work, { keys, bytes }, async () => {
       const { result, reply, named } = await costOf();
       const total = Math.max(bytes, result) + reply + named;
-      const { partSize } = this.#world.settings;
+      const { partSize, transport } = this.#world.settings;
+      const calls = transport === "in-process" && request.form === "plain" ? commands.length : 1;
       const tinyLeaves = partSize && request.writes && request.usesSortedSets ? total / partSize : 0;
-      return total <= maxBytes ? { keys, bytes: total, tinyLeaves } : undefined;
+      return total <= maxBytes ? { keys, bytes: total, calls, tinyLeaves } : undefined;
     });
   }
 
