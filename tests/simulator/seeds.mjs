@@ -18,8 +18,8 @@ export const PAGING_SEEDS = [960392, 960473, 960248, 960230, 960374];
 /** These have tiny parts: in a full SQLite, with rollbacks, with changed limits, and with faults, replicas and a migration. */
 const LIST_SEEDS = [5348, 5276, 5771, 6338, 5123];
 
-/** These have sorted sets in tiny parts: with faults, with a replica and a migration, with changed limits, and with rollbacks. */
-export const SORTED_SET_SEEDS = [8066, 8219, 8336, 8354];
+/** These have sorted sets in tiny parts: with faults, a replica and migrations, in a full SQLite, with changed limits, and with rollbacks. */
+export const SORTED_SET_SEEDS = [8714, 8903, 9020, 9380];
 
 export const PARTS_SEEDS = [...LIST_SEEDS, ...SORTED_SET_SEEDS];
 
