@@ -114,7 +114,7 @@ async function growUntilRefused(name, keys) {
   const sizes = new Map(keys.map((key) => [key, 0]));
   for (const growing = new Set(keys); growing.size > 0;) {
     for (const key of growing) {
-      const fields = range(500).flatMap((at) => [`player:${sizes.get(key) + at}`, at]);
+      const fields = range(500).flatMap((at) => [`player:${sizes.get(key) + at}`, "profile".repeat(20)]);
       const reply = await call(name, "HSET", key, ...fields);
       if (reply === 500) {
         sizes.set(key, sizes.get(key) + 500);

@@ -33,8 +33,9 @@ export function hugeElementCommands() {
     ...range(5).flatMap((at) => [
       ["RPUSH", "list", huge(at)],
       ["XADD", "stream", `${at + 1}-0`, "job", huge(at)],
-      ["ZADD", "zset", at, huge(at)],
     ]),
+    // A sorted set with much longer members would stay whole.
+    ...range(5).map((at) => ["ZADD", "zset", at, huge(at).slice(0, 240_000)]),
     ...range(300).map((at) => ["SET", `key:${at}`, text(at)]),
   ];
 }

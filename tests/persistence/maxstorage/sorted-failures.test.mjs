@@ -47,11 +47,10 @@ test("a read command whose store fails returns an error or its whole reply", () 
     let expected;
     for (const turn of turnsOf(place.counted(() => (expected = place.db.call(...command))).get)) {
       const db = place.wake();
-      assert.match(
-        String(whileFailing(place, "get", turn, () => db.call(...command)).error?.message),
-        UNREADABLE,
-        command.join(" "),
-      );
+      const { reply, error } = whileFailing(place, "get", turn, () => db.call(...command));
+      // SORT counts as a write, so the reads of a merge can follow it.
+      if (error || command[0] !== "SORT") assert.match(String(error?.message), UNREADABLE, command.join(" "));
+      else assert.deepEqual(reply, expected);
       assert.deepEqual(db.call(...command), expected);
       failures++;
     }

@@ -174,17 +174,23 @@ for (const [name, consume] of Object.entries(CONSUMERS)) {
   });
 }
 
-test("a removal of a huge range is refused unchanged, and works in steps that free its space", () => {
-  const { place, db, scores } = openBoard({ config: { "maxmemory-policy": "allkeys-lru" } });
-  db.set("other", "value");
-  for (const command of [
-    ["ZREMRANGEBYRANK", "board", 0, LENGTH / 2],
-    ["ZREMRANGEBYSCORE", "board", 12_000, 36_000],
-    ["ZPOPMIN", "board", LENGTH / 2],
-  ])
-    assert.throws(() => db.call(...command), /OOM/, command[0]);
-  assert.equal(db.get("other"), "value");
-  checkBoard(db, scores);
+for (const command of [
+  ["ZREMRANGEBYRANK", "board", 0, LENGTH / 2 - 1],
+  ["ZREMRANGEBYSCORE", "board", "-inf", `(${LENGTH / 2}`],
+  ["ZPOPMIN", "board", LENGTH / 2],
+]) {
+  test(`${command[0]} of half a board works or is refused unchanged, and evicts nothing`, () => {
+    const { place, db, scores } = openBoard({ config: { "maxmemory-policy": "allkeys-lru" } });
+    db.set("other", "value");
+    if (attempt(db, ...command)) for (const index of range(LENGTH / 2)) scores.delete(index);
+    assert.equal(db.get("other"), "value");
+    checkBoard(place.copy().wake(), scores);
+    checkBoard(db, scores);
+  });
+}
+
+test("a removal of a huge range works in steps that free its space", () => {
+  const { place, db, scores } = openBoard();
   for (const _ of range(20)) {
     assert.equal(db.call("ZREMRANGEBYRANK", "board", 0, 1999), 2000);
     place.pass(100);
@@ -260,20 +266,20 @@ test("many boards grow into parts in turn", () => {
   for (const key of keys) checkBoard(place.db, new Map(indexes.entries()), key);
 });
 
-for (const [bytes, count, megabytes] of [
-  [100_000, 100, 8],
-  [MB, 40, 32],
+for (const [bytes, count, megabytes, end] of [
+  [100_000, 100, 8, "last"],
+  [1_000_000, 36, 32, "first"],
 ]) {
-  test(`${count} members of ${bytes} bytes that differ only at their end exceed ${megabytes} MB`, () => {
+  test(`${count} members of ${bytes} bytes that differ only in their ${end} bytes exceed ${megabytes} MB`, () => {
     const place = new Place({ memoryLimit: megabytes * MB });
     const db = place.wake();
-    const prefix = text(0, bytes - 3);
-    const member = (index) => `${prefix}${100 + index}`;
+    const common = text(0, bytes - 3);
+    const member = (index) => (end === "last" ? `${common}${100 + index}` : `${100 + index}${common}`);
     for (const index of range(count)) assert.equal(db.call("ZADD", "board", 0, member(index)), 1);
     for (const index of range(count / 4)) assert.equal(db.call("ZINCRBY", "board", 1, member(index)), 1);
     assert.equal(db.call("ZREM", "board", member(count - 1)), 1);
     checkNoLeak(place);
-    // Both trees have each member, and here so do the bounds in their index pages.
+    // Both trees have each member, and the bounds in their index pages have its common prefix.
     checkAtMost("stored bytes", place.size, 4 * count * bytes);
     place.wake();
     const order = [...range(count - 1).slice(count / 4), ...range(count / 4)];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MB, Place, range, text } from "./place.mjs";
-import { modelOf } from "./queues.mjs";
+import { addJobs, checkJobs, modelOf } from "./queues.mjs";
 
 const OPTIONS = { memoryLimit: 8 * MB, seed: [1, 1], config: { maxmemory: 4 * MB } };
 
@@ -73,3 +73,32 @@ for (const [column, bytes] of MEMBER_BYTES.entries()) {
     }
   });
 }
+
+for (const [bytes, count] of [
+  [200_000, 27],
+  [500_000, 10],
+  [800_000, 6],
+  [1_200_000, 3],
+]) {
+  test(`8 MB still hold ${count} members of ${bytes} bytes`, () => {
+    const place = new Place();
+    const db = place.wake();
+    for (const at of range(count)) {
+      assert.equal(db.call("ZADD", "board", at, text(at, bytes)), 1);
+      place.pass(10);
+    }
+    place.wake();
+    for (const at of range(count)) assert.equal(place.db.call("ZRANK", "board", text(at, bytes)), at);
+  });
+}
+
+test("a set in parts takes, returns and removes a huge member", () => {
+  const place = new Place();
+  const huge = text(0, 800_000);
+  addJobs(place.wake(), "zset", "board", 1000);
+  assert.equal(place.db.call("ZADD", "board", 499.5, huge), 1);
+  place.pass();
+  assert.ok(place.wake().call("ZRANGE", "board", 500, 500)[0] === huge);
+  assert.equal(place.db.call("ZREM", "board", huge), 1);
+  checkJobs(place.wake(), "zset", "board", range(1000));
+});
