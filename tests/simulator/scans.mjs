@@ -1,4 +1,5 @@
 // The steps that check ZSCAN and ZRANDMEMBER, whose replies need not equal the model's.
+import { expand } from "./data.mjs";
 import { excerpt, Failure } from "./failure.mjs";
 import { ask } from "./wire.mjs";
 
@@ -46,8 +47,16 @@ async function readPage(world, argv, failurePercent) {
   return undefined;
 }
 
+/** Those `members` that a step cannot remove and add again, which the next page would not show. */
+async function undisturbedBy({ model }, { commands = [] }, key, members) {
+  const keys = await model.keysOf(commands);
+  if (keys.some(({ name, isOverwritten }) => name === key && isOverwritten)) return [];
+  const named = new Set(commands.length > 1 ? commands.flat().map((argument) => expand(argument)) : []);
+  return members.filter((member) => !named.has(member));
+}
+
 export const SCAN_STEPS = {
-  /** One step of `during` follows each page. The scan must end, and return each member that was present at every page. */
+  /** One step of `during` follows each page. The scan must end, and return each member that was present throughout. */
   async scan(world, { key, count, failurePercent, during }, run) {
     const steps = [...during];
     const returned = new Set();
@@ -66,6 +75,7 @@ export const SCAN_STEPS = {
       db = world.subject.db;
       for (const [member] of pairs) returned.add(member);
       due = (due ?? [...page.scores.keys()]).filter((member) => page.scores.has(member));
+      if (steps.length > 0 && cursor !== "0") due = await undisturbedBy(world, steps[0], key, due);
       if (steps.length > 0) await run(steps.shift());
       // A scan that starts over takes larger pages, so this allows for far more than a whole pass.
       else if (++pagesWithoutSteps > 10 + (4 * page.scores.size) / count)
