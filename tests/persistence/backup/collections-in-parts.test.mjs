@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { openSync } from "../../../dist/platform/node.js";
 import { exportRdb, importRdbSync } from "../../../dist/rdb.js";
 import { MB, Place, range, text } from "../maxstorage/place.mjs";
+import { checkNoLeak } from "../maxstorage/queues.mjs";
 import { digestOf, fillQueues, hugeElementCommands, KEYS, rdbOf } from "./queues.mjs";
 
 const UNREADABLE = (key) => new RegExp(`cannot read the stored value of key '${key}': the disk has failed`);
@@ -186,6 +187,18 @@ test("DUMP and RESTORE copy collections in parts that fit in memory", (t) => {
   const target = wake(t);
   for (const key of KEYS) target.db.call("RESTORE", key, 0, db.binary().call("DUMP", key));
   assert.equal(digestOf(target.wake()), digest);
+});
+
+test("a sorted set whose huge members come last in a file is imported, and leaves no unused parts", (t) => {
+  const db = inMemory(t);
+  for (const at of range(5000)) db.call("ZADD", "zset", at, text(at, 50));
+  // A file has the highest scores first.
+  for (const at of range(2)) db.call("ZADD", "zset", -1 - at, text(at, 1_200_000));
+  const place = wake(t);
+  importRdbSync(place.db, rdbOf(db));
+  checkNoLeak(place);
+  const members = (side) => range(5002).map((at) => side.call("ZRANGE", "zset", at, at, "WITHSCORES").join());
+  assert.ok(String(members(place.wake())) === String(members(db)));
 });
 
 test("a snapshot in the middle of a value does not let a sweep delete its first parts", (t) => {

@@ -102,3 +102,21 @@ test("a set in parts takes, returns and removes a huge member", () => {
   assert.equal(place.db.call("ZREM", "board", huge), 1);
   checkJobs(place.wake(), "zset", "board", range(1000));
 });
+
+test("a whole set that fills the memory moves into parts after a write, and then grows", () => {
+  const length = 118_500;
+  const add = (db, first, end) => {
+    for (let at = first; at < end; at += 500)
+      db.call("ZADD", "board", ...range(500).flatMap((n) => [at + n, `p${at + n}`]));
+  };
+  const place = new Place();
+  add(place.wake({ memoryLimit: 32 * MB, config: { maxstorage: 0 } }), 0, length);
+  place.db.call("SAVE");
+  const db = place.wake();
+  assert.deepEqual([db.call("ZCARD", "board"), place.info("stored_parts_writes")], [length, 0]);
+  assert.equal(db.call("ZREM", "board", "p0"), 1);
+  place.pass();
+  assert.ok(place.info("stored_parts_writes") > 0);
+  add(db, length, length + 30_000);
+  assert.equal(place.wake().call("ZRANK", "board", `p${length + 29_999}`), length + 29_998);
+});
