@@ -14,9 +14,8 @@ import { tmpdir } from "node:os";
 import { VALUE_BYTES } from "./maxstorage/data.mjs";
 import { measureCost, measureObjects } from "./maxstorage/objects.mjs";
 import { measureServer } from "./maxstorage/server.mjs";
+import { option } from "./maxstorage/workerd.mjs";
 import { table } from "./measure.mjs";
-
-const option = (name, fallback) => process.env[`CACHELET_BENCH_${name}`] ?? fallback;
 
 function requireDisk(dataBytes) {
   const { bavail, bsize } = statfsSync(tmpdir());

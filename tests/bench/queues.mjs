@@ -9,31 +9,16 @@
 //   CACHELET_BENCH_ROWS='cpu|wake'                some of: space, cpu, inside, rows, wake, slowest and resident
 //   CACHELET_BENCH_REQUESTS=12000                 the jobs that each row of `cpu`, `inside`, `rows` and `slowest` measures
 import { join } from "node:path";
-import { withWorkerd } from "./maxstorage/workerd.mjs";
-import { isSelected, table } from "./measure.mjs";
+import { option, print, withBuilds, withWorkerd } from "./maxstorage/workerd.mjs";
+import { isSelected } from "./measure.mjs";
 import { BACKLOG_MEASURES, measureBacklogs } from "./queues/backlog.mjs";
 import { measureResident } from "./queues/resident.mjs";
-
-const option = (name, fallback) => process.env[`CACHELET_BENCH_${name}`] ?? fallback;
 
 const WORKER = {
   directory: join(import.meta.dirname, "queues"),
   classes: ["Plain", "Stored", "InMemory"],
   production: { except: { memory: "its garbage collections would add to the CPU times" } },
 };
-
-/** @param {AsyncIterable<unknown[]>} source */
-async function print(source) {
-  const rows = [];
-  for await (const row of source) {
-    rows.push(row);
-    // A table takes minutes.
-    console.error(`… ${row.join("  ")}`);
-  }
-  console.log();
-  table(rows);
-  return rows;
-}
 
 /** @param {{ against?: string }} options */
 export async function run({ against }) {
@@ -47,11 +32,7 @@ export async function run({ against }) {
     results[type] = await withWorkerd(WORKER, (workerd) =>
       print(measureBacklogs(workerd, { type, sizes, jobs, measures })),
     );
-  if (isSelected("resident")) {
-    const compare = (...builds) => print(measureResident(builds, types));
-    results.resident = await withWorkerd(WORKER, (current) =>
-      against ? withWorkerd({ ...WORKER, dist: against }, (before) => compare(current, before)) : compare(current),
-    );
-  }
+  if (isSelected("resident"))
+    results.resident = await withBuilds(WORKER, against, (builds) => print(measureResident(builds, types)));
   return results;
 }

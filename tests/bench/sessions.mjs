@@ -10,13 +10,10 @@
 //   CACHELET_BENCH_MEGABYTES=100                     the data of each shard for `shards`
 //   CACHELET_BENCH_USERS=500000                      the users for `better-auth`
 import { join } from "node:path";
-import { withWorkerd } from "./maxstorage/workerd.mjs";
-import { table } from "./measure.mjs";
+import { option, print, withWorkerd } from "./maxstorage/workerd.mjs";
 import { authWorker, measureAuth } from "./sessions/better-auth.mjs";
 import { measureObject } from "./sessions/object.mjs";
 import { measureShards } from "./sessions/shards.mjs";
-
-const option = (name, fallback) => process.env[`CACHELET_BENCH_${name}`] ?? fallback;
 
 const WORKER = {
   directory: join(import.meta.dirname, "sessions"),
@@ -40,17 +37,8 @@ export async function run({ words = [] } = {}) {
   const results = {};
   for (const name of words.length > 0 ? words : Object.keys(groups)) {
     for (const measure of groups[name]) {
-      const rows = [];
-      await withWorkerd({ ...WORKER, ...(name === "better-auth" && authWorker()) }, async (workerd) => {
-        for await (const row of measure(workerd)) {
-          rows.push(row);
-          // A table takes minutes.
-          console.error(`… ${row.join("  ")}`);
-        }
-      });
-      (results[name] ??= []).push(rows);
-      console.log();
-      table(rows);
+      const worker = { ...WORKER, ...(name === "better-auth" && authWorker()) };
+      (results[name] ??= []).push(await withWorkerd(worker, (workerd) => print(measure(workerd))));
     }
   }
   return results;

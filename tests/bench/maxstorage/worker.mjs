@@ -2,11 +2,9 @@
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
 import { sleep } from "../../support/wait.mjs";
-import { countingCalls, counts, countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { countingCalls, counts } from "../cloudflare/meter.mjs";
+import { isMetered, measurable, stubOf, workerOf } from "./measured.mjs";
 import { keyOf, scattered, VALUE_BYTES, valueOf } from "./data.mjs";
-
-/** Applies to objects that start from now on. Metering costs CPU time, so it is off while that is measured. */
-let isMetered = false;
 
 let writes = 0;
 
@@ -15,12 +13,7 @@ const nextValue = () => valueOf(writes++);
 
 /** Adds the benchmark's methods to a class. `writerOf` returns a client that is local to an object. */
 const measured = (Base, writerOf) =>
-  class extends Base {
-    constructor(ctx, env) {
-      counts.instances++;
-      if (isMetered) meterStorage(ctx.storage);
-      super(ctx, env);
-    }
+  class extends measurable(Base) {
     /** Stores each write separately, as with one request per write. Returns the size of the database. */
     async overwrite(first, end, keys) {
       const writer = writerOf(this);
@@ -29,12 +22,6 @@ const measured = (Base, writerOf) =>
         if (step % 100 === 0) await this.ctx.storage.sync();
       }
       return this.size();
-    }
-    size() {
-      return this.ctx.storage.sql.databaseSize;
-    }
-    stop() {
-      this.ctx.abort("stopped by the benchmark");
     }
   };
 
@@ -69,30 +56,16 @@ CacheletObject.prototype.alarm = function (...args) {
   return alarm.apply(this, args);
 };
 
-const stubOf = (env, { kind, name }) => env[kind].getByName(name);
-
 function clientOf(env, { kind, name }) {
   const namespace = isMetered ? countingCalls(env[kind]) : env[kind];
   return kind === "Plain" ? namespace.getByName(name) : cacheletClient(namespace, name);
 }
 
 const actions = {
-  nothing() {},
-  meter: (_env, _target, { isOn }) => void (isMetered = isOn),
-  counts: takeCounts,
-  counted: (env, target, [action, options]) => countsOf(() => actions[action](env, target, options)),
-  idle: (_env, _target, { ms }) => untilIdle(ms),
-  size: (env, target) => stubOf(env, target).size(),
   info: (env, target) => stubOf(env, target).call("INFO"),
   overwrite: (env, target, { first, end }) => stubOf(env, target).overwrite(first, end, target.keys),
 
   start: (env, target) => clientOf(env, target).get("absent"),
-
-  /** Discards an object's instance, as hibernation does. */
-  stop: (env, target) =>
-    stubOf(env, target)
-      .stop()
-      .catch(() => {}),
 
   /** Sends GETs in sequence, for the steps from `first` to `end` among the first `keys` keys. */
   async get(env, target, { first, end, keys = target.keys, intervalMs }) {
@@ -117,13 +90,4 @@ const actions = {
   },
 };
 
-export default {
-  async fetch(request, env) {
-    try {
-      const [action, target, options] = await request.json();
-      return Response.json((await actions[action](env, target, options)) ?? null);
-    } catch (error) {
-      return new Response(error.stack, { status: 500 });
-    }
-  },
-};
+export default workerOf(actions);

@@ -7,10 +7,12 @@ import { text } from "node:stream/consumers";
 import { root } from "../../../scripts/shell.mjs";
 import { workerdChildren } from "../../js/ps.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
+import { table } from "../measure.mjs";
 
 /** Longer than the timers that keep an object awake, so that it has finished its background work. */
-const IDLE_MS = 1_200;
+export const IDLE_MS = 1_200;
 
+export const option = (name, fallback) => process.env[`CACHELET_BENCH_${name}`] ?? fallback;
 export const count = (value) => value.toLocaleString("en-US");
 export const verdict = (target, isMet) => `${target}: ${isMet ? "met" : "MISSED"}`;
 export const sum = (values) => values.reduce((total, value) => total + value, 0);
@@ -87,4 +89,44 @@ export async function inTurns({ time }, samplers, { rounds, warmUp, summarize })
   }
   const [overhead, ...results] = samples.map((times) => summarize(times.slice(warmUp)));
   return results.map((ms) => ms - overhead);
+}
+
+/**
+ * Lets builds take turns at an action, each in its own workerd. Returns their mean CPU times in milliseconds, which include
+ * checkpoints.
+ */
+export async function buildsInTurns(builds, action, { rounds, warmUp }) {
+  const samples = builds.map(() => []);
+  for (let round = 0; round < warmUp + rounds; round++) {
+    const turns = round % 2 === 0 ? [...builds.entries()] : [...builds.entries()].reverse();
+    for (const [index, { call, mainThreadMs }] of turns) {
+      // Other threads compile the engine for a long time, and not equally in two processes.
+      const start = mainThreadMs();
+      await call(...action);
+      samples[index].push(mainThreadMs() - start);
+    }
+  }
+  return samples.map((ms) => sum(ms.slice(warmUp)) / rounds);
+}
+
+/** Calls `work` with the workerd of this build, followed by that of the dist directory `against` if there is one. */
+export const withBuilds = (worker, against, work) =>
+  withWorkerd(worker, (current) =>
+    against ? withWorkerd({ ...worker, dist: against }, (before) => work([current, before])) : work([current]),
+  );
+
+/**
+ * Prints a table, and returns its rows.
+ * @param {AsyncIterable<unknown[]>} source
+ */
+export async function print(source) {
+  const rows = [];
+  for await (const row of source) {
+    rows.push(row);
+    // A table takes minutes.
+    console.error(`… ${row.join("  ")}`);
+  }
+  console.log();
+  table(rows);
+  return rows;
 }

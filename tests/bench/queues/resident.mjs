@@ -1,5 +1,5 @@
 // Queues that stay whole in memory: short ones with `maxstorage`, and any without it. Each build has its own workerd.
-import { count, sum } from "../maxstorage/workerd.mjs";
+import { buildsInTurns, count } from "../maxstorage/workerd.mjs";
 import { ratio } from "../measure.mjs";
 import { targetOf } from "./data.mjs";
 
@@ -27,17 +27,8 @@ const WORKLOADS = [
 
 /** Returns each build's mean CPU time in microseconds, which includes checkpoints. */
 async function measure(builds, target, { action, times, options }) {
-  const samples = builds.map(() => []);
-  for (let round = 0; round < WARM_UP + ROUNDS; round++) {
-    const turns = round % 2 === 0 ? [...builds.entries()] : [...builds.entries()].reverse();
-    for (const [index, { call, mainThreadMs }] of turns) {
-      // Other threads compile the engine for a long time, and not equally in two processes.
-      const start = mainThreadMs();
-      await call(action, target, options);
-      samples[index].push(mainThreadMs() - start);
-    }
-  }
-  return samples.map((ms) => (1_000 * sum(ms.slice(WARM_UP))) / ROUNDS / times);
+  const means = await buildsInTurns(builds, [action, target, options], { rounds: ROUNDS, warmUp: WARM_UP });
+  return means.map((ms) => (1_000 * ms) / times);
 }
 
 /**

@@ -1,15 +1,13 @@
 // The Worker of the `queues` benchmark. A request names one of `actions`, a queue and the action's options.
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
-import { counts, countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { counts } from "../cloudflare/meter.mjs";
+import { measurable, stubOf, workerOf } from "../maxstorage/measured.mjs";
 import { higherPeaks, jobOf, JOBS_PER_TURN, NO_PEAKS, TRIM_INTERVAL } from "./data.mjs";
 
 const KEY = "jobs";
 const GROUP = "workers";
 const RANGE_LENGTH = 10;
-
-/** Applies to objects that start from now on. Metering costs CPU time, so it is off while that is measured. */
-let isMetered = false;
 
 /**
  * The numbers of each queue's first job and next job. The objects share this isolate, so these outlive their instances.
@@ -121,11 +119,7 @@ const batches = {
 
 /** Adds the benchmark's methods to a class. */
 const measured = (Base) =>
-  class extends Base {
-    constructor(ctx, env) {
-      if (isMetered) meterStorage(ctx.storage);
-      super(ctx, env);
-    }
+  class extends measurable(Base) {
     /**
      * Runs steps for a number of jobs, `batch` at a time.
      * @returns {Promise<import("./data.mjs").Peaks>}
@@ -154,12 +148,6 @@ const measured = (Base) =>
         await repeat(client, target, { steps, times: Math.min(50, times - done) });
         await scheduler.wait(1);
       }
-    }
-    size() {
-      return this.ctx.storage.sql.databaseSize;
-    }
-    stop() {
-      this.ctx.abort("stopped by the benchmark");
     }
   };
 
@@ -206,37 +194,14 @@ export class Stored extends InMemory {
   config = { maxstorage: "5gb" };
 }
 
-const stubOf = (env, { kind, name }) => env[kind].getByName(name);
-
 const clientOf = (env, target) =>
   target.kind === "Plain" ? stubOf(env, target) : cacheletClient(env[target.kind], target.name);
 
 const actions = {
-  nothing() {},
-  meter: (_env, _target, { isOn }) => void (isMetered = isOn),
-  counts: takeCounts,
-  counted: (env, target, [action, options]) => countsOf(() => actions[action](env, target, options)),
-  idle: (_env, _target, { ms }) => untilIdle(ms),
-  size: (env, target) => stubOf(env, target).size(),
   inBatches: (env, target, options) => stubOf(env, target).inBatches(target, options),
   repeatInside: (env, target, options) => stubOf(env, target).repeat(target, options),
   repeat: (env, target, options) => repeat(clientOf(env, target), target, options),
   start: (env, target) => actions.repeat(env, target, { steps: ["add", "take"], times: 1 }),
-
-  /** Discards an object's instance, as hibernation does. */
-  stop: (env, target) =>
-    stubOf(env, target)
-      .stop()
-      .catch(() => {}),
 };
 
-export default {
-  async fetch(request, env) {
-    try {
-      const [action, target, options] = await request.json();
-      return Response.json((await actions[action](env, target, options)) ?? null);
-    } catch (error) {
-      return new Response(error.stack, { status: 500 });
-    }
-  },
-};
+export default workerOf(actions);

@@ -2,14 +2,12 @@
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 import { keySlot } from "../../../dist/client/scatter.js";
-import { countsOf, meterStorage, takeCounts, untilIdle } from "../cloudflare/meter.mjs";
+import { measurable, stubOf, workerOf } from "../maxstorage/measured.mjs";
 import { hash, keyOf, SESSION_BYTES, SHARDS, ttlOf, valueOf } from "./data.mjs";
 
 /** The writes that share a log record while an object is being filled. */
 const WRITES_PER_TURN = 500;
 
-/** Applies to objects that start from now on. Metering costs CPU time, so it is off while that is measured. */
-let isMetered = false;
 let steps = 0;
 let skippedMs = 0;
 
@@ -49,11 +47,7 @@ async function repeat(client, { command, times, keys }) {
 
 /** Adds the benchmark's methods to a class. */
 const measured = (Base) =>
-  class extends Base {
-    constructor(ctx, env) {
-      if (isMetered) meterStorage(ctx.storage);
-      super(ctx, env);
-    }
+  class extends measurable(Base) {
     /**
      * Writes a range of keys in batches, or only those of one `shard`. With `sortedKeys`, it is a range of
      * {@link bySegment}. Returns the size of the database.
@@ -74,12 +68,6 @@ const measured = (Base) =>
         await repeat(client, { ...options, times: 100 });
         await scheduler.wait(1);
       }
-    }
-    size() {
-      return this.ctx.storage.sql.databaseSize;
-    }
-    stop() {
-      this.ctx.abort("stopped by the benchmark");
     }
   };
 
@@ -125,7 +113,6 @@ export class Shard extends measured(CacheletObject) {
   config = { maxstorage: "5gb" };
 }
 
-const stubOf = (env, { kind, name }) => env[kind].getByName(name);
 const clusterOf = (env) => cluster(env.Shard, { name: "sessions", shards: SHARDS });
 
 function clientOf(env, target) {
@@ -134,11 +121,6 @@ function clientOf(env, target) {
 }
 
 export const actions = {
-  nothing() {},
-  meter: (_env, _target, { isOn }) => void (isMetered = isOn),
-  counts: takeCounts,
-  counted: (env, target, [action, options]) => countsOf(() => actions[action](env, target, options)),
-  idle: (_env, _target, { ms }) => untilIdle(ms),
   skip: (_env, _target, { ms }) => void (skippedMs = ms),
   liveBytes() {
     fillOrder = [];
@@ -156,21 +138,6 @@ export const actions = {
   },
 
   start: (env, target) => clientOf(env, target).get("absent"),
-
-  /** Discards an object's instance, as hibernation does. */
-  stop: (env, target) =>
-    stubOf(env, target)
-      .stop()
-      .catch(() => {}),
 };
 
-export default {
-  async fetch(request, env) {
-    try {
-      const [action, target, options] = await request.json();
-      return Response.json((await actions[action](env, target, options)) ?? null);
-    } catch (error) {
-      return new Response(error.stack, { status: 500 });
-    }
-  },
-};
+export default workerOf(actions);
