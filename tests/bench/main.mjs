@@ -1,5 +1,5 @@
 // `npm run bench [-- section ...] [--json file] [--against DIR]`: what Cachelet costs, beside its peers in the same run.
-// With --against, in-process, cache-work, resp, tcp, values, clients, queues and first-value measure another build too, in turns with this one: DIR is its dist directory.
+// With --against, in-process, cache-work, resp, tcp, values, clients, queues, leaderboards and first-value measure another build too, in turns with this one: DIR is its dist directory.
 //
 // Machines drift, so nothing here is a bare number: every row is measured in turn with what it is compared to,
 // several rounds of each, and the ratio of the medians is what counts. Timings are never test assertions.
@@ -44,6 +44,8 @@ const sections = {
   maxstorage: () => import("./maxstorage.mjs"),
   sessions: () => import("./sessions.mjs"),
   queues: () => import("./queues.mjs"),
+  leaderboards: () => import("./leaderboards.mjs"),
+  bullmq: () => import("./bullmq.mjs"),
   "open-next": () => import("./open-next.mjs"),
   deno: () => import("./deno.mjs"),
   "first-value": () => import("./first-value.mjs"),

@@ -14,14 +14,17 @@ const BATCH = 100;
 const SAMPLE = 20_000;
 const LATEST = 1_000;
 
-const peakMegabytes = ({ pid }) =>
+export const peakMegabytes = ({ pid }) =>
   Math.round(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))[1] / 1024);
 
 /** The user and system time of a process. /proc counts it in hundredths of a second. */
-function cpuSeconds({ pid }) {
+export function cpuSeconds({ pid }) {
   const [user, system] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ").slice(11, 13).map(Number);
   return ((user + system) / 100).toFixed(2);
 }
+
+export const directoryBytes = (directory) =>
+  readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
 
 async function secondsOf(work) {
   const start = performance.now();
@@ -69,7 +72,6 @@ export async function measureServer(gigabytes, maxmemory) {
         await Promise.all(batchAt(step).map((at) => verify(client, scattered(at, keys))));
     });
     for (let index = Math.max(keys - LATEST, 0); index < size; index++) await verify(client, index);
-    const bytes = readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
     return [
       [`cachelet serve, ${gigabytes} GB, maxmemory ${maxmemory}`, ""],
       [`Writing ${keys.toLocaleString("en-US")} keys, s`, `${load} (CPU ${loadCpu})`],
@@ -77,7 +79,7 @@ export async function measureServer(gigabytes, maxmemory) {
       ["Start to first GET after kill -9, s", `${restart} (CPU ${restartCpu})`],
       [`Verifying ${SAMPLE.toLocaleString("en-US")} scattered keys, s`, reading],
       ["Peak RSS after the restart, MB", peakMegabytes(server)],
-      ["Directory, × live data", (bytes / size / VALUE_BYTES).toFixed(3)],
+      ["Directory, × live data", (directoryBytes(directory) / size / VALUE_BYTES).toFixed(3)],
     ];
   } finally {
     await server?.stop("SIGKILL");
