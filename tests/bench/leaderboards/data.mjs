@@ -10,8 +10,12 @@
  * @property {boolean} [isCold] Gives the sets another object than those of the same size that are in use.
  */
 
+const PREFIX = "player:";
+const FIRST_NUMBER = 1_000_000;
+
 /** Members sort by index. */
-export const memberOf = (index) => `player:${1_000_000 + index}`;
+export const memberOf = (index) => PREFIX + (FIRST_NUMBER + index);
+export const indexOf = (member) => Number(member.slice(PREFIX.length)) - FIRST_NUMBER;
 
 /** A member and a score of 8 bytes. */
 export const ENTRY_BYTES = memberOf(0).length + 8;

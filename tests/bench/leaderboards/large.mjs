@@ -79,25 +79,20 @@ async function* billedRows(workerd, { pairs }, step, times, maxRows) {
 }
 
 /**
- * Also reports the cost of the changes, which last long enough to include the rarest background work.
+ * Changes every score several times, then random ones as `settle()` does, and lets the object become idle.
  * @param {Setup} setup
  */
 async function* space(workerd, { pairs }) {
   for (const [plain, stored] of pairs) {
-    const changes = CHANGES_PER_SCORE * stored.members;
     const live = stored.members * ENTRY_BYTES;
-    const start = workerd.mainThreadMs();
-    let peak;
-    const change = async () => (peak = await inBatches(workerd, stored, "changeBatch", changes));
-    const { rowsWritten, rowsRead } = await metered(workerd, stored, change);
-    const micros = (1_000 * (workerd.mainThreadMs() - start)) / changes;
+    let peak = await inBatches(workerd, stored, "rescoreBatch", CHANGES_PER_SCORE * stored.members);
+    // The meter shows when the background work has finished.
+    await metered(workerd, stored, async () => (peak = Math.max(peak, await settle(workerd, stored))));
     // The plain object updates its rows in place, so changing their scores would change little.
     const base = await workerd.call("size", plain);
     const own = await workerd.call("size", stored);
     const label = labelOf(stored, `space after ${CHANGES_PER_SCORE} changes of every score, × live data`);
     yield [label, ratio(base, live), ratio(own, live), `peak ${ratio(peak, live)}`, verdict("3", own <= 3 * live)];
-    const cost = [micros.toFixed(1), (rowsRead / changes).toFixed(2), (rowsWritten / changes).toFixed(2)].join(" / ");
-    yield [labelOf(stored, "ZINCRBY in a batch, µs / rows read / written"), "", cost, "", ""];
   }
 }
 

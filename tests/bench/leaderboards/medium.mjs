@@ -5,8 +5,8 @@ import { targetOf, TOP_LENGTH } from "./data.mjs";
 import { fill, interrupt, rowsPerStep, settle, single, WAKE_UPS } from "./prepare.mjs";
 
 /** The first is too small for parts. Whole, the last nearly fills memory. */
-const BUSY_SIZES = [1_000, 30_000, 300_000];
-const COLD_SIZES = [30_000, 300_000];
+const BUSY_SIZES = [1_000, 30_000, 250_000];
+const COLD_SIZES = [30_000, 250_000];
 const STEPS_PER_REQUEST = 200;
 
 /** More than memory holds, so writing them unloads everything else. */

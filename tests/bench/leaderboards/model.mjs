@@ -1,7 +1,7 @@
 // The commands of the `leaderboards` benchmark, and the model that their replies are checked against. It runs in workerd.
 import { scattered } from "../maxstorage/data.mjs";
 import { hash } from "../sessions/data.mjs";
-import { BATCH, memberOf, TOP_LENGTH } from "./data.mjs";
+import { BATCH, indexOf, memberOf, TOP_LENGTH } from "./data.mjs";
 
 /** With millions of members, most scores have ties. */
 const MAX_FIRST_SCORE = 1_000_000;
@@ -25,6 +25,9 @@ const random = (limit) => hash(++draws) % limit;
 class Board {
   #filled = 0;
   #changed = 0;
+  #cursor = "0";
+  /** The members and scores that a scan has returned, and no batch has used yet. */
+  #scanned = [];
 
   constructor(key, members) {
     this.key = key;
@@ -53,6 +56,23 @@ class Board {
       const index = scattered(this.#changed++, this.scores.length);
       check(db.zincrby(this.key, this.#addPoints(index), memberOf(index)), this.scores[index], "a score");
     }
+  }
+
+  /** Like `changeBatch()`, but in the order of ZSCAN, which is much faster and checks every score. */
+  rescoreBatch(db) {
+    while (this.#scanned.length < 2 * BATCH) {
+      const [cursor, found] = db.call("ZSCAN", this.key, this.#cursor, "COUNT", BATCH);
+      this.#cursor = cursor;
+      this.#scanned.push(...found);
+    }
+    const batch = this.#scanned.splice(0, 2 * BATCH);
+    const entries = Array.from({ length: BATCH }, (_, at) => {
+      const index = indexOf(batch[2 * at]);
+      check(batch[2 * at + 1], this.scores[index], "a scanned score");
+      this.#addPoints(index);
+      return this.#entryOf(index);
+    });
+    db.zadd(this.key, entries);
   }
 
   async increment(client) {

@@ -22,7 +22,7 @@ export const single = (step) => ["repeat", { step, times: 1 }];
 /**
  * Makes so many writes in batches. Returns the largest size of the database.
  * @param {Target} target
- * @param {"fillBatch" | "changeBatch"} step
+ * @param {"fillBatch" | "changeBatch" | "rescoreBatch"} step
  */
 export async function inBatches({ call }, target, step, writes) {
   let peak = 0;
