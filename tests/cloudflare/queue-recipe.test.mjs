@@ -1,23 +1,15 @@
 // The Durable Object of the work queue recipe, as docs/recipes.md prints it, in workerd.
 import { strict as assert } from "node:assert";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { after, test } from "node:test";
-import { transformSync } from "esbuild";
-import { root } from "../../scripts/shell.mjs";
-import { parseExamples } from "../packaging/doc-examples.mjs";
+import { test } from "node:test";
 import { until } from "../support/wait.mjs";
-import { bundleWorker, startWorker } from "../support/workerd.mjs";
+import { startRecipe } from "./recipe-worker.mjs";
 
 /** 40 MB, which exceeds the object's `memoryLimit`. Large jobs make the test quick. */
 const BACKLOG = 500;
 const JOB_BYTES = 80_000;
 const JOBS_PER_REQUEST = 100;
 
-const { examples } = parseExamples(readFileSync(join(root, "docs/recipes.md"), "utf8"));
-const recipe = examples.find(({ runtime }) => runtime === "worker").code.replace("export default", "const unused =");
-
-const source = `${transformSync(recipe, { loader: "ts" }).code}
+const testCode = `
   const finished = [];
   let isPaused = false;
 
@@ -39,28 +31,9 @@ const source = `${transformSync(recipe, { loader: "ts" }).code}
     pause: (_object, value) => void (isPaused = value),
     length: (object) => object.length(),
     takeFinished: () => finished.splice(0),
-  };
-
-  export default {
-    async fetch(request, env) {
-      const [action, name, ...args] = await request.json();
-      return Response.json((await actions[action](env.CACHE.getByName(name), ...args)) ?? null);
-    },
   };`;
 
-const bundle = await bundleWorker(source, {
-  directory: join(root, "examples"),
-  wasm: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
-});
-const worker = startWorker(bundle, { durableObjects: { CACHE: "TestedJobs" } });
-after(() => worker.dispose());
-
-async function act(...action) {
-  const response = await worker.dispatchFetch("http://worker/", { method: "POST", body: JSON.stringify(action) });
-  const body = await response.text();
-  assert.ok(response.ok, body);
-  return JSON.parse(body);
-}
+const { act } = await startRecipe("work-queue.mjs", testCode, "TestedJobs");
 
 async function assertFinishes(name, first, count) {
   await until(async () => (await act("length", name)) === 0);
