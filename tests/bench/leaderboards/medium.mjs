@@ -29,10 +29,10 @@ async function forEach(builds, work) {
   return results;
 }
 
-async function meanMicros(builds, target, action, step, commands) {
-  const turns = { rounds: Math.ceil(commands / STEPS_PER_REQUEST), warmUp: 3 };
-  const means = await buildsInTurns(builds, [action, target, { step, times: STEPS_PER_REQUEST }], turns);
-  return means.map((ms) => (1_000 * ms) / STEPS_PER_REQUEST);
+async function meanMicros(builds, target, action, step, commands, times = STEPS_PER_REQUEST) {
+  const turns = { rounds: Math.ceil(commands / times), warmUp: 3 };
+  const means = await buildsInTurns(builds, [action, target, { step, times }], turns);
+  return means.map((ms) => (1_000 * ms) / times);
 }
 
 async function prepared(builds, members, options) {
@@ -108,14 +108,17 @@ async function* cold(builds) {
   );
 }
 
-/** Boards that do not fit in memory together. */
+/** Boards that are used in turn. Whole, four fill memory and eight do not fit. */
 async function* several(builds, commands) {
-  const target = await prepared(builds, 100_000, { sets: 4 });
   const times = Math.ceil(commands / SEVERAL_DIVISOR);
-  const label = `${target.sets} boards of ${count(target.members)} in turn`;
-  yield rowOf(`${label}: ZINCRBY, µs`, await meanMicros(builds, target, "repeat", "increment", times), 0);
-  const rows = await forEach(builds, (workerd) => rowsPerStep(workerd, target, "increment", times));
-  yield rowOf(`${label}: billed rows for ZINCRBY`, rows, 2);
+  for (const sets of [4, 8]) {
+    const target = await prepared(builds, 100_000, { sets });
+    const label = `${sets} boards of ${count(target.members)} in turn`;
+    const micros = await meanMicros(builds, target, "repeat", "increment", times, STEPS_PER_REQUEST / SEVERAL_DIVISOR);
+    yield rowOf(`${label}: ZINCRBY, µs`, micros, 0);
+    const rows = await forEach(builds, (workerd) => rowsPerStep(workerd, target, "increment", times));
+    yield rowOf(`${label}: billed rows for ZINCRBY`, rows, 2);
+  }
 }
 
 export const MEDIUM_MEASURES = [busy, cold, several];
