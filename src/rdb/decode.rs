@@ -5,6 +5,7 @@
 
 use super::damage::{Damage, Kind};
 use super::read::{module_name, Read, Reader};
+#[cfg(feature = "on-demand")]
 use super::sorted_parts::SortedParts;
 use super::stream::StreamDecoder;
 use super::text::{Length, Text};
@@ -52,6 +53,7 @@ enum Partial {
     List(List),
     Set(Set),
     SortedSet(SortedSet),
+    #[cfg(feature = "on-demand")]
     SortedParts(SortedParts),
     /// Field TTLs are relative to `base`. It is `None` if the encoding has none.
     Hash {
@@ -70,6 +72,7 @@ impl Relocate for Decoder {
             Partial::List(list) => list.relocate(mover),
             Partial::Set(set) => set.relocate(mover),
             Partial::SortedSet(set) => set.relocate(mover),
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) => parts.relocate(mover),
             Partial::Hash { hash, .. } => hash.relocate(mover),
             Partial::Stream(decoder) if cfg!(feature = "streams") => decoder.stream.relocate(mover),
@@ -102,6 +105,7 @@ impl Decoder {
             Partial::List(list) if list.root().is_some() => Some(list.root_mut()),
             Partial::Stream(decoder) if parts::IS_BUILT => Some(&mut decoder.stream.log),
             Partial::SortedSet(set) if parts::IS_BUILT && set.root().is_some() => Some(set),
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) => Some(&mut parts.set),
             _ => None,
         }
@@ -134,13 +138,11 @@ impl Decoder {
     }
 
     fn fold(&mut self, (sizes, fold): &mut Fold) -> Result<(), StoredError> {
-        let mut sizes = *sizes;
-        if let Partial::SortedParts(parts) = &mut self.partial {
-            parts.sizes = sizes;
-            if self.left > 0 || parts.has_batch() {
-                sizes = sizes.for_loading();
-            }
-        }
+        let sizes = match &mut self.partial {
+            #[cfg(feature = "on-demand")]
+            Partial::SortedParts(parts) => parts.adopt(*sizes, self.left),
+            _ => *sizes,
+        };
         self.root().filter(|root| root.may_be_untidy(sizes)).map_or(Ok(()), |root| fold(root, sizes))
     }
 
@@ -156,14 +158,16 @@ impl Decoder {
             Partial::Stream(stream) => return stream.step(reader, self.store.as_ref()),
             #[cfg(feature = "json")]
             Partial::Json(json) => return json.step(reader, limits),
-            Partial::SortedParts(_) if !parts::IS_BUILT => return Ok(None),
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) if parts.has_long_member() => {
                 self.partial = Partial::SortedSet(parts.unfold(reader)?);
                 return Ok(None);
             }
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) if self.left == 0 && parts.has_batch() => {
                 return parts.add_batch(reader, &limits.sorted_set).map(|()| None);
             }
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) if self.left == 0 => {
                 let set = parts.finish(reader)?;
                 self.partial = Partial::Nothing;
@@ -195,6 +199,7 @@ impl Decoder {
                 set.add(reader.element()?.bytes(&mut one), &set_limits(limits))
             }
             Partial::SortedSet(set) => {
+                #[cfg(feature = "on-demand")]
                 if let Some(parts) = SortedParts::of_file(set, &limits.sorted_set) {
                     self.partial = Partial::SortedParts(parts);
                     return Ok(None);
@@ -203,6 +208,7 @@ impl Decoder {
                 let (member, score) = (reader.element()?, score(self.kind, reader)?);
                 set.insert(member.bytes(&mut one), score, &limits.sorted_set) == Change::Added
             }
+            #[cfg(feature = "on-demand")]
             Partial::SortedParts(parts) => parts.step(reader, self.kind, &limits.sorted_set)?,
             Partial::Hash { hash, base } => {
                 reader.index_bytes = hash.len();
@@ -250,7 +256,8 @@ impl Decoder {
                 (count, Partial::Set(if may_be_intset { Set::new() } else { Set::for_members(b"", count, &limits) }))
             }
             // A root is written as a set without members, which its parts follow.
-            types::ZSET_2 if parts::IS_BUILT && self.store.is_some() && reader.peek(1) == [0] => {
+            #[cfg(feature = "on-demand")]
+            types::ZSET_2 if self.store.is_some() && reader.peek(1) == [0] => {
                 let root = self.store.clone().map(|store| SortedParts::of_root(store, &limits.sorted_set));
                 reader.length()?;
                 (reader.count(1)?, root.map_or(Partial::Nothing, Partial::SortedParts))

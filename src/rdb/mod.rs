@@ -29,6 +29,7 @@ mod parts;
 mod read;
 mod segment;
 mod skip;
+#[cfg(feature = "on-demand")]
 mod sorted_parts;
 mod stored;
 mod stream;

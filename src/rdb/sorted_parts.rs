@@ -15,7 +15,7 @@ pub(super) struct SortedParts {
     /// The members that `set` does not have yet, if they come from a file.
     batch: Option<SortedSet>,
     /// They decide when those become edits together.
-    pub(super) sizes: Sizes,
+    sizes: Sizes,
     store: PartStore,
 }
 
@@ -40,6 +40,15 @@ impl SortedParts {
     pub(super) fn of_file(set: &mut SortedSet, limits: &Limits) -> Option<Self> {
         let store = set.part_store()?.clone();
         Some(SortedParts { set: std::mem::take(set), batch: Some(empty(limits)), sizes: Sizes::default(), store })
+    }
+
+    /// Takes the sizes of the store's parts, and returns those by which the set is folded while members are `left` to read.
+    pub(super) fn adopt(&mut self, sizes: Sizes, left: usize) -> Sizes {
+        self.sizes = sizes;
+        if left > 0 || self.has_batch() {
+            return sizes.for_loading();
+        }
+        sizes
     }
 
     /// Reads the next part or member, and returns false if it is out of place or repeated. `kind` is the RDB type.

@@ -332,11 +332,15 @@ impl<'a> Search<'a> {
     }
 }
 
+/// Skips a cell that equals the previous one. As in Redis, no cell is compared with the center cell.
+#[inline(always)]
+fn distinct(cells: &[Cell]) -> impl Iterator<Item = (usize, &Cell)> {
+    cells.iter().enumerate().filter(|&(number, cell)| number < 2 || cells[number - 1] != *cell)
+}
+
 /// The ranks of the members in each cell.
 fn spans<'a>(set: &'a SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = Span> + 'a {
-    // Skip a cell that equals the previous one. As in Redis, no cell is compared with the center cell.
-    let distinct = cells.iter().enumerate().filter(|&(number, cell)| number < 2 || cells[number - 1] != *cell);
-    distinct.map(|(_, cell)| {
+    distinct(cells).map(|(_, cell)| {
         let (min, max) = cell.scores();
         set.by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max))
     })

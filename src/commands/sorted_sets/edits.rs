@@ -6,7 +6,7 @@
 
 use crate::commands::parts::{copy_spans, log_resolved, reserve_for_reads, reserve_record, EDITS, MAX_LOGGED, MEMBERS};
 use crate::commands::{Context, Size};
-use crate::memory::{note_shortage, room_for, Need};
+use crate::memory::{note_shortage, promise, promised, room_for, Need};
 use crate::resp::Fault;
 use crate::structures::listpack::Item;
 use crate::structures::order::sort_by;
@@ -81,8 +81,12 @@ fn change_named(
     let before_and_after = size.plus(size).as_sorted_copy_at_most();
     let whole = estimate(set, set.len()).as_sorted_copy();
     if is_too_long || whole.total() < need_to_edit(edited).total().saturating_add(before_and_after.total()) {
+        // The memory that admission has promised is checked again afterwards, as if the set had been in memory.
+        let mut need = added.as_sorted_copy_at_most();
+        need.blocks(promised().saturating_sub(need.total()), 0);
+        promise(0);
         let mut copy = copy_spans(ctx.room, key, set, &[set.all()])?;
-        ctx.room.reserve(&added.as_sorted_copy_at_most())?;
+        ctx.room.reserve(&need)?;
         return if apply(&mut copy)? { replace_and_log(ctx, key, copy) } else { Ok(()) };
     }
     reserve_for_reads(ctx.room, &before_and_after)?;

@@ -51,7 +51,9 @@ impl Engine {
         // Splices take the room that a transaction has reserved in the log, but far less than the nodes that they free.
         let is_pressing = || self.memory.is_over_budget() || stored.are_steps_pressing();
         let can_wait = || self.memory.running.is_in_transaction() && !is_pressing();
-        let may_run = || self.may_move_out() && !can_wait() && stored.folding_sizes().is_some();
+        // A full store needs the space that it has freed for its new snapshot.
+        let is_rewriting = || self.space_check.is_on && self.persist.log.is_on() && !self.persist.log.is_working();
+        let may_run = || self.may_move_out() && !can_wait() && !is_rewriting() && stored.folding_sizes().is_some();
         stored.next_untidy().is_some() && may_run()
     }
 

@@ -167,9 +167,13 @@ impl Engine {
         let lacked = self.keyspace.stored.part_store().map_or(0, PartStore::take_lacked);
         *shortages += 1;
         let margin = *shortages * RESERVE;
-        lacked > 0
-            && *shortages <= MAX_SHORTAGES
-            && self.provide_for_values(Need::default().piece(lacked).piece(margin), Eviction::NONE)
+        if lacked == 0 || *shortages > MAX_SHORTAGES {
+            return false;
+        }
+        // Its buffer and its contents need not be adjacent, and each takes at most a third.
+        let third = lacked / 3 + margin;
+        self.provide_for_values(Need::default().piece(lacked).piece(margin), Eviction::NONE)
+            || self.provide_for_values(Need::default().piece(third).piece(third).piece(third), Eviction::NONE)
     }
 
     fn provide_for_read(&mut self, bytes: usize, eviction: Eviction) -> bool {

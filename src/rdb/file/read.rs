@@ -349,8 +349,10 @@ impl FileReader {
         let sizes = may_fold.then(|| stored.part_sizes());
         let fold = &mut |root: &mut dyn Root, sizes| fold(root, sizes, stored, is_beside);
         let value = decoder.resume_folding(reader, &space.limits, sizes.map(|sizes| (sizes, fold as _)));
-        let part_bytes =
-            value.as_ref().map_or_else(|_| self.part_bytes(), |value| value.view().root().map_or(0, written_bytes));
+        let part_bytes = value.as_ref().map_or_else(
+            |_| self.part_bytes(),
+            |value| value.view().root().filter(|_| STORES_VALUES).map_or(0, written_bytes),
+        );
         let kind = self.payload[0];
         let is_foreign = value.as_ref().is_err_and(|damage| matches!(damage.kind, Kind::Module(_) | Kind::Array));
         if is_foreign && self.skips_unsupported && kind != types::MODULE_PRE_GA {

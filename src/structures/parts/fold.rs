@@ -24,8 +24,9 @@ const MIN_CHILDREN: usize = 3;
 /// A sorted set returns to memory when its parts have this fraction of the size at which it is folded.
 const UNFOLDED_SHARE: u64 = 8;
 
-/// It stays whole if a member exceeds this fraction of memory, because editing and merging one takes about ten copies.
-const MEMBER_SHARE: usize = 32;
+/// It stays whole if a member exceeds this fraction of memory, because editing and merging one takes about ten copies,
+/// each in one piece.
+const MEMBER_SHARE: usize = 64;
 
 /// Its root buffers edits up to this fraction of the size of its parts.
 const EDITS_SHARE: u64 = 8;

@@ -122,11 +122,10 @@ impl Part {
             extras: Extras::default(),
         };
         pieces.iter().for_each(|&piece| summary.add(piece));
-        let mut part = Part::new(store, summary);
-        if let Some(first) = pieces[0].1.part() {
-            part.set_bound(first.low());
+        if let Some(low) = pieces[0].1.part().map(Part::low) {
+            (summary.extras.lead, summary.extras.prefix) = (low.lead, low.member.into());
         }
-        Ok(part)
+        Ok(Part::new(store, summary))
     }
 
     /// Its bytes in a snapshot, an index page or a splice.
@@ -296,7 +295,7 @@ impl Part {
         if let Some(pieces) = self.store().cached(self.address().id, self.removed()) {
             return Ok(pieces);
         }
-        let pieces = Rc::new(self.read()?);
+        let pieces = Rc::new(self.read(PartStore::read_to_cache)?);
         self.store().cache(self.address().id, self.removed(), pieces.clone());
         Ok(pieces)
     }
@@ -304,12 +303,12 @@ impl Part {
     /// The same for a caller that will replace the part with them.
     pub(super) fn take_contents(&self) -> Read<Vec<Piece>> {
         let cached = self.store().take_cached(self.address().id, self.removed());
-        cached.and_then(Rc::into_inner).map_or_else(|| self.read(), Ok)
+        cached.and_then(Rc::into_inner).map_or_else(|| self.read(PartStore::read), Ok)
     }
 
-    fn read(&self) -> Read<Vec<Piece>> {
+    fn read(&self, read: fn(&PartStore, Address) -> Read<Vec<Piece>>) -> Read<Vec<Piece>> {
         let Summary { kind, address, removed, .. } = self.summary();
-        let mut pieces = self.store().read(*address)?;
+        let mut pieces = read(self.store(), *address)?;
         if !removed.is_empty() {
             self.store().check_memory(3 * size_of_val(&removed[..]))?;
             match kind {

@@ -324,11 +324,24 @@ impl PartStore {
 
     /// Reads and decodes a part, past the cache.
     pub fn read(&self, address: Address) -> Read<Vec<Piece>> {
+        self.read_within(address, &|bytes| self.check_memory(bytes).is_ok())
+    }
+
+    /// The same for the cache. An ordinary part can take the place of the cached ones, and so leaves the command's memory alone.
+    pub(super) fn read_to_cache(&self, address: Address) -> Read<Vec<Piece>> {
+        let can_replace = |bytes| {
+            self.drop_cached();
+            bytes <= 2 * UNCHECKED && !self.is_pinning() && can_reserve(bytes + UNCHECKED)
+        };
+        self.read_within(address, &|bytes| can_reserve(bytes + promised() + UNCHECKED) || can_replace(bytes))
+    }
+
+    fn read_within(&self, address: Address, has_memory: &dyn Fn(usize) -> bool) -> Read<Vec<Piece>> {
         let length = address.length as usize;
         let decoded =
             if address.height > 0 { (INDEX_EXPANSION * length).min(2 * length + INDEX_OVERHEAD) } else { 2 * length };
         let mut bytes = room_for(length).ok_or_else(|| self.lack(length + decoded))?;
-        self.check_memory(decoded).map_err(|_| self.lack(length + decoded))?;
+        has_memory(decoded).then_some(()).ok_or_else(|| self.lack(length + decoded))?;
         crate::bytes::append_zeros(&mut bytes, length);
         self.0.reads.set(self.0.reads.get() + 1);
         let is_read = self.0.blobs.read(address.id, &mut bytes).map_err(|text| self.fail(StoredError::Store(text)))?;

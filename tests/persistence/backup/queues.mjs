@@ -35,7 +35,7 @@ export function hugeElementCommands() {
       ["XADD", "stream", `${at + 1}-0`, "job", huge(at)],
     ]),
     // A sorted set with much longer members would stay whole.
-    ...range(5).map((at) => ["ZADD", "zset", at, huge(at).slice(0, 240_000)]),
+    ...range(5).map((at) => ["ZADD", "zset", at, huge(at).slice(0, 110_000)]),
     ...range(300).map((at) => ["SET", `key:${at}`, text(at)]),
   ];
 }

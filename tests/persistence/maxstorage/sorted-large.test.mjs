@@ -136,6 +136,8 @@ test("a board takes at most three times its data after every score has changed t
     addPlayers(db, "board", indexes, (index) => scores.get(index));
     place.pass(100);
   }
+  // Replaced parts wait for a sweep, which begins at most once a second.
+  place.pass();
   checkThreeTimesData(place.size, length);
   checkBoard(db, scores);
   checkNoLeak(place);
@@ -268,7 +270,7 @@ test("many boards grow into parts in turn", () => {
 
 for (const [bytes, count, megabytes, end] of [
   [100_000, 100, 8, "last"],
-  [1_000_000, 36, 32, "first"],
+  [450_000, 80, 32, "first"],
 ]) {
   test(`${count} members of ${bytes} bytes that differ only in their ${end} bytes exceed ${megabytes} MB`, () => {
     const place = new Place({ memoryLimit: megabytes * MB });

@@ -1,6 +1,6 @@
 //! Searches a sorted set in parts, by copying the members that the search can return. It then runs on that copy.
 
-use super::{has_ties, Match, Search};
+use super::{distinct, has_ties, Match, Search};
 use crate::commands::gather::Top;
 use crate::commands::sorted_sets::estimate;
 use crate::memory::Need;
@@ -26,7 +26,7 @@ impl<'s> Source<'s> {
         distance_inside: &'s dyn Fn(Point) -> Option<f64>,
     ) -> Result<Self, Fault> {
         let span_of = |(min, max)| set.read_by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max));
-        let spans = cells.iter().map(|cell| span_of(cell.scores())).collect::<Read<_>>().for_key(key)?;
+        let spans = distinct(cells).map(|(_, cell)| span_of(cell.scores())).collect::<Read<_>>().for_key(key)?;
         Ok(Source { set, key, spans, distance_inside })
     }
 
