@@ -23,8 +23,11 @@ export function cpuSeconds({ pid }) {
   return ((user + system) / 100).toFixed(2);
 }
 
-export const directoryBytes = (directory) =>
-  readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
+export function directoryBytes(directory) {
+  // A running server may delete a file that has been listed.
+  const sizeOf = (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
+}
 
 async function secondsOf(work) {
   const start = performance.now();
