@@ -20,6 +20,7 @@ use crate::memory::{
 };
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
+use crate::structures::parts::PartStore;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -115,8 +116,17 @@ fn copy_bytes(entry: &Entry) -> usize {
     allocated(size_of::<Entry>() + 2 * size_of::<usize>()) + entry.footprint(0)
 }
 
+/// Whether it is the root of a sorted set in parts. Its size is known exactly, and its blocks lie all over the heap.
+#[inline(always)]
+fn is_sorted_root(entry: &Entry) -> bool {
+    super::STORES_VALUES && matches!(entry.value(), super::ValueRef::SortedSet(set) if set.has_parts())
+}
+
 /// Whether a large value consists of blocks that are all much smaller than it, including its index.
 fn has_small_blocks(entry: &Entry) -> bool {
+    if is_sorted_root(entry) {
+        return entry.largest_element() <= entry.own_footprint(0) / 8;
+    }
     matches!(entry.value().encoding(), "hashtable" | "skiplist" | "quicklist" | "stream")
         && largest_element() <= LARGE_COPY / 64
 }
@@ -602,8 +612,12 @@ impl Keyspace {
                 }
                 // The copy must leave the memory that was promised to the running command. Even a small one is checked,
                 // because one tick or one command can copy any number of keys.
-                let fits = bytes > LARGE_COPY && fits_tightly(bytes, there().all(has_small_blocks));
-                if !fits && !can_reserve(2 * bytes + promised() + UNCHECKED) {
+                let is_measured = bytes > LARGE_COPY || super::STORES_VALUES && there().any(is_sorted_root);
+                let fits = is_measured && fits_tightly(bytes, there().all(has_small_blocks));
+                let has_room = || can_reserve(2 * bytes + promised() + UNCHECKED);
+                // Cached parts are spread over the free memory, and cost less to read again than a snapshot.
+                let drop_parts = || self.stored.part_store().is_some_and(PartStore::drop_cached);
+                if !(fits || has_room() || super::STORES_VALUES && drop_parts() && has_room()) {
                     kept.lost = Some(Lost::Memory);
                     continue;
                 }

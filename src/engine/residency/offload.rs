@@ -141,11 +141,12 @@ impl Engine {
             || self.may_move_out() && self.is_crowded_by_oversized(goal) && self.move_out_oversized(0)
     }
 
-    /// Lends the unused part of the budget to the cache of parts.
+    /// Lends the unused part of the budget to the cache of parts, unless a replica's snapshot may need it for copies and output.
     #[inline(always)]
     pub(in crate::engine) fn lend_spare_memory(&self) {
         if let Some(store) = self.keyspace.stored.part_store().filter(|store| store.wants_memory()) {
-            store.borrow_memory(self.memory.budget(), self.memory.data_bytes());
+            let budget = if self.keyspace.tracker.has_other_cuts() { 0 } else { self.memory.budget() };
+            store.borrow_memory(budget, self.memory.data_bytes());
         }
     }
 
