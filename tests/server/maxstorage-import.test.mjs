@@ -79,7 +79,7 @@ for (const command of queues) source.call(...command);
 const QUEUE_FILES = { "dump.rdb": rdbOf(source), "appendonly.aof": queues.map(asResp).join("") };
 
 for (const [name, contents] of Object.entries(QUEUE_FILES)) {
-  test(`a list and a stream in ${name} may exceed maxmemory`, async (t) => {
+  test(`a list, a stream and a sorted set in ${name} may exceed maxmemory`, async (t) => {
     const directory = directoryWith(t, name, contents);
     const args = ["--dir", directory, "--maxstorage", "1gb", "--maxmemory", "4mb", "--enable-debug-command", "yes"];
     for (const imports of [true, false]) {

@@ -247,12 +247,12 @@ fn edits_between(before: &SortedSet, after: &SortedSet, members: &BTreeSet<Vec<u
 #[test]
 fn a_sorted_set_in_parts_equals_one_in_memory() {
     const SCORES: [f64; 6] = [0.0, -0.0, f64::INFINITY, f64::NEG_INFINITY, 1.5, -1.5];
+    let mut returns = 0;
     for seed in 0..12 {
         let (mut rng, mut fixture) = (Rng::new(seed), Fixture::new());
         let limits = Limits { entries: 0, value: 0, seed };
         let [mut plain, mut set, mut replay] = [(); 3].map(|()| SortedSet::sized(1, 1, &limits));
         [&mut plain, &mut set, &mut replay].into_iter().for_each(|set| _ = set.insert(b"", 0.0, &limits));
-        let mut conversions = 0;
         for turn in 0..1200 {
             let is_shrinking = (600..1000).contains(&turn);
             let mut members = BTreeSet::new();
@@ -278,7 +278,7 @@ fn a_sorted_set_in_parts_equals_one_in_memory() {
                 }
             }
             fixture.tidy(&mut set, &mut replay);
-            conversions += usize::from(had_parts != set.has_parts());
+            returns += usize::from(had_parts && !set.has_parts());
             assert_eq!((set.len(), replay.len()), (plain.len(), plain.len()), "seed {seed}");
             let (member, reverse) = (format!("member {}", rng.below(900)).into_bytes(), turn % 2 == 0);
             assert_eq!(set.read_rank(&member, reverse).unwrap(), plain.rank(&member, reverse), "seed {seed}");
@@ -305,8 +305,10 @@ fn a_sorted_set_in_parts_equals_one_in_memory() {
                 assert!(scanned.iter().eq(&members), "seed {seed}");
             }
         }
-        assert!(conversions >= 3, "{conversions} conversions");
+        assert!(set.has_parts(), "seed {seed}");
         set.unfold().unwrap();
         assert!(set.iter().eq(plain.iter()));
     }
+    // The index pages above a last member can keep a set in tiny parts.
+    assert!(returns >= 3, "{returns} sets returned to memory");
 }

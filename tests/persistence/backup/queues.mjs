@@ -13,7 +13,7 @@ export function queueCommands(length, bytes) {
     ["RPUSH", "list", text(at, bytes)],
     ["XADD", "stream", `${at + 1}-0`, "job", text(at, bytes)],
   ]);
-  const members = (first) => range(PAGE).flatMap((at) => [(first + at) >> 2, text(first + at, bytes)]);
+  const members = (first) => range(PAGE).flatMap((at) => [String((first + at) >> 2), text(first + at, bytes)]);
   return [
     ...additions,
     ...range(length / PAGE).map((page) => ["ZADD", "zset", ...members(page * PAGE)]),
