@@ -1,6 +1,6 @@
 //! The root of a sorted set in parts. `structures::parts::sorted` has its trees.
 //!
-//! [`read`] has the reads that can fail, [`copy`] brings members into memory, and [`write`] buffers edits and stores a set.
+//! `read` has the reads that can fail, `copy` brings members into memory, and `write` buffers edits and stores a set.
 
 mod copy;
 mod read;
