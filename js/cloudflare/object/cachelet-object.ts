@@ -36,6 +36,7 @@ import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
+import { HostInfo } from "./host-info.js";
 import { runInParts } from "./parts.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
@@ -107,6 +108,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   /** The function that replaces a subclass's `alarm()` on the instance. */
   readonly #alarmWrapper: unknown;
   readonly #account = new MemoryAccount();
+  readonly #info = new HostInfo();
   readonly #queue = new CallQueue(() => committed(this.ctx), this.#account);
   /** REST requests have no order among each other, so they wait for nothing. */
   readonly #restStreams = new ReplyStreams({ account: this.#account, committed: () => committed(this.ctx) });
@@ -197,6 +199,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     });
     hideHostClient(this.#db);
     const { instance } = this.#db;
+    this.#info.attach(instance.door);
     this.#settings = settings;
     settings.start(() => this.#initializers > 0);
     settings.surviveRollbacks(ctx.storage);
