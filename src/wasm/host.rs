@@ -16,6 +16,7 @@
 //! sentinel scripts                                            lines of state \t pid \t millis \t retries (\t word)*
 //! sentinel crash
 //! info               section                                  lines of name:value
+//! info               "history" and the activity, with spaces  lines of name:value
 //! sleep              seconds
 //! role               "S" for a replica, "M" for a master
 //! store claim

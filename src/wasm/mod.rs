@@ -325,6 +325,16 @@ impl Door {
     }
 }
 
+#[cfg(feature = "server")]
+#[wasm_bindgen]
+impl Door {
+    /// See [`Engine::activity`].
+    pub fn activity(&mut self, has_size: bool) -> String {
+        self.inner.take_counts();
+        self.inner.engine.activity(has_size)
+    }
+}
+
 /// The message of the panic that ended this instance. Callable after the trap.
 #[wasm_bindgen(js_name = panicMessage)]
 pub fn panic_message() -> String {

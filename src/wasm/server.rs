@@ -3,8 +3,11 @@
 //! saves and restores the state of sessions and of replication through them.
 
 use super::shapes::{to_js, Bytes, Directive};
+use super::slots::to_js_error;
 use super::Door;
 use crate::engine::SessionId;
+use crate::rdb::file::END_POSITION;
+use js_sys::{Array, Uint8Array};
 use wasm_bindgen::prelude::*;
 
 #[wasm_bindgen]
@@ -31,6 +34,23 @@ impl Door {
         if is_starting {
             self.inner.engine.keyspace.stored.begin_staging();
         }
+    }
+
+    /// See [`crate::engine::Engine::backup_piece`]. Returns the database, the next position or -1 at the end of that database,
+    /// the items, and the name of each large key. Returns an empty array after the last database.
+    pub fn backup_piece(&mut self, first: u16, last: u16, db: usize, from: f64, now: f64) -> Result<Array, JsError> {
+        let engine = &mut self.inner.engine;
+        engine.set_clock(super::micros(now));
+        let result = Array::new();
+        let Some((db, piece)) = engine.backup_piece(first..=last, db, from as u64).map_err(to_js_error)? else {
+            return Ok(result);
+        };
+        result.push(&(db as f64).into());
+        result.push(&if piece.next < END_POSITION { piece.next as f64 } else { -1.0 }.into());
+        for bytes in std::iter::once(piece.bytes()).chain(piece.large.iter().map(Vec::as_slice)) {
+            result.push(&Uint8Array::from(bytes));
+        }
+        Ok(result)
     }
 
     /// Records that the data in memory did not come from the store, so that the store needs a snapshot.

@@ -48,6 +48,8 @@ const PLACEHOLDERS: &[(&str, &[(&str, &str)])] = &[
             ("config_file", ""),
         ],
     ),
+    #[cfg(feature = "server")]
+    ("persistence", &[]),
     (
         "stats",
         &[
@@ -130,7 +132,12 @@ pub(in crate::engine) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     let is_default = |wanted: &str| SECTIONS.iter().any(|(name, _, default, _)| *name == wanted && *default);
     // The replication offset must include the earlier commands of the same pipeline.
     engine.feed_followers();
-    let text = engine.info(|name| all || (default && is_default(name)) || asked.iter().any(|asked| asked == name));
+    let is_named = |name: &str| asked.iter().any(|asked| asked == name);
+    let mut text = engine.info(|name| all || (default && is_default(name)) || is_named(name));
+    // It has hundreds of lines, so `all` omits it.
+    if cfg!(feature = "server") && is_named("history") {
+        engine.add_history(&mut text);
+    }
     call.reply().verbatim("txt", text.as_bytes());
     Ok(Outcome::Done)
 }

@@ -1,9 +1,10 @@
-//! Configuration and diagnostics: [`config`], [`info`], [`metrics`], [`monitor`], [`debug`] with its [`digest`], [`shutdown`],
+//! Configuration and diagnostics: [`config`], [`info`] with its [`history`], [`metrics`], [`monitor`], [`debug`] with its [`digest`], [`shutdown`],
 //! [`modules`] and the other [`server`] commands.
 
 pub(super) mod config;
 pub(super) mod debug;
 pub(super) mod digest;
+mod history;
 pub(super) mod info;
 pub(super) mod metrics;
 pub(super) mod modules;

@@ -9,6 +9,7 @@ use super::shortage::Eviction;
 use crate::engine::Engine;
 use crate::keyspace::{ExportId, Keyspace, Reference};
 use crate::memory::{copy_sparing, push_sparing, Need, RESERVE};
+use crate::rdb::file::RangePiece;
 use crate::rdb::pages::{visit_all, walk};
 use crate::rdb::StoredError;
 use crate::resp::Fault;
@@ -48,6 +49,16 @@ impl Engine {
             self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
             provided = bytes;
         }
+    }
+
+    /// Completes a piece of a backup. It loads only the chunks that the piece covers.
+    pub(in crate::engine) fn walk_for_backup(&mut self, piece: &mut RangePiece) -> Result<(), Fault> {
+        self.drop_excess_copies();
+        while let Some(position) = piece.next_segment() {
+            self.load_segment(position)?;
+            self.read_pages(&mut |space| piece.step(space))?;
+        }
+        Ok(())
     }
 
     /// Finds the next keys of an export in a database with pages.

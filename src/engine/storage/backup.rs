@@ -1,4 +1,5 @@
-//! The commands with which `cachelet export` reads values of any size in replies of bounded size.
+//! The commands with which `cachelet export` reads values of any size in replies of bounded size. A Durable Object's backup
+//! uses them for the large keys that [`Engine::backup_piece`] lists.
 //!
 //! ```text
 //! DUMPUPTO key 4096      ->  [payload, expiration time], or the size of a larger value
@@ -14,12 +15,17 @@ use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler};
 use crate::keyspace::ReadError;
 use crate::memory::{reserve_urgently, Need};
+use crate::rdb::file::RangePiece;
 use crate::rdb::{estimated_size, load_value, part_encoder, try_dump, type_and_version, UNIT};
 use crate::resp::Fault;
+use std::ops::RangeInclusive;
 
 /// The maximum size of a part, and of a payload that DUMPUPTO returns.
 const MAX_PART: usize = 1 << 20;
 const MIN_PART: usize = UNIT / 4;
+
+/// The usual size of a piece of a backup. Requests wait while one is encoded.
+const BACKUP_PIECE: usize = 256 << 10;
 
 /// A part takes at most this fraction of the memory that is left.
 const PART_SHARE: usize = 8;
@@ -59,6 +65,27 @@ fn part_size(engine: &Engine, wanted: usize) -> usize {
         size = MIN_PART.max(size / 2);
     }
     size
+}
+
+impl Engine {
+    /// The next keys in some slots, from position `from` of database `db` on, and the database that they are in. Returns
+    /// `None` if no later database has keys. The caller must own the slots.
+    pub fn backup_piece(
+        &mut self,
+        slots: RangeInclusive<u16>,
+        db: usize,
+        from: u64,
+    ) -> Result<Option<(usize, RangePiece)>, Fault> {
+        if self.loading.is_active() || self.scripts.is_running() {
+            return Err(Fault::Text("BUSY The database is loading data or running a script"));
+        }
+        let mut databases = db..self.keyspace.databases();
+        let Some(found) = databases.find(|&db| !self.keyspace.database(db).is_empty()) else { return Ok(None) };
+        let limit = part_size(self, 2 * BACKUP_PIECE) / 2;
+        let mut piece = RangePiece::new(found, slots, if found == db { from } else { 0 }, limit);
+        self.walk_for_backup(&mut piece)?;
+        Ok(Some((found, piece)))
+    }
 }
 
 fn count(argument: &[u8]) -> Result<u64, Fault> {

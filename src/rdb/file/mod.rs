@@ -19,15 +19,18 @@
 //! [`FileReader`] takes a file in pieces of any size, and [`FileWriter`] produces one in pieces. The reader holds at
 //! most one element. The writer holds one piece of a point-in-time view, or one segment (16 hash slots) of the live
 //! keyspace. [`LiveWriter`] is for exports, and holds one piece whatever the size of a segment or a value.
+//! [`RangePiece`] is for backups, which outlast an instance.
 
 mod fold;
 mod live;
+mod range;
 mod read;
 #[cfg(test)]
 mod tests;
 mod write;
 
 pub use live::{ExportError, LiveWriter};
+pub use range::{RangePiece, END_POSITION};
 pub use read::{FileReader, Report};
 pub use write::FileWriter;
 

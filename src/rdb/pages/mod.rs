@@ -21,7 +21,9 @@ pub use load::{load_due, load_key, load_slots, load_victims, load_where, Victim}
 pub use merge::{compact, merge, release_dead_pages, MAX_NAME_BYTES};
 pub use record::restore_payload;
 pub use salvage::discard_corrupt;
-pub use walk::{count_in_slots, list_paged, random_key, scan, visit_all, visit_slot, visit_while, walk, with_value};
+pub use walk::{
+    count_in_slots, list_paged, random_key, scan, visit_all, visit_slot, visit_while, walk, walk_within, with_value,
+};
 
 use super::StoredError;
 use crate::bytes::append_zeros;

@@ -79,15 +79,22 @@ pub fn with_value<T>(space: &Keyspace, entry: &Entry, work: impl FnOnce(ValueRef
 /// Visits the next keys of a loaded segment from the order `from` on, and returns the order that follows them, if there is
 /// one. A key that exists throughout a walk is visited exactly once, however it moves between memory and the pages.
 pub fn walk(space: &Keyspace, position: usize, from: u64, visit: Visit) -> Outcome<Option<u64>> {
+    let end = walk_within(space, position, from..ORDER_END, visit)?;
+    Ok((end < ORDER_END).then_some(end))
+}
+
+/// A step of [`walk`] that stays within `orders`. Returns the order at which it has ended.
+pub fn walk_within(space: &Keyspace, position: usize, orders: Range<u64>, visit: Visit) -> Outcome<u64> {
+    let from = orders.start;
     let directory = Directory::at(space, position)?;
     let in_memory = space.database(position / SEGMENTS).segment_len(position % SEGMENTS);
     let last = directory.page_of(from) + (in_memory / KEYS_PER_PAGE).min(MAX_STEP_PAGES);
     let end = if last < directory.pages { directory.page(last).orders.end.max(from + 1) } else { ORDER_END };
-    let end = end.next_multiple_of(Keyspace::ORDER_STEP);
+    let end = end.next_multiple_of(Keyspace::ORDER_STEP).min(orders.end);
     let (residents, end) = space.residents_in_order(position, from, end, &|_| true).map_err(StoredError::NoMemory)?;
     visit_paged(space, &directory, from..end, visit)?;
     residents.into_iter().for_each(|(_, entry)| visit(entry));
-    Ok((end < ORDER_END).then_some(end))
+    Ok(end)
 }
 
 /// Visits a page of SCAN, and returns the next cursor. The cursor's own segment must be loaded.

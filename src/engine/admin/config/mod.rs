@@ -453,6 +453,7 @@ fn commit(engine: &Engine, before: &[(usize, Value)], tls_name: Option<&Vec<u8>>
 }
 
 fn resetstat(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.metrics.counts_before_reset = std::array::from_fn(|_| engine.lasting_counts());
     engine.metrics.reset_all(&mut engine.keyspace, &mut engine.acl, &mut engine.replication);
     call.reply().ok();
     Ok(Outcome::Done)

@@ -77,6 +77,8 @@ pub struct Metrics {
     pub stats: Stats,
     /// The keys that the latest import or full synchronization loaded, and those that it skipped as expired.
     pub(in crate::engine) last_rdb_load: Option<(u64, u64)>,
+    /// See `Engine::lasting_counts`. A build without history has no room for it.
+    pub(super) counts_before_reset: [[u64; 3]; cfg!(feature = "server") as usize],
     started_us: i64,
     /// The two latest samples from which INFO computes rates. Reading the rates renews them.
     samples: Cell<[Sample; 2]>,
@@ -93,6 +95,7 @@ impl Metrics {
         Metrics {
             stats: Stats::default(),
             last_rdb_load: None,
+            counts_before_reset: Default::default(),
             started_us: now_us,
             samples: Cell::new([(now_us, [0; 5]); 2]),
             command_stats: vec![CommandStats::default(); commands],
