@@ -5,12 +5,14 @@ import type { AsyncClient } from "./client/portable.js";
 import { checkDatabase, checkParts } from "./redis-files/arguments.js";
 import { importClient } from "./redis-files/import-client.js";
 import {
+  checkImportOptions,
   type ImportOptions,
   importParts as importInProcess,
   type ImportReport,
   type Source,
 } from "./redis-files/index.js";
 import { FILE_DATABASES } from "./redis-files/items.js";
+import { joinChunks } from "./redis-files/match.js";
 
 export type { ExportOptions, ExportProgress } from "./redis-files/export-client.js";
 export { exportRdb, ImportError, importRdbSync } from "./redis-files/index.js";
@@ -18,8 +20,8 @@ export type { ImportOptions, ImportProgress, ImportReport, Source } from "./redi
 export type { PartialImport } from "./redis-files/log.js";
 
 /**
- * Imports an RDB or append-only file into a database, which must be empty unless `replace` is set. If the import fails,
- * the `imported` property of the `ImportError` says what it has left there.
+ * Imports an RDB or append-only file into a database, which must be empty unless `replace` or `match` is set. If the
+ * import fails, the `imported` property of the `ImportError` says what it has left there.
  *
  * An in-process database replies `LOADING` to other commands meanwhile, and is empty again after a failure if it was
  * before. Through an async client, the keys are ordinary writes, which stay.
@@ -53,8 +55,10 @@ async function importFiles(
 ): Promise<ImportReport> {
   checkDatabase(caller, db);
   checkParts(caller, parts);
-  if ("instance" in db) return importInProcess(db, parts, options);
-  return importClient(db as AsyncClient<unknown>, parts, options, () => openStaging(options.module));
+  checkImportOptions(options);
+  const sources = options.match === undefined ? parts : parts.map(joinChunks);
+  if ("instance" in db) return importInProcess(db, sources, options);
+  return importClient(db as AsyncClient<unknown>, sources, options, () => openStaging(options.module));
 }
 
 async function openStaging(module: WebAssembly.Module | undefined): Promise<Cachelet> {

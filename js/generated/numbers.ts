@@ -195,6 +195,9 @@ export const FILE_COMMANDS = 10;
 /** Turns the append-only log off until the import ends. */
 export const FILE_SUSPEND_LOG = 11;
 
+/** Limits the file that has just begun to the keys that match the glob pattern in the request buffer. */
+export const FILE_MATCH = 12;
+
 // The results of `door_tick` that replace a time.
 
 /** No tick is needed. */

@@ -35,6 +35,11 @@ export function checkChunk(chunk: unknown): void {
   if (!isBytes(chunk)) throw new TypeError(`each chunk of an imported file must be a Uint8Array. Got ${typeOf(chunk)}`);
 }
 
+export function checkPattern({ match }: { match?: unknown }): void {
+  if (match !== undefined && typeof match !== "string" && !isBytes(match))
+    throw new TypeError(`importRdb() expects a glob pattern such as "user:*" as match. Got ${typeOf(match)}`);
+}
+
 export function checkProgress(caller: string, { onProgress }: { onProgress?: unknown }): void {
   if (onProgress !== undefined && typeof onProgress !== "function")
     throw new TypeError(`${caller}() expects a function as onProgress. Got ${typeOf(onProgress)}`);

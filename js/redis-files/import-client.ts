@@ -6,11 +6,11 @@ import type { Cachelet } from "../client/client.js";
 import type { AsyncClient } from "../client/portable.js";
 import { ClientSession } from "./client-session.js";
 import { countKeys, isCachelet, totalKeys } from "./dump.js";
-import { checkImportOptions, type ImportOptions, type ImportReport, type Source } from "./index.js";
+import type { ImportOptions, ImportReport, Source } from "./index.js";
 import type { Item } from "./items.js";
 import { CLOCK_MARGIN_MS } from "./large-key.js";
 import { ImportError, type PartialImport } from "./log.js";
-import { mayEvict, Sender } from "./send.js";
+import { countMissing, mayEvict, Sender } from "./send.js";
 import { StagedFile } from "./staged-file.js";
 
 export async function importClient(
@@ -19,13 +19,12 @@ export async function importClient(
   options: ImportOptions,
   openStaging: () => Promise<Cachelet>,
 ): Promise<ImportReport> {
-  checkImportOptions(options);
   let session: ClientSession | undefined;
   let staging: Cachelet | undefined;
   let job: ClientImport | undefined;
   try {
     session = await ClientSession.open("importRdb", db);
-    const keys = options.replace ? 0 : await totalKeys([session]);
+    const keys = options.replace || options.match !== undefined ? 0 : await totalKeys([session]);
     if (keys > 0)
       throw new ImportError(
         `the database holds ${keys} keys. Import into an empty database, or use the replace option`,
@@ -44,6 +43,10 @@ export async function importClient(
   }
 }
 
+/** The private database and the invocation of a Worker have limits that the command does not have. */
+const BEYOND_LIMITS = /^out of memory\b|too many (?:subrequests|api requests)/i;
+const OTHER_WAYS = "Use cachelet import, which has no such limit";
+
 /** Turns any failure into an error that says what was imported. */
 function explain(error: unknown, imported: PartialImport = { keys: 0, functions: 0, unconfirmed: 0 }): unknown {
   const { keys, functions, unconfirmed } = imported;
@@ -54,7 +57,8 @@ function explain(error: unknown, imported: PartialImport = { keys: 0, functions:
   const libraries = functions > 0 ? ` and ${functions} function libraries` : "";
   const unknown = unconfirmed > 0 ? `, and up to ${unconfirmed} more may have been` : "";
   const state = isUnchanged ? "Nothing was imported" : `${keys} keys${libraries} were imported${unknown}`;
-  failure.message = `${message.replace(/\.$/, "")}. ${state}`;
+  const advice = BEYOND_LIMITS.test(message) ? `. ${OTHER_WAYS}` : "";
+  failure.message = `${message.replace(/\.$/, "")}${advice}. ${state}`;
   failure.imported = imported;
   return failure;
 }
@@ -65,13 +69,16 @@ class ClientImport {
   readonly #sender: Sender;
   readonly #onProgress: ImportOptions["onProgress"];
   readonly #deadlines = new Deadlines();
+  readonly #hasPattern: boolean;
 
   constructor(session: ClientSession, db: Cachelet, options: ImportOptions, splitsKeys: boolean) {
-    const { replace = false, skipUnsupported = false } = options;
+    const { replace = false } = options;
+    this.#hasPattern = options.match !== undefined;
+    const keepsExisting = this.#hasPattern && !replace;
     this.#session = session;
-    this.#file = new StagedFile(db, skipUnsupported);
+    this.#file = new StagedFile(db, options);
     this.#onProgress = options.onProgress;
-    this.#sender = new Sender(session, { replace, splitsKeys, onReplies: () => this.#checkReplies() });
+    this.#sender = new Sender(session, { replace, keepsExisting, splitsKeys, onReplies: () => this.#checkReplies() });
   }
 
   get imported(): PartialImport {
@@ -88,7 +95,8 @@ class ClientImport {
     }
     await this.#sender.sendLibraries(await file.libraries());
     await this.#checkNotEvicted();
-    return file.report;
+    const { keys, existing } = this.#sender;
+    return this.#hasPattern ? { ...file.report, keys, existing } : file.report;
   }
 
   async *#stagedKeys(): AsyncGenerator<Item[]> {
@@ -109,15 +117,20 @@ class ClientImport {
     this.#onProgress?.({ bytes: this.#file.bytes, keys: this.#sender.keys });
   }
 
-  /** The names of the keys are no longer known, so this compares their number. Keys that were there before can hide a loss. */
   async #checkNotEvicted(): Promise<void> {
     if (!(await mayEvict([this.#session]))) return;
-    const found = await totalKeys([this.#session]);
-    const missing = this.#deadlines.countAfter(Date.now() + CLOCK_MARGIN_MS) - found;
+    // A key that has stayed has its own TTL.
+    const missing = (await this.#countMissing()) - this.#sender.existing;
     if (missing > 0)
       throw new ImportError(
         `the database has already evicted or deleted at least ${missing} of the imported keys. Raise maxmemory, then import again with the replace option`,
       );
+  }
+
+  /** Only the names of the last stage are still known. Otherwise this compares numbers, and older keys can hide a loss. */
+  async #countMissing(): Promise<number> {
+    if (this.#hasPattern && !this.#file.isSplit) return countMissing(this.#session, this.#file.keys());
+    return this.#deadlines.countAfter(Date.now() + CLOCK_MARGIN_MS) - (await totalKeys([this.#session]));
   }
 }
 

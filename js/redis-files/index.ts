@@ -1,18 +1,21 @@
 // Files of Redis: databases read from RDB files and append logs, and written as RDB files.
 import { checkOptions } from "../errors/options.js";
+import { ReplyError } from "../errors/index.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Cachelet } from "../client/client.js";
 import type { AsyncClient } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { type Arg, concat, Decoder, type Reply } from "../resp/codec.js";
-import { readText } from "../resp/text.js";
-import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP, FILE_SUSPEND_LOG } from "../generated/numbers.js";
-import { checkChunk, checkDatabase, checkProgress, checkSource } from "./arguments.js";
-import { isRdbTrailer, mayBeRdbTrailer } from "./damage.js";
+import { encode, readText } from "../resp/text.js";
+import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_MATCH, FILE_PIECE, FILE_REPLACE, FILE_SKIP, FILE_SUSPEND_LOG } from "../generated/numbers.js";
+import { checkChunk, checkDatabase, checkPattern, checkProgress, checkSource } from "./arguments.js";
+import { explainDamage, isRdbTrailer, mayBeRdbTrailer } from "./damage.js";
 import { countEvictions, liftMaxmemory } from "./eviction.js";
 import { exportClient, type ExportOptions } from "./export-client.js";
+import { HEADER_BYTES, isPlainRdb } from "./header.js";
 import { saveLibraries } from "./libraries.js";
 import { ImportError, LogReader } from "./log.js";
+import { checkMatched, type Pattern } from "./match.js";
 
 export { ImportError } from "./log.js";
 
@@ -26,6 +29,14 @@ export interface ImportOptions {
    * changes, wants an empty database all the same.
    */
   replace?: boolean;
+  /**
+   * Imports only the keys that match this glob pattern, as in `KEYS`, and no function libraries. The database need not be empty.
+   * A key that exists already stays unless `replace` is set. The import fails if no key matches, or all that match have expired.
+   *
+   * @example
+   * await importRdb(db, backup.body, { match: "user:42", replace: true });
+   */
+  match?: string | Uint8Array;
   /**
    * Skips the types and AOF commands that Cachelet does not have, instead of failing. {@link ImportReport.skipped} and
    * {@link ImportReport.skippedCommands} count them.
@@ -47,10 +58,11 @@ export interface ImportProgress {
 
 /** @internal */
 export function checkImportOptions(options: ImportOptions): void {
-  checkOptions("importRdb", options, { replace: 1, skipUnsupported: 1, onProgress: 1, module: 1 });
+  checkOptions("importRdb", options, { replace: 1, match: 1, skipUnsupported: 1, onProgress: 1, module: 1 });
   checkProgress("importRdb", options);
   // As a string, "false" would overwrite keys.
   if (typeof options.replace === "string") throw new TypeError("importRdb() expects a boolean as replace. Got string");
+  checkPattern(options);
 }
 
 /** What an import came to. */
@@ -59,6 +71,8 @@ export interface ImportReport {
   version: number;
   /** Keys of it that were read. */
   keys: number;
+  /** With `match`: the number of matching keys that exist already and have stayed, because `replace` was not set. */
+  existing?: number;
   /** Keys that were left out because their time had come. */
   expired: number;
   /** Keys without elements, which a bug of old servers wrote; they were left out. */
@@ -91,6 +105,13 @@ const EMPTY = new Uint8Array();
 /** Databases that read a file. */
 const reading = new WeakSet<Instance>();
 
+/** Commands have appeared after keys that they may need were deleted or skipped. */
+export class LateCommandsError extends ImportError {
+  constructor() {
+    super("commands follow RDB data that is not marked as the start of an append-only file. Use cachelet import");
+  }
+}
+
 /** @internal An import that is under way; it has to be ended. */
 export class Import {
   readonly report: ImportReport = { version: 0, keys: 0, expired: 0, empty: 0, functions: 0, modules: [], commands: 0 };
@@ -115,27 +136,37 @@ export class Import {
   #restoreMaxmemory: (() => void) | undefined;
   readonly #restoreLibraries: () => void;
   readonly #onProgress: ImportOptions["onProgress"];
+  readonly #match: Pattern | undefined;
+  /** Whether the engine skips the keys that do not match. */
+  #skipsKeys = false;
 
-  constructor(readonly instance: Instance, options: ImportOptions) {
+  /** A private database takes all of an append-only file in spite of `match`, and its owner selects the keys afterwards. */
+  constructor(readonly instance: Instance, options: ImportOptions, readonly isPrivate = false) {
     checkImportOptions(options);
     this.#onProgress = options.onProgress;
-    const { replace = false, skipUnsupported = false } = options;
+    const { replace = false, skipUnsupported = false, match } = options;
+    this.#match = match;
     if (skipUnsupported) this.report.skipped = {};
     const { keys } = instance.stats();
     if (reading.has(instance)) throw new ImportError("another import into this database is in progress");
-    if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
+    if (keys > 0 && !replace && match === undefined) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
     instance.door.rarely((engine) => engine.load_all());
     this.#isFresh = keys === 0;
     this.#replaces = replace;
     this.#evictions = countEvictions(instance.door);
     this.#session = instance.door.open(true);
-    this.#restoreLibraries = saveLibraries((args) => this.call(args));
+    this.#restoreLibraries = match === undefined ? saveLibraries((args) => this.call(args)) : () => {};
     reading.add(instance);
   }
 
   /** Whether the file has had commands, which may change any key before them. */
   get hasCommands(): boolean {
     return this.#expectsCommands;
+  }
+
+  /** Whether keys that do not match have been skipped while reading. */
+  get skipsKeys(): boolean {
+    return this.#skipsKeys;
   }
 
   /** Runs a command in the session of the import. Strings in the reply are bytes, and an error is returned. */
@@ -205,22 +236,44 @@ export class Import {
   feed(bytes: Uint8Array): void {
     checkChunk(bytes);
     this.#totalBytes += bytes.length;
-    if (this.#totalBytes > MAX_LOGGED_BYTES) this.#step(FILE_SUSPEND_LOG);
     for (let at = 0; at < bytes.length; at += BLOCK) {
+      if (this.#importedBytes() > MAX_LOGGED_BYTES) this.#step(FILE_SUSPEND_LOG);
       this.#feedBlock(bytes.subarray(at, at + BLOCK));
       this.#reportProgress(Math.max(0, bytes.length - at - BLOCK));
     }
   }
 
+  /** A few keys of a large file are logged like other writes, and do not cost a snapshot of the whole database. */
+  #importedBytes(): number {
+    if (this.#match === undefined) return this.#totalBytes;
+    return this.#skipsKeys ? (this.#step(FILE_FOUND) as number[])[8]! : 0;
+  }
+
   #feedBlock(bytes: Uint8Array): void {
     this.#bytes += bytes.length;
-    if (this.#stage === "unknown") {
-      bytes = concat([this.#head, bytes]);
-      this.#head = bytes;
-      if (bytes.length < SIGNATURE_BYTES) return;
-      if (SIGNATURES.includes(textOf(bytes.subarray(0, SIGNATURE_BYTES)))) this.#stage = "rdb";
-      else this.#beginLog(0);
-    }
+    if (this.#stage !== "unknown") return this.#decode(bytes);
+    this.#head = concat([this.#head, bytes]);
+    if (this.#head.length >= (this.#match === undefined ? SIGNATURE_BYTES : HEADER_BYTES)) this.#decodeHead();
+  }
+
+  /** Chooses the format from the first bytes. */
+  #decodeHead(): void {
+    const head = this.#head;
+    if (this.#match !== undefined) this.#select(this.#match);
+    if (SIGNATURES.includes(textOf(head.subarray(0, SIGNATURE_BYTES)))) this.#stage = "rdb";
+    else this.#beginLog(0);
+    this.#decode(head);
+  }
+
+  #select(match: Pattern): void {
+    if (this.#expectsCommands || !isPlainRdb(this.#head)) return this.expectCommands();
+    const probe = this.call(["DUMP"]);
+    if (probe instanceof ReplyError && probe.message.startsWith("ERR unknown command")) throw new ImportError("cachelet/slim does not support the match option");
+    this.#step(FILE_MATCH, isBytes(match) ? match : encode(match));
+    this.#skipsKeys = true;
+  }
+
+  #decode(bytes: Uint8Array): void {
     if (this.#log) return this.#logged(bytes);
     const rest = this.#step(FILE_FEED, bytes);
     if (rest) this.#endRdb(rest as Uint8Array);
@@ -228,10 +281,11 @@ export class Import {
 
   /** The RDB file is over; `rest` stands behind it. */
   #endRdb(rest: Uint8Array): void {
-    const [version, keys, expired, empty, functions, modules, skipped] = this.#step(FILE_FOUND) as [number, number, number, number, number, Uint8Array[], Reply[]];
+    const [version, keys, expired, empty, functions, modules, skipped, existing] = this.#step(FILE_FOUND) as [number, number, number, number, number, Uint8Array[], Reply[], number?];
     const { report } = this;
     report.version = version;
     report.keys += keys;
+    if (existing !== undefined) report.existing = existing;
     report.expired += expired;
     report.empty += empty;
     for (let at = 0; report.skipped && at < skipped.length; at += 2) {
@@ -257,6 +311,7 @@ export class Import {
       this.#trailer = mayBeRdbTrailer(bytes) ? bytes : undefined;
     }
     if (bytes.length === 0 || this.#trailer) return;
+    if (this.#skipsKeys) throw new LateCommandsError();
     if (!this.#isFresh) throw new ImportError("an append-only file can only be imported into an empty database");
     this.expectCommands();
     try {
@@ -269,6 +324,7 @@ export class Import {
 
   /** Postpones eviction until {@link finish}. */
   expectCommands(): void {
+    if (this.#match !== undefined && !this.isPrivate) throw new ImportError(`with match, an in-process database imports only a plain RDB file${explainDamage(this.#head) || ". For an append-only file, pass db.asyncClient()"}`);
     if (!this.#expectsCommands) this.#restoreMaxmemory = liftMaxmemory(this.instance.door);
     this.#expectsCommands = true;
   }
@@ -282,6 +338,7 @@ export class Import {
   /** Evicts the keys that exceed `maxmemory`, now that they are complete. */
   finish(): void {
     this.#reportProgress();
+    if (this.#match !== undefined) checkMatched(this.#match, this.report.keys + this.report.existing!, this.report);
     if (!this.#restoreMaxmemory) return;
     this.#restoreMaxmemory();
     this.restart();
@@ -298,11 +355,8 @@ export class Import {
   endPart(isLast: boolean): void {
     // The parts of a log may be empty: the last one is, after every rewrite.
     if (isLast && this.#parts === 1 && this.#bytes === 0) throw new ImportError("the file is empty");
+    if (this.#stage === "unknown") this.#decodeHead();
     if (this.#stage === "rdb") this.#endRdb(this.#step(FILE_LAST) as Uint8Array);
-    if (this.#stage === "unknown") {
-      this.#beginLog(0);
-      this.#logged(this.#head);
-    }
     const trailer = this.#trailer;
     this.#trailer = undefined;
     if (trailer && !isRdbTrailer(trailer)) this.#logged(trailer);
@@ -347,7 +401,7 @@ export class Import {
 const textOf = (bytes: Uint8Array): string => readText(bytes, 0, bytes.length);
 
 /**
- * Reads an RDB file or an append log into `db`, whose databases have to be empty unless `replace`. Until it is done, other
+ * Reads an RDB file or an append log into `db`, whose databases have to be empty unless `replace` or `match`. Until it is done, other
  * commands are answered LOADING. When it fails, with an {@link ImportError}, what was empty is empty again; with `replace` the
  * keys that were read before stay. The function libraries are as they were.
  */

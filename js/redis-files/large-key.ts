@@ -25,7 +25,7 @@ const PREFIX_BYTES = 64;
 
 const LOST =
   "ERR the incomplete key was evicted, expired or overwritten on the target. Raise maxmemory, and run one import at a time";
-const EXISTS = "BUSYKEY Target key name already exists.";
+export const EXISTS = "BUSYKEY Target key name already exists.";
 
 /** A hash tag that every target uses as it is. Below a cluster's `ratelimitPrefix`, one with glob characters is replaced. */
 const PLAIN_TAG = /^[^{]*\{[^*?[\]\\}]+\}/;

@@ -4,7 +4,7 @@ import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { infoOf } from "./dump.js";
 import { type Batches, describeKey, type Item, type Libraries, type Runner, type Target } from "./items.js";
-import { sendLargeKey } from "./large-key.js";
+import { CLOCK_MARGIN_MS, EXISTS, sendLargeKey } from "./large-key.js";
 import { shouldDeleteFirst } from "./replace.js";
 import { payloadOf } from "./writer.js";
 
@@ -19,6 +19,8 @@ export interface Staging extends Runner {
 
 export interface SenderOptions {
   replace: boolean;
+  /** Whether a key that exists already is counted as `existing`, and not as a rejection. */
+  keepsExisting: boolean;
   /**
    * Whether large keys are sent as commands. Redis takes a value of any size at once, and older versions lack some of the
    * commands that rebuild one.
@@ -43,11 +45,23 @@ export async function mayEvict(masters: readonly Runner[]): Promise<boolean> {
   return memories.some((info) => Number(info.get("maxmemory")) > 0 && info.get("maxmemory_policy") !== "noeviction");
 }
 
+/** The number of these keys that the target lacks, although they cannot have expired. */
+export async function countMissing(target: Runner, batches: Batches): Promise<number> {
+  let missing = 0;
+  for await (const items of batches) {
+    const lasting = items.filter(({ expireAt }) => expireAt === "0" || Number(expireAt) > Date.now() + CLOCK_MARGIN_MS);
+    const commands = lasting.map(({ key }) => ["EXISTS", key]);
+    missing += (await target.run(items[0]!.db, commands)).filter((reply) => reply === 0).length;
+  }
+  return missing;
+}
+
 /** Counts what the target accepts and rejects. Its methods throw only if the target could not be reached. */
 export class Sender {
   keys = 0;
   /** Libraries that were loaded, counted once for each master. */
   functions = 0;
+  existing = 0;
   rejected = 0;
   /** Keys or libraries that have been sent and not answered. */
   unconfirmed = 0;
@@ -90,8 +104,13 @@ export class Sender {
   }
 
   async #send(items: Item[], staging: Staging): Promise<(Reply | undefined)[]> {
-    const [target, { replace, splitsKeys }] = [this.#target, this.#options];
+    const [target, { replace, keepsExisting, splitsKeys }] = [this.#target, this.#options];
     const [first] = items as [Item];
+    // A large value would be refused only after all of it has arrived, and has perhaps evicted other keys.
+    if (keepsExisting && !isBytes(first.payload)) {
+      const [exists] = await target.run(first.db, [["EXISTS", first.key]]);
+      if (exists === 1) return [new ReplyError(EXISTS)];
+    }
     const pieces = splitsKeys && !isBytes(first.payload) ? staging.commandsOf(first) : [];
     let longestPiece = 0;
     for (const { length } of pieces) longestPiece = Math.max(longestPiece, length);
@@ -113,6 +132,7 @@ export class Sender {
     let accepted = 0;
     for (const [at, reply] of replies.entries()) {
       if (!(reply instanceof ReplyError)) accepted++;
+      else if (this.#options.keepsExisting && reply.code === "BUSYKEY") this.existing++;
       else if (++this.rejected <= MAX_LISTED) this.rejections.push({ subject: subjectOf(at), error: reply });
     }
     return accepted;

@@ -7,10 +7,11 @@ import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { checkChunk } from "./arguments.js";
 import { addLibraries, LIST_LIBRARIES, parseInfo, readKeys } from "./dump.js";
-import { Import, type ImportReport, type Source } from "./index.js";
+import { HEADER_BYTES, headerOf, PREAMBLE_FIELD } from "./header.js";
+import { Import, type ImportReport, LateCommandsError, type Source } from "./index.js";
 import { ask, type Item, type Libraries, textOf } from "./items.js";
 import { streamCommands } from "./large-key.js";
-import { ImportError } from "./log.js";
+import { checkMatched, keepMatching, type Pattern } from "./match.js";
 import type { Staging } from "./send.js";
 import type { ReadOptions } from "./values.js";
 
@@ -20,23 +21,11 @@ const STAGED_BYTES = 4 << 20;
 /** The size of the database is checked after this many bytes of the file. */
 const BLOCK_BYTES = 64 << 10;
 
-/** The auxiliary field with which Redis announces commands after RDB data. It is within the first `HEADER_BYTES`. */
-const PREAMBLE_FIELD = /aof-(?:base|preamble)(?:\xc0\cA|\cA1)/;
-const HEADER_BYTES = 512;
-
-const headerOf = (start: Uint8Array): string => String.fromCharCode(...start.subarray(0, HEADER_BYTES));
-
-/** Whether a file that starts with these bytes can be decoded in stages. */
-export function isPlainRdb(start: Uint8Array): boolean {
-  const header = headerOf(start);
-  return /^(?:REDIS|VALKEY)/.test(header) && !PREAMBLE_FIELD.test(header);
-}
-
-/** Commands have appeared after keys that they may change were deleted. */
-export class LateCommandsError extends ImportError {
-  constructor() {
-    super("commands follow RDB data that is not marked as the start of an append-only file. Use cachelet import");
-  }
+export interface StagingOptions {
+  skipUnsupported?: boolean | undefined;
+  match?: Pattern | undefined;
+  /** The file is known to have commands, whatever its header says. */
+  hasCommands?: boolean;
 }
 
 export class StagedFile implements Staging {
@@ -47,13 +36,17 @@ export class StagedFile implements Staging {
   /** The start of the file, as Latin-1. */
   #header = "";
   #isSplit = false;
+  readonly #match: Pattern | undefined;
   readonly #onDeleted: (() => void) | undefined;
 
   /** `db` must be empty. `onDeleted` follows the deletion of each stage's keys. */
-  constructor(db: Cachelet, skipUnsupported: boolean, onDeleted?: () => void) {
+  constructor(db: Cachelet, options: StagingOptions, onDeleted?: () => void) {
+    const { skipUnsupported = false, match, hasCommands } = options;
+    this.#match = match;
     this.#onDeleted = onDeleted;
     this.#db = db;
-    this.#file = new Import(db.instance, { skipUnsupported });
+    this.#file = new Import(db.instance, { skipUnsupported, ...(match !== undefined && { match }) }, true);
+    if (hasCommands) this.#file.expectCommands();
   }
 
   get report(): ImportReport {
@@ -78,12 +71,13 @@ export class StagedFile implements Staging {
   async *stages(parts: readonly Source[], onBlock?: () => void): AsyncGenerator<void> {
     const file = this.#file;
     const limit = (await this.#size()) + STAGED_BYTES;
+    if (parts.length > 1) file.expectCommands();
     for (const [at, part] of parts.entries()) {
       file.begin();
       for await (const block of blocksOf(part)) {
         this.#feed(block);
         onBlock?.();
-        const mayHaveCommands = parts.length > 1 || file.hasCommands || PREAMBLE_FIELD.test(this.#header);
+        const mayHaveCommands = file.hasCommands || PREAMBLE_FIELD.test(this.#header);
         if (mayHaveCommands || file.instance.stats().keys === 0 || (await this.#size()) < limit) continue;
         this.#isSplit = true;
         yield;
@@ -94,7 +88,15 @@ export class StagedFile implements Staging {
       this.#checkNoLateCommands();
     }
     file.restart();
+    if (this.#match !== undefined) await this.#endMatching(this.#match);
     yield;
+  }
+
+  async #endMatching(match: Pattern): Promise<void> {
+    const { report, skipsKeys } = this.#file;
+    // The counts so far include keys that do not match.
+    if (!skipsKeys) Object.assign(report, { keys: await keepMatching(this, match), expired: 0, functions: 0 });
+    checkMatched(match, report.keys, report);
   }
 
   /** Yields the keys of the current stage. By default, a large value is read as it is consumed. */

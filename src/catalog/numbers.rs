@@ -167,6 +167,8 @@ numbers! {
         COMMANDS = 10,
         /// Turns the append-only log off until the import ends.
         SUSPEND_LOG = 11,
+        /// Limits the file that has just begun to the keys that match the glob pattern in the request buffer.
+        MATCH = 12,
     }
     /// The results of `door_tick` that replace a time.
     tick: i32 {

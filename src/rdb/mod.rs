@@ -20,6 +20,8 @@ pub mod file;
 mod input;
 #[cfg(feature = "json")]
 mod json;
+#[cfg(feature = "dump")]
+mod layout;
 mod libraries;
 mod lzf;
 mod name;

@@ -1,4 +1,5 @@
-//! Skips data that Cachelet cannot store, in input that may arrive in pieces. Nothing is held or decompressed.
+//! Skips data that Cachelet cannot store or an import does not select, in input that may arrive in pieces. Nothing is held or
+//! decompressed.
 //!
 //! ```text
 //! module data:  (tag, item)× | 0         tags: 1 and 2 a length, 3 four bytes, 4 eight bytes, 5 a string
@@ -8,6 +9,8 @@
 //! ```
 
 use super::damage::Kind;
+#[cfg(feature = "dump")]
+use super::layout::Layout;
 use super::read::{module_name, Read, Reader};
 use super::text::Length;
 use super::types;
@@ -21,11 +24,31 @@ pub(super) struct Skipper {
     bytes: u64,
     /// Elements of an array, or `None` for module data.
     elements: Option<u64>,
+    /// The position in a value of any other type.
+    #[cfg(feature = "dump")]
+    layout: Option<Layout>,
 }
 
 impl Skipper {
     /// Module data starts at the reader's position.
-    pub(super) const MODULE_DATA: Skipper = Skipper { bytes: 0, elements: None };
+    pub(super) const MODULE_DATA: Skipper = Skipper {
+        bytes: 0,
+        elements: None,
+        #[cfg(feature = "dump")]
+        layout: None,
+    };
+
+    /// Starts a value of any known type.
+    #[cfg(feature = "dump")]
+    pub(super) fn for_any_value(kind: u8, reader: &mut Reader) -> Read<Self> {
+        if kind == types::MODULE_2 || kind == types::ARRAY && !reader.is_valkey() {
+            return Ok(Skipper::for_value(kind, reader)?.0);
+        }
+        match Layout::of(kind, reader.is_valkey()) {
+            None => reader.damage(super::versions::unknown(reader.version, kind)),
+            layout => Ok(Skipper { layout, ..Skipper::MODULE_DATA }),
+        }
+    }
 
     /// Reads the header of an array or a module value. Returns the name of its type too.
     pub(super) fn for_value(kind: u8, reader: &mut Reader) -> Read<(Self, Box<str>)> {
@@ -36,7 +59,7 @@ impl Skipper {
         if reader.length()? != 0 {
             reader.length()?;
         }
-        Ok((Skipper { bytes: 0, elements: Some(first) }, "array".into()))
+        Ok((Skipper { elements: Some(first), ..Skipper::MODULE_DATA }, "array".into()))
     }
 
     /// Reads to the end. After [`Kind::Truncated`], call it again with input that starts at the reader's position.
@@ -56,6 +79,10 @@ impl Skipper {
 
     /// Reads the header of the next item, and returns the number of bytes that follow it, or `None` at the end.
     fn item(&mut self, reader: &mut Reader) -> Read<Option<u64>> {
+        #[cfg(feature = "dump")]
+        if let Some(layout) = &mut self.layout {
+            return layout.item(reader);
+        }
         let at = reader.position();
         let bytes = match self.elements {
             Some(0) => return Ok(None),
@@ -79,7 +106,7 @@ impl Skipper {
 }
 
 /// Reads the header of a string, and returns the number of bytes that follow it.
-fn string_size(reader: &mut Reader) -> Read<u64> {
+pub(super) fn string_size(reader: &mut Reader) -> Read<u64> {
     let at = reader.position();
     match reader.length_or_encoding()? {
         Length::Plain(length) => Ok(length),

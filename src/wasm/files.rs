@@ -14,7 +14,8 @@ use crate::resp::Reply;
 /// - [`step::FEED`] replies null while the RDB data continues, and [`step::LAST`] with the bytes that follow it. On an error,
 ///   both reply with an array of the reason and, if a value caused it, its database and key.
 /// - [`step::FOUND`] replies with the RDB version, the numbers of keys, expired keys, empty keys and function libraries, the
-///   names of modules, and the skipped types with their counts.
+///   names of modules, and the skipped types with their counts. After [`step::MATCH`], the number of existing keys that have
+///   stayed and the bytes of the selected keys follow.
 /// - [`step::END`] replies 1 if the import has suspended the log, and otherwise 0.
 /// - If there is no memory for a piece, the length is [`NO_ROOM`], and the step can be repeated.
 ///
@@ -76,6 +77,11 @@ impl Inner {
             }
             step::FOUND => {
                 let Some(report) = engine.loading.reader().map(|reader| &reader.report) else { return Ok(()) };
+                #[cfg(feature = "dump")]
+                let selection = engine.loading.reader().and_then(|reader| reader.selection());
+                #[cfg(feature = "dump")]
+                reply.array(if selection.is_some() { 9 } else { 7 });
+                #[cfg(not(feature = "dump"))]
                 reply.array(7);
                 for figure in [report.version as u64, report.keys, report.expired, report.empty, report.functions] {
                     reply.int(figure as i64);
@@ -87,9 +93,16 @@ impl Inner {
                     reply.bulk(name.as_bytes());
                     reply.int(*count as i64);
                 }
+                #[cfg(feature = "dump")]
+                if let Some(selection) = selection {
+                    reply.int(selection.existing as i64);
+                    reply.int(selection.bytes as i64);
+                }
                 return Ok(());
             }
             step::SKIP => engine.loading.skip_unsupported_keys(),
+            #[cfg(feature = "dump")]
+            step::MATCH => engine.loading.select_keys(scratch(&self.request, &self.fast_path, count)),
             step::SUSPEND_LOG => engine.suspend_log_for_import(),
             step::END => {
                 reply.int(engine.end_import().into());

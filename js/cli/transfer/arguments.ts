@@ -25,6 +25,8 @@ cachelet export SOURCE_URL FILE         Export a live database, such as a hosted
   --progress            Report progress even if standard error is not a terminal
 
 Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis data directory, or - for standard input.
+  --match pattern       Import only the keys that match a glob pattern, as in KEYS. The server need not be empty,
+                        and its keys stay unless --replace is given. Put a backslash before a literal * ? [ ] or \\
   --replace             Allow a non-empty server, and overwrite keys with the same name
   --skip-unsupported    Skip and count keys and AOF commands that Cachelet does not support, instead of failing
 
@@ -51,6 +53,7 @@ export interface Options extends ConnectionOptions {
   waitMs: number;
   progress: boolean;
   replace: boolean;
+  match?: string;
   skipUnsupported: boolean;
   aof: boolean;
 }
@@ -66,6 +69,8 @@ export function parseArguments(command: "import" | "export", args: readonly stri
       locator = option;
     if (option === "--help") return "help";
     else if (option === "--replace" && command === "import") options.replace = true;
+    else if (option === "--match" && command === "import")
+      options.match = options.match === undefined ? value() : usage("--match can be given only once");
     else if (option === "--skip-unsupported" && command === "import") options.skipUnsupported = true;
     else if (option === "--aof" && command === "export") options.aof = true;
     else if (option === "--progress") options.progress = true;

@@ -4,12 +4,12 @@
 // file, whose commands can change any key, is decoded once and stays in memory.
 import type { Cachelet } from "../../client/client.js";
 import { keyspaceOf, scanPages } from "../../redis-files/dump.js";
-import { ImportError, importParts, type ImportReport } from "../../redis-files/index.js";
+import { ImportError, importParts, type ImportReport, LateCommandsError } from "../../redis-files/index.js";
 import { ask, describeKey, type Item, type Libraries } from "../../redis-files/items.js";
 import { encodedCommands } from "../../redis-files/large-key.js";
 import { UnknownCommandError } from "../../redis-files/log.js";
 import type { Staging } from "../../redis-files/send.js";
-import { LateCommandsError, StagedFile } from "../../redis-files/staged-file.js";
+import { StagedFile, type StagingOptions } from "../../redis-files/staged-file.js";
 import type { ReadOptions } from "../../redis-files/values.js";
 import type { Options } from "./arguments.js";
 import { databasesIn, fromDatabase, isUnsupported, librariesIn, listLibraries, sessionOf } from "./copy.js";
@@ -68,18 +68,17 @@ export const loadInto = (db: Cachelet, files: readonly InputFile[], options: Opt
 export async function verify(
   files: readonly InputFile[],
   staging: StagingDatabase,
-  options: Options,
+  options: Options & StagingOptions,
 ): Promise<Contents> {
   const { db, endStage } = staging;
-  const staged = new StagedFile(db, options.skipUnsupported, endStage);
+  const staged = new StagedFile(db, options, endStage);
   const counts = new Map<number, number>();
   try {
     await read(files, options, (parts) => countStages(staged, parts, counts));
   } catch (error) {
     if (!(error instanceof LateCommandsError)) throw error;
     staged.end(false);
-    await loadInto(db, files, options);
-    return inMemory(db);
+    return verify(files, staging, { ...options, hasCommands: true });
   }
   staged.end(true);
   return staged.isSplit ? inStages(files[0]!, staging, counts, options) : inMemory(db);
@@ -124,7 +123,7 @@ function inStages(
   file: InputFile,
   { db, endStage }: StagingDatabase,
   counts: Map<number, number>,
-  { skipUnsupported }: Options,
+  options: Options,
 ): Contents {
   const libraries = listLibraries(db);
   const libraryDump = librariesIn(db);
@@ -136,10 +135,10 @@ function inStages(
     databases: [...counts.keys()],
     libraries,
     libraryDump,
-    async *batches(options) {
-      staged = new StagedFile(db, skipUnsupported, endStage);
+    async *batches(reading) {
+      staged = new StagedFile(db, options, endStage);
       try {
-        for await (const _ of staged.stages([file.bytes()])) yield* staged.keys(options);
+        for await (const _ of staged.stages([file.bytes()])) yield* staged.keys(reading);
       } finally {
         staged.end(false);
       }

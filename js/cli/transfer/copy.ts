@@ -69,6 +69,16 @@ export async function* fromDatabase(
 /** Makes {@link fromDatabase} yield values that can be used later, and more than once. */
 export const BUFFERED: ReadOptions = { bufferBytes: Infinity };
 
+export function hasKey(db: Cachelet, item: Item): boolean {
+  const client = db.client();
+  try {
+    client.call("SELECT", item.db);
+    return client.call("EXISTS", item.key) === 1;
+  } finally {
+    void client.close();
+  }
+}
+
 /** Restores keys over those with the same names. */
 export async function toDatabase(db: Cachelet, items: readonly Item[]): Promise<void> {
   const client = db.client();

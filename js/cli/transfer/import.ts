@@ -5,15 +5,14 @@
 import type { Cachelet } from "../../client/client.js";
 import { keySlot } from "../../client/scatter.js";
 import { isCachelet, totalKeys } from "../../redis-files/dump.js";
-import { TransferError } from "../../redis-files/items.js";
-import { CLOCK_MARGIN_MS } from "../../redis-files/large-key.js";
-import { mayEvict, Sender } from "../../redis-files/send.js";
+import { type Item, TransferError } from "../../redis-files/items.js";
+import { countMissing, mayEvict, Sender } from "../../redis-files/send.js";
 import { usage } from "../client/connection.js";
 import type { Options } from "./arguments.js";
 import type { Connection } from "./connection.js";
 import { type Contents, loadInto, verify } from "./contents.js";
-import { BUFFERED, databasesIn, restoreLibraries, save, toDatabase } from "./copy.js";
-import { clusterIn, openForImport, type StoppedCluster } from "./directory.js";
+import { BUFFERED, databasesIn, hasKey, restoreLibraries, save, toDatabase } from "./copy.js";
+import { clusterIn, openForImport, type StoppedCluster, type StoppedWorker } from "./directory.js";
 import { Input } from "./input.js";
 import { warn, watchKeys } from "./report.js";
 import { redact } from "./secrets.js";
@@ -61,11 +60,33 @@ interface Job {
 
 const keysIn = (db: Cachelet): number => db.instance.stats().keys;
 
-function checkEmpty(name: string, keys: number, { replace }: Options): void {
-  if (keys > 0 && !replace)
+function checkEmpty(name: string, keys: number, { replace, match }: Options): void {
+  if (keys > 0 && !replace && match === undefined)
     usage(
       `${name} holds ${keys} keys. Import into an empty database, or use --replace to overwrite keys with the same name`,
     );
+}
+
+const keepsExisting = ({ match, replace }: Options): boolean => match !== undefined && !replace;
+
+function warnExisting(count: number): void {
+  if (count > 0) warn(`${count} matching keys exist already and were not changed. Use --replace to overwrite them`);
+}
+
+/** Yields the keys to write to a data directory. `ownerOf` returns the database that decides whether a key exists. */
+async function* keysToWrite(
+  file: Contents,
+  batches: AsyncIterable<Item[]>,
+  options: Options,
+  ownerOf: (item: Item) => Cachelet,
+): AsyncGenerator<Item[]> {
+  let existing = 0;
+  for await (const items of watchKeys(batches, `into ${options.storage}`, file.keys, options)) {
+    const wanted = keepsExisting(options) ? items.filter((item) => !hasKey(ownerOf(item), item)) : items;
+    existing += items.length - wanted.length;
+    yield wanted;
+  }
+  warnExisting(existing);
 }
 
 function loadLibraries({ libraryDump }: Contents, to: Cachelet): void {
@@ -77,11 +98,10 @@ async function importIntoStore({ options, input, opened, read }: Job): Promise<n
   const { storage } = options;
   const db = opened(await openForImport(storage, true));
   checkEmpty(storage, keysIn(db), options);
-  if (keysIn(db) === 0) await loadInto(db, await input.files(), options);
+  if (keysIn(db) === 0 && options.match === undefined) await loadInto(db, await input.files(), options);
   else {
     const file = await read();
-    for await (const items of watchKeys(file.batches(), `into ${storage}`, file.keys, options))
-      await toDatabase(db, items);
+    for await (const items of keysToWrite(file, file.batches(), options, () => db)) await toDatabase(db, items);
     loadLibraries(file, db);
   }
   await save(db);
@@ -97,7 +117,7 @@ async function importIntoWorkers({ workers, owners }: StoppedCluster, { options,
   const [open] = workers.flatMap(({ node }) => [...node.migrating, ...node.importing]);
   if (open !== undefined)
     usage(`slot ${open} of ${storage} is being migrated. Start the server and run redis-cli --cluster fix`);
-  const targets = [];
+  const targets: { worker: StoppedWorker; db: Cachelet }[] = [];
   for (const worker of workers) targets.push({ worker, db: opened(await openForImport(worker.store, false)) });
   const masters = targets.filter(({ worker }) => owners.includes(worker));
   const countKeys = () => masters.reduce((sum, { db }) => sum + keysIn(db), 0);
@@ -107,8 +127,8 @@ async function importIntoWorkers({ workers, owners }: StoppedCluster, { options,
   if (other !== undefined)
     usage(`the ${options.source ? "source" : "file"} has keys in database ${other}, but a cluster has only database 0`);
 
-  const batches = file.batches(BUFFERED);
-  for await (const items of watchKeys(batches, `into ${storage}`, file.keys, options)) {
+  const ownerOf = ({ key }: Item) => masters.find(({ worker }) => worker === owners[keySlot(key)])!.db;
+  for await (const items of keysToWrite(file, file.batches(BUFFERED), options, ownerOf)) {
     const ownerIds = items.map(({ key }) => owners[keySlot(key)]!.node.id);
     for (const { worker, db } of targets)
       await toDatabase(
@@ -153,7 +173,11 @@ async function importIntoServer({ options, input, read }: Job): Promise<boolean>
     const file = await read();
     // A server that lacks one of the databases fails here, before it gets any key.
     for (const index of file.databases) for (const master of masters) await master.run(index, []);
-    const sender = new Sender(server, { replace: options.replace, splitsKeys: await isCachelet(masters[0]!) });
+    const sender = new Sender(server, {
+      replace: options.replace,
+      keepsExisting: keepsExisting(options),
+      splitsKeys: await isCachelet(masters[0]!),
+    });
     try {
       await sender.sendKeys(watchKeys(file.batches(), `into ${server.name}`, file.keys, options), file.staging);
       await sender.sendLibraries(file.libraries);
@@ -161,13 +185,14 @@ async function importIntoServer({ options, input, read }: Job): Promise<boolean>
       const state = `${server.name} confirmed ${sender.keys} of ${file.keys} keys`;
       throw new TransferError(`${(error as Error).message}: ${state}. Keys in transit may also have been imported`);
     }
-    const { keys: imported, rejected, rejections } = sender;
+    const { keys: imported, existing, rejected, rejections } = sender;
+    warnExisting(existing);
     for (const { subject, error } of rejections) warn(`${subject}: ${error.message}`);
     if (rejected > rejections.length) warn(`and ${rejected - rejections.length} more`);
     // A WebSocket target is usually a Durable Object, which has no data directory.
     if (!options.webSocket && rejections.some(({ error }) => error.code === "OOM"))
       warn("an import into the directory of a stopped server, with --storage, needs less of its memory");
-    if (rejected === 0) await checkNotEvicted(server, masters, file);
+    if (rejected === 0) await checkNotEvicted(server, masters, file, existing);
     process.stdout.write(
       `${imported} keys imported into ${server.name}${rejected > 0 ? `, ${rejected} rejected` : ""}\n`,
     );
@@ -177,14 +202,15 @@ async function importIntoServer({ options, input, read }: Job): Promise<boolean>
   }
 }
 
-async function checkNotEvicted(server: Server, masters: readonly Connection[], file: Contents): Promise<void> {
+/** `existing` keys have stayed with their own TTLs, and may have expired since. */
+async function checkNotEvicted(
+  server: Server,
+  masters: readonly Connection[],
+  file: Contents,
+  existing: number,
+): Promise<void> {
   if (!(await mayEvict(masters))) return;
-  let missing = 0;
-  for await (const items of file.batches()) {
-    const lasting = items.filter(({ expireAt }) => expireAt === "0" || Number(expireAt) > Date.now() + CLOCK_MARGIN_MS);
-    const commands = lasting.map(({ key }) => ["EXISTS", key]);
-    missing += (await server.run(items[0]!.db, commands)).filter((reply) => reply === 0).length;
-  }
+  const missing = (await countMissing(server, file.batches())) - existing;
   if (missing > 0)
     throw new TransferError(
       `${server.name} has already evicted or deleted ${missing} of the imported keys. Raise maxmemory, then import again with --replace`,

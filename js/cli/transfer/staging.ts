@@ -1,7 +1,7 @@
 // The private databases in which RDB data is decoded, whose large collections move to temporary files.
 import type { Cachelet } from "../../client/client.js";
+import { isPlainRdb } from "../../redis-files/header.js";
 import { FILE_DATABASES } from "../../redis-files/items.js";
-import { isPlainRdb } from "../../redis-files/staged-file.js";
 import type { Store } from "../../storage/adapter.js";
 import { limits } from "../../storage/internal/file-limits.js";
 import { openStaging, openStore } from "./directory.js";

@@ -52,6 +52,19 @@ pub struct Report {
     pub stream_database: Option<usize>,
 }
 
+/// The keys that an import is limited to. Other keys and all function libraries are skipped without being decoded.
+#[cfg(feature = "dump")]
+pub struct Selection {
+    /// A glob pattern, as in KEYS.
+    pub pattern: Box<[u8]>,
+    /// Whether a key that exists already stays. Otherwise it is replaced.
+    pub keeps_existing: bool,
+    /// The number of keys that have stayed.
+    pub existing: u64,
+    /// The bytes of the file that hold the selected keys so far.
+    pub bytes: u64,
+}
+
 /// Reads a file that arrives in pieces.
 #[derive(Default)]
 pub struct FileReader {
@@ -68,6 +81,8 @@ pub struct FileReader {
     /// The current value is too large for an effect.
     is_large: bool,
     replaces: bool,
+    #[cfg(feature = "dump")]
+    selection: Option<Selection>,
     /// Unparsed input, and its offset in the file.
     input: Input,
     offset: u64,
@@ -116,6 +131,28 @@ impl FileReader {
     /// A reader for a full synchronization. It keeps expired keys, because the master sends their deletion.
     pub fn for_replicas() -> Self {
         FileReader { preamble: true, ..FileReader::default() }
+    }
+
+    /// Limits the file to the keys that match `pattern`. Those that exist already stay, unless `replaces` is set.
+    #[cfg(feature = "dump")]
+    pub fn select(&mut self, pattern: &[u8], replaces: bool) {
+        self.selection = Some(Selection { pattern: pattern.into(), keeps_existing: !replaces, existing: 0, bytes: 0 });
+        // An existing key that has expired gives way in either case.
+        self.replaces = true;
+    }
+
+    /// The selection, if the file is limited to one.
+    #[cfg(feature = "dump")]
+    pub fn selection(&self) -> Option<&Selection> {
+        self.selection.as_ref()
+    }
+
+    #[inline(always)]
+    fn has_selection(&self) -> bool {
+        #[cfg(feature = "dump")]
+        return self.selection.is_some();
+        #[cfg(not(feature = "dump"))]
+        false
     }
 
     /// The size of the allocation that failed with [`Kind::NoMemory`].
@@ -261,7 +298,9 @@ impl FileReader {
         match op {
             ops::SELECT => {
                 let db = reader.length()?;
-                if db >= space.databases() as u64 {
+                // With a selection, only the databases of its keys must exist.
+                let is_deferred = self.has_selection() && usize::try_from(db).is_ok();
+                if db >= space.databases() as u64 && !is_deferred {
                     return reader.damage_at(at, Kind::Database(db));
                 }
                 self.db = db as usize;
@@ -289,8 +328,10 @@ impl FileReader {
             }
             ops::FUNCTION => {
                 self.read_string(reader)?;
-                self.libraries.push(self.last_string.bytes().into());
-                self.report.functions += 1;
+                if !self.has_selection() {
+                    self.libraries.push(self.last_string.bytes().into());
+                    self.report.functions += 1;
+                }
             }
             ops::MODULE_AUX => self.skip_module_data(module_name(reader.length()?)),
             ops::VALKEY_SLOT_IMPORT if reader.is_valkey() => {
@@ -315,6 +356,10 @@ impl FileReader {
             kind => {
                 self.key_offset = reader.offset();
                 self.read_string(reader)?;
+                #[cfg(feature = "dump")]
+                if self.skip_unselected(kind, reader, space)? {
+                    return Ok(false);
+                }
                 let Changes { record_touched, record_effects, .. } = space.changes;
                 let copies = 1 + 2 * usize::from(record_touched) + 2 * usize::from(record_effects);
                 self.last_string.hold_place(copies, space.database(self.db).unallocated_bytes(), reader)?;
@@ -336,11 +381,7 @@ impl FileReader {
         owner: Option<&mut StoredValues>,
     ) -> Result<(), Damage> {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
-        match super::super::pages::load_key(space, self.db, self.last_string.bytes()) {
-            Ok(()) => {}
-            Err(super::super::StoredError::NoMemory(bytes)) => return reader.out_of_memory(bytes),
-            Err(error) => return reader.damage(Kind::Store(super::super::pages::describe(&error).into())),
-        }
+        load_key(space, self.db, self.last_string.bytes(), reader)?;
         let from = reader.position();
         let is_beside = owner.is_some();
         let stored = owner.unwrap_or(&mut space.stored);
@@ -358,6 +399,10 @@ impl FileReader {
         if is_foreign && self.skips_unsupported && kind != types::MODULE_PRE_GA {
             reader.rewind(from);
             return self.skip_value(kind, reader).inspect_err(|_| reader.rewind(from));
+        }
+        #[cfg(feature = "dump")]
+        if let Some(selection) = &mut self.selection {
+            selection.bytes += (reader.position() - from) as u64;
         }
         let is_long = self.may_omit_effects && self.payload.len() + reader.position() - from > MAX_EFFECT;
         if !self.is_large && (is_long || part_bytes > 0) {
@@ -440,6 +485,36 @@ impl FileReader {
         true
     }
 
+    /// Starts to skip the value of the current key, and returns true, if the selection leaves the key out.
+    #[cfg(feature = "dump")]
+    fn skip_unselected(&mut self, kind: u8, reader: &mut Reader, space: &mut Keyspace) -> Result<bool, Damage> {
+        let Some(selection) = &mut self.selection else { return Ok(false) };
+        let (db, key, now) = (self.db, self.last_string.bytes(), space.now());
+        let mut counter = None;
+        if *selection.pattern == *b"*" || crate::bytes::glob::matches(&selection.pattern, key, false) {
+            if db >= space.databases() {
+                return reader.damage(Kind::Database(db as u64));
+            }
+            load_key(space, db, key, reader)?;
+            let has_expired = |at: Option<i64>| at.is_some_and(|at| at < now);
+            let exists = space.find_in_memory(db, key).is_some_and(|entry| !has_expired(entry.expire_at()));
+            if has_expired(self.expire_at) {
+                counter = Some(&mut self.report.expired);
+            } else if exists && selection.keeps_existing {
+                counter = Some(&mut selection.existing);
+            } else {
+                selection.bytes += key.len() as u64;
+                return Ok(false);
+            }
+        }
+        self.skipper = Some(Skipper::for_any_value(kind, reader)?);
+        if let Some(counter) = counter {
+            *counter += 1;
+        }
+        (self.expire_at, self.idle, self.frequency) = (None, None, None);
+        Ok(true)
+    }
+
     /// Starts to skip the value of the current key.
     fn skip_value(&mut self, kind: u8, reader: &mut Reader) -> Result<(), Damage> {
         let (skipper, name) = Skipper::for_value(kind, reader)?;
@@ -460,6 +535,16 @@ impl FileReader {
         if self.report.modules.len() < MAX_NAMES && !self.report.modules.contains(&name) {
             self.report.modules.push(name);
         }
+    }
+}
+
+/// Loads the key that a value of the file is going to meet, if it is paged.
+#[inline(always)]
+fn load_key(space: &mut Keyspace, db: usize, key: &[u8], reader: &mut Reader) -> Result<(), Damage> {
+    match super::super::pages::load_key(space, db, key) {
+        Ok(()) => Ok(()),
+        Err(super::super::StoredError::NoMemory(bytes)) => reader.out_of_memory(bytes),
+        Err(error) => reader.damage(Kind::Store(super::super::pages::describe(&error).into())),
     }
 }
 

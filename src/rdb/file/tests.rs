@@ -469,3 +469,44 @@ fn a_value_in_many_pieces_is_parsed_in_linear_time() {
     // Starting over with each of the 1,800 pieces would parse the file about 900 times.
     assert!((file.len()..5 * file.len()).contains(&reader.parsed), "parsed {} bytes", reader.parsed);
 }
+
+/// Loads the keys that match `wanted`.
+#[cfg(feature = "dump")]
+fn read_selected(file: &[u8], piece: usize) -> Result<Vec<String>, Damage> {
+    let (mut space, mut reader) = (empty(), FileReader::new(false));
+    reader.select(b"wanted", false);
+    feed(&mut space, &mut reader, file, piece)?;
+    Ok(listing(&space))
+}
+
+#[test]
+#[cfg(feature = "dump")]
+fn a_selection_skips_every_encoding_in_pieces_of_any_size() {
+    let mut rng = Rng::new(5);
+    let limits = empty().limits;
+    let mut bodies: Vec<_> = every_encoding().into_iter().map(|(body, _)| body).collect();
+    bodies.extend((0..300).map(|_| open(&dump(any_value(&mut rng, &limits).view())).expect("a footer").to_vec()));
+    bodies.push([&[types::MODULE_2][..], &module(b"MBbloom--", 4), b"\x02\x07\x05\x01x\x00"].concat());
+    for body in bodies {
+        let file = File::new(NEWEST).op(ops::EXPIRE_MS, &(NOW + 1).to_le_bytes()).key("other", &body);
+        let file = file.text("wanted", "yes").sealed();
+        for piece in [1, 7, usize::MAX] {
+            assert_eq!(read_selected(&file, piece), Ok(vec!["0 wanted embstr yes".to_owned()]), "type {}", body[0]);
+        }
+    }
+}
+
+#[test]
+#[cfg(feature = "dump")]
+fn a_selection_rejects_any_truncation_or_bit_flip() {
+    let sealed = small().text("wanted", "yes").sealed();
+    for length in 0..sealed.len() {
+        assert_eq!(read_selected(&sealed[..length], 5).map_err(|damage| damage.kind), Err(Kind::Truncated));
+    }
+    // A flip in the header can select a version without a checksum.
+    for bit in 9 * 8..sealed.len() * 8 {
+        let mut file = sealed.clone();
+        file[bit / 8] ^= 1 << (bit % 8);
+        assert!(read_selected(&file, 64).is_err(), "bit {bit}");
+    }
+}

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import * as steps from "../../../dist/generated/numbers.js";
 import { openSync } from "../../../dist/platform/node.js";
-import { exportRdb, importParts } from "../../../dist/rdb.js";
+import { exportRdb, importParts, importRdbSync } from "../../../dist/rdb.js";
 import { Decoder } from "../../../dist/resp/codec.js";
 import { referenceServer } from "../../../scripts/servers.mjs";
 import { until } from "../../support/wait.mjs";
@@ -48,6 +48,11 @@ function load(t, file, { size = file.length, skips = false } = {}) {
   }
   const [version, keys, , , , modules, skipped] = step(steps.FILE_FOUND);
   step(steps.FILE_END);
+  if (!Array.isArray(reply)) {
+    // A pattern skips every value that can be decoded, and arrives at the checksum.
+    const chunks = Array.from(file, (byte) => Uint8Array.of(byte));
+    assert.throws(() => importRdbSync(db, chunks, { match: "absent" }), /no key matches/);
+  }
   return { db, error: Array.isArray(reply) ? reply : undefined, report: { version, keys, modules, skipped } };
 }
 

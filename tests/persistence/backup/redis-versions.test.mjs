@@ -48,6 +48,7 @@ describe("exports of other servers", { concurrency: true }, () => {
         assert.equal(await copy.call("XLEN", "stream"), 1);
         assert.equal((await copy.call("FCALL", "hello", 0)).length, 2);
       }
+      assert.equal((await importRdb(db, bytes, { match: "string" })).existing, 1);
       await db.close();
     });
   }

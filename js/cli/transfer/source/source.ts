@@ -3,6 +3,7 @@ import { ReplyError } from "../../../errors/index.js";
 import { scanKeys, type ScanOptions } from "../../../redis-files/dump.js";
 import { withoutKeyLocking } from "../../../http/key-locking.js";
 import { type Item, type Libraries, TransferError } from "../../../redis-files/items.js";
+import { scanMatching } from "../../../redis-files/match.js";
 import { placeText } from "../../client/wire.js";
 import type { Options } from "../arguments.js";
 import { Cluster } from "../cluster.js";
@@ -56,16 +57,23 @@ export class LiveSource {
     try {
       const { masters, cluster } = await this.#connect();
       const { databases, total } = await this.#survey(masters);
+      const { match } = this.#options;
       const seen = this.#own(new KeyIndex());
       const scratch = this.#own(await Scratch.open());
       this.#checkLibraries(scratch);
       const scan = (master: Endpoint, options: ScanOptions) => {
         const runner = this.#runnerOf(master);
         const reader = new SourceReader(runner, { scratch, seen, omissions: this.#omissions, skips: options.skips });
-        return scanKeys(runner, { ...options, databases, reader });
+        const listing = match === undefined ? {} : { pages: (db: number) => scanMatching(runner, db, match) };
+        return scanKeys(runner, { ...options, ...listing, databases, reader });
       };
       const batches = cluster ? cluster.keys(seen, scan) : scan(masters[0]!, { seen });
-      for await (const items of watchKeys(batches, `reading ${this.name}`, total, this.#options)) {
+      for await (const items of watchKeys(
+        batches,
+        `reading ${this.name}`,
+        match === undefined ? total : 0,
+        this.#options,
+      )) {
         this.#count += items.length;
         yield items;
       }
@@ -137,7 +145,7 @@ export class LiveSource {
         total += keys;
       }
       checkReplication(master.name, info, total);
-      await findLibraries(runner, info, this.libraries, this.#omissions);
+      if (this.#options.match === undefined) await findLibraries(runner, info, this.libraries, this.#omissions);
     }
     return { databases: [...databases], total };
   }

@@ -36,6 +36,14 @@ impl Loading {
             import.reader.skips_unsupported = true;
         }
     }
+
+    /// Limits the current file of an import to the keys that match a glob pattern.
+    #[cfg(feature = "dump")]
+    pub fn select_keys(&mut self, pattern: &[u8]) {
+        if let Some(import) = &mut self.import {
+            import.reader.select(pattern, import.replaces);
+        }
+    }
 }
 
 impl Engine {
