@@ -2,7 +2,7 @@
 import { ReplyError } from "../errors/index.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Reply } from "../resp/codec.js";
-import { BATCH_KEYS, describeKey, type Item, type Runner, textOf, TransferError } from "./items.js";
+import { BATCH_KEYS, describeKey, type Item, type LargeValue, type Runner, textOf, TransferError } from "./items.js";
 
 export interface ReadOptions {
   /** Returns true to skip a key that could not be read, instead of failing. */
@@ -129,13 +129,13 @@ export class PartReader implements ValueReader {
     }
     if (this.#fallback) return yield* this.#fallback.read(db, [...large, ...requests.slice(at).map(({ key }) => key)]);
     for (const key of large) {
-      const item = await this.#readLarge(db, key);
+      const item = await this.readLarge(db, key);
       if (item) yield [item];
     }
   }
 
-  /** Starts again if the server has lost the reading, as after a restart or the migration of the key's slot. */
-  async #readLarge(db: number, key: Uint8Array): Promise<Item | undefined> {
+  /** Reads a key in parts. Starts again if the server has lost the reading, as after a restart or the migration of its slot. */
+  async readLarge(db: number, key: Uint8Array): Promise<(Item & { payload: LargeValue }) | undefined> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.#beginLarge(db, key);
@@ -147,7 +147,7 @@ export class PartReader implements ValueReader {
     }
   }
 
-  async #beginLarge(db: number, key: Uint8Array): Promise<Item | undefined> {
+  async #beginLarge(db: number, key: Uint8Array): ReturnType<PartReader["readLarge"]> {
     const { runner, options } = this;
     let cursor = "0";
     async function next(): Promise<Reply[] | null> {

@@ -11,7 +11,7 @@ const TRAILER = 10;
 
 /** The versions of a file without keys: the oldest that is tested, and the first that has functions. */
 const OLDEST_VERSION = 9;
-const FUNCTIONS_VERSION = 10;
+export const FUNCTIONS_VERSION = 10;
 
 /** Valkey 9 starts its own versions here, with its own signature. */
 const VALKEY_VERSION = 80;
@@ -47,15 +47,10 @@ export async function* toRdb(batches: Batches, libraries: Libraries): AsyncGener
   let selected = -1;
   for await (const items of batches) {
     for (const item of items) {
-      const { db, key, expireAt, payload } = item;
+      const { db, payload } = item;
       if (version === undefined) put(...header((version = versionOf(item))));
-      if (db !== selected) put(Uint8Array.of(SELECT), length((selected = db)));
-      if (expireAt !== "0") put(Uint8Array.of(EXPIRE_MS), littleEndian(BigInt(expireAt)));
-      // The key stands between the type and the value.
-      const putFirst = (bytes: Uint8Array) => {
-        checkType(item, bytes[0]!, version!);
-        put(bytes.subarray(0, 1), ...string(key), bytes.subarray(1));
-      };
+      if (db !== selected) put(...selection((selected = db)));
+      const putFirst = (bytes: Uint8Array) => put(...startOfItem(item, bytes, version!));
       if (isBytes(payload)) putFirst(payload.subarray(0, -TRAILER));
       else {
         let count = 0;
@@ -68,8 +63,7 @@ export async function* toRdb(batches: Batches, libraries: Libraries): AsyncGener
     }
   }
   if (version === undefined) put(...header(libraries.size > 0 ? FUNCTIONS_VERSION : OLDEST_VERSION));
-  for (const code of libraries.values()) put(Uint8Array.of(FUNCTION), ...string(code));
-  put(Uint8Array.of(END));
+  put(...ending(libraries));
   yield takeChunk();
   yield sum.bytes();
 }
@@ -100,11 +94,28 @@ function checkType(item: Item, type: number, fileVersion: number): void {
     throw new TransferError(`${describeKey(item)}: one RDB file cannot mix Redis and Valkey values. Export with --aof`);
 }
 
-function header(version: number): Uint8Array[] {
+/** The start of a file. */
+export function header(version: number): Uint8Array[] {
   const signature = version >= VALKEY_VERSION ? "VALKEY" : "REDIS";
   const fields = ["ctime", String(Math.floor(Date.now() / 1000))].flatMap((text) => string(encode(text)));
   return [encode(signature + String(version).padStart(9 - signature.length, "0")), Uint8Array.of(AUX), ...fields];
 }
+
+/** Makes the following keys belong to a database. */
+export const selection = (db: number): Uint8Array[] => [Uint8Array.of(SELECT), length(db)];
+
+/** A key up to the end of `bytes`, which are the first of its payload. Its name stands between the type and the value. */
+export function startOfItem(item: Item, bytes: Uint8Array, fileVersion: number): Uint8Array[] {
+  checkType(item, bytes[0]!, fileVersion);
+  const expiry = item.expireAt === "0" ? [] : [Uint8Array.of(EXPIRE_MS), littleEndian(BigInt(item.expireAt))];
+  return [...expiry, bytes.subarray(0, 1), ...string(item.key), bytes.subarray(1)];
+}
+
+/** The end of a file, before its checksum. */
+export const ending = (libraries: Libraries): Uint8Array[] => [
+  ...Array.from(libraries.values()).flatMap((code) => [Uint8Array.of(FUNCTION), ...string(code)]),
+  Uint8Array.of(END),
+];
 
 const string = (bytes: Uint8Array): Uint8Array[] => [length(bytes.length), bytes];
 
@@ -137,8 +148,18 @@ for (let byte = 0; byte < 256; byte++) {
 
 /** The checksum at the end of a file. */
 export class Sum {
-  #low = 0;
-  #high = 0;
+  #low: number;
+  #high: number;
+
+  /** Continues from an earlier {@link state}. */
+  constructor([low, high]: readonly [number, number] = [0, 0]) {
+    this.#low = low;
+    this.#high = high;
+  }
+
+  get state(): [number, number] {
+    return [this.#low, this.#high];
+  }
 
   add(bytes: Uint8Array): void {
     let [low, high] = [this.#low, this.#high];

@@ -329,9 +329,9 @@ impl Door {
 #[wasm_bindgen]
 impl Door {
     /// See [`Engine::activity`].
-    pub fn activity(&mut self, has_size: bool) -> String {
+    pub fn activity(&mut self) -> String {
         self.inner.take_counts();
-        self.inner.engine.activity(has_size)
+        self.inner.engine.activity()
     }
 }
 

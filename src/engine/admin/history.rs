@@ -3,19 +3,15 @@
 use crate::engine::Engine;
 
 impl Engine {
-    /// The hits, misses and evictions since the start, separated by spaces. If `has_size`, the current
-    /// keys and bytes follow, which takes a pass over the cached values. Both include the data that is only in the store.
-    pub fn activity(&self, has_size: bool) -> String {
+    /// The hits, misses and evictions since the start, followed by the current keys and bytes, separated by spaces. The size
+    /// includes the data that is only in the store. A host may ask after every request.
+    pub fn activity(&self) -> String {
         let space = &self.keyspace;
         let [hits, misses, evictions] = self.lasting_counts();
-        let counts = format!("{hits} {misses} {evictions}");
-        if !has_size {
-            return counts;
-        }
         let stored = space.stored.ledger().map_or(0, |ledger| ledger.live) + space.stored.paged().bytes;
         // A stored value that is also in memory counts once.
-        let in_memory = self.memory.data_bytes().saturating_sub(self.memory.startup + space.cached_bytes());
-        format!("{counts} {} {}", space.key_count(), in_memory as u64 + stored)
+        let in_memory = self.memory.data_bytes().saturating_sub(self.memory.startup + space.max_cached_bytes());
+        format!("{hits} {misses} {evictions} {} {}", space.key_count(), in_memory as u64 + stored)
     }
 
     /// The hits, misses and evictions, including those that CONFIG RESETSTAT has removed from INFO.
@@ -27,7 +23,7 @@ impl Engine {
 
     /// Appends the History section, if the host has one. It cannot call the engine, so the request has the activity.
     pub(super) fn add_history(&self, text: &mut String) {
-        let lines = self.config.host().info(&format!("history {}", self.activity(true)));
+        let lines = self.config.host().info(&format!("history {}", self.activity()));
         if lines.is_empty() {
             return;
         }
