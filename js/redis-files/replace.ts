@@ -32,7 +32,7 @@ export async function shouldDeleteFirst(
   ]);
   const info = typeof previous === "number" && (await infoOfOwner(server, item));
   if (!info) return false;
-  const isOrdered = ["list", "stream"].includes(textOf(await ask(file, item.db, "TYPE", item.key)));
+  const isOrdered = ["list", "stream", "zset"].includes(textOf(await ask(file, item.db, "TYPE", item.key)));
   // Such a server keeps most of the new value in its store.
   if (isOrdered && Number(info.get("maxstorage")) > 0 && info.has("stored_parts_writes")) return false;
   const request = Math.max(longestPiece, BATCH_BYTES);
@@ -44,10 +44,13 @@ export async function shouldDeleteFirst(
     maxmemory - 2 * request,
     Number(info.get("total_system_memory")) * (1 - UNUSABLE_SHARE) - REQUEST_COPIES * request,
   );
-  const withBoth = Number(info.get("used_memory")) + SIZE_MARGIN * size;
+  const used = Number(info.get("used_memory"));
+  const withBoth = used + SIZE_MARGIN * size;
+  // MEMORY USAGE also counts the parts of a collection that are in the store.
+  const freed = Math.min(previous, used);
   // Such a policy would evict the previous value in the end, and other keys before it.
   const evictsAnyKey = info.get("maxmemory_policy")?.startsWith("allkeys") ?? false;
-  if (withBoth > limit && (evictsAnyKey || withBoth - previous <= limit)) return true;
+  if (withBoth > limit && (evictsAnyKey || withBoth - freed <= limit)) return true;
   // Such a policy would evict every key with a TTL, and then the incomplete value.
   const isHopeless = info.get("maxmemory_policy")?.startsWith("volatile") && ttl === -1 && previous + size > maxmemory;
   if (!isHopeless) return false;

@@ -11,6 +11,7 @@ import { HEADER_BYTES, headerOf, PREAMBLE_FIELD } from "./header.js";
 import { Import, type ImportReport, LateCommandsError, type Source } from "./index.js";
 import { ask, type Item, type Libraries, textOf } from "./items.js";
 import { streamCommands } from "./large-key.js";
+import { ImportError } from "./log.js";
 import { checkMatched, keepMatching, type Pattern } from "./match.js";
 import type { Staging } from "./send.js";
 import type { ReadOptions } from "./values.js";
@@ -21,11 +22,24 @@ const STAGED_BYTES = 4 << 20;
 /** The size of the database is checked after this many bytes of the file. */
 const BLOCK_BYTES = 64 << 10;
 
+/**
+ * Beyond this share of `memoryLimit`, the free memory is in holes, and a growing value makes the engine compact for every
+ * block. A Worker would reach its CPU limit before the engine gives up.
+ */
+const USABLE_SHARE = 0.92;
+
 export interface StagingOptions {
   skipUnsupported?: boolean | undefined;
   match?: Pattern | undefined;
   /** The file is known to have commands, whatever its header says. */
   hasCommands?: boolean;
+}
+
+/** In bytes. `total` includes the values that have moved to temporary files. */
+interface Usage {
+  memory: number;
+  total: number;
+  memoryLimit: number;
 }
 
 export class StagedFile implements Staging {
@@ -70,7 +84,8 @@ export class StagedFile implements Staging {
   /** Yields at the end of each stage. The keys of the last stage stay in the database. */
   async *stages(parts: readonly Source[], onBlock?: () => void): AsyncGenerator<void> {
     const file = this.#file;
-    const limit = (await this.#size()) + STAGED_BYTES;
+    let usage = await this.#usage();
+    const limit = usage.total + STAGED_BYTES;
     if (parts.length > 1) file.expectCommands();
     for (const [at, part] of parts.entries()) {
       file.begin();
@@ -78,7 +93,14 @@ export class StagedFile implements Staging {
         this.#feed(block);
         onBlock?.();
         const mayHaveCommands = file.hasCommands || PREAMBLE_FIELD.test(this.#header);
-        if (mayHaveCommands || file.instance.stats().keys === 0 || (await this.#size()) < limit) continue;
+        if (mayHaveCommands) continue;
+        const before = usage;
+        usage = await this.#usage();
+        if (file.instance.stats().keys === 0) {
+          this.#checkRoom(before, usage);
+          continue;
+        }
+        if (usage.total < limit) continue;
         this.#isSplit = true;
         yield;
         await ask(this, 0, "FLUSHALL", "SYNC");
@@ -134,9 +156,19 @@ export class StagedFile implements Staging {
     if (this.#isSplit && this.#file.hasCommands) throw new LateCommandsError();
   }
 
-  async #size(): Promise<number> {
+  /** A string is allocated at once, so it may take all memory. */
+  #checkRoom(before: Usage, { memory, memoryLimit }: Usage): void {
+    const isGrowing = memory - before.memory > BLOCK_BYTES / 2;
+    if (!isGrowing || before.memory < USABLE_SHARE * memoryLimit) return;
+    const megabytes = Math.round(memoryLimit / 2 ** 20);
+    throw new ImportError(`out of memory: the key at byte ${this.bytes} cannot be decoded within ${megabytes} MB`);
+  }
+
+  async #usage(): Promise<Usage> {
     const info = parseInfo(textOf(await ask(this, 0, "INFO", "memory", "persistence")));
-    return Number(info.get("used_memory")) + Number(info.get("stored_values_bytes") ?? 0);
+    const memory = Number(info.get("used_memory"));
+    const total = memory + Number(info.get("stored_values_bytes") ?? 0);
+    return { memory, total, memoryLimit: Number(info.get("total_system_memory")) || Infinity };
   }
 }
 

@@ -162,6 +162,14 @@ test("one key of a large file is logged without a snapshot, and survives a resta
   await db.close();
 });
 
+test("with maxstorage, a key that is only in the store stays", async (t) => {
+  const config = { maxstorage: "1gb", "enable-debug-command": "yes" };
+  const db = target(t, { storage: files(folder()), config });
+  db.call("DEBUG", "UNLOAD-KEYS");
+  assert.equal((await importRdb(db, await backup, { match: "user:*" })).existing, 1);
+  assert.deepEqual(stringsOf(db), { ...CURRENT, "user:2": "saved" });
+});
+
 test("keys are selected in every stage, and an existing large key is not sent", async (t) => {
   const file = fileOf((db) => {
     addSmallKeys(db, 6_000);
