@@ -43,7 +43,18 @@ impl Entry {
         allocated(self.block_bytes()) + holder + heap_bytes(self, samples)
     }
 
-    /// The same without a cached value, which snapshots and their copies omit.
+    /// The same with the data that is only in the store, which is not read. The size of an unloaded value is rounded up.
+    pub fn total_bytes(&self, samples: usize) -> u64 {
+        let in_store = match self.reference() {
+            _ if !super::stored::IS_BUILT => 0,
+            Some(reference) if self.is_unloaded() && reference.has_parts() => reference.weight(),
+            Some(reference) if self.is_unloaded() => reference.memory() as u64,
+            _ => self.value().part_bytes(),
+        };
+        self.footprint(samples) as u64 + in_store
+    }
+
+    /// Its footprint without a cached value, which snapshots and their copies omit.
     pub fn own_footprint(&self, samples: usize) -> usize {
         self.reference().map_or_else(|| self.footprint(samples), |_| allocated(self.block_bytes()))
     }

@@ -99,6 +99,7 @@ crate::commands! {
         since "4.0.0", cost "O(N) where N is the number of samples", flags [READONLY],
         args "key@RO [SAMPLES count:int]",
         reply "int?",
+        marks [IGNORES_VALUES BULK],
         run usage,
     }
 }
@@ -121,9 +122,9 @@ fn usage(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let db = engine.sessions.caller(call.session).db;
     let place = engine.keyspace.entry_share(db, args.at(2));
-    let bytes = engine.keyspace.keys(db).peek(args.at(2)).map(|entry| place + entry.footprint(samples));
+    let bytes = engine.keyspace.keys(db).peek(args.at(2)).map(|entry| place as u64 + entry.total_bytes(samples));
     match bytes {
-        Some(bytes) => call.reply().count(bytes),
+        Some(bytes) => call.reply().int(bytes as i64),
         None => call.reply().null(),
     }
     Ok(Outcome::Done)

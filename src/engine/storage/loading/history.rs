@@ -4,7 +4,7 @@
 //! added to the next write of the log, and are written on their own only after a delay. So are the notes that update
 //! the earliest expiration time of a chunk (a part of the stored snapshot), which spare a later start from loading it.
 
-use crate::commands::spec::flags;
+use crate::commands::spec::{flags, marks};
 use crate::engine::command::table::Command;
 use crate::engine::Loading;
 use crate::keyspace::{Keyspace, Order};
@@ -101,7 +101,9 @@ impl Loading {
         command: Command,
         args: Args,
     ) {
-        let is_read = command.spec.has(flags::READONLY);
+        // A bulk command that ignores values, such as MEMORY USAGE, only inspects its key.
+        let is_inspection = command.spec.is_marked(marks::BULK) && command.spec.is_marked(marks::IGNORES_VALUES);
+        let is_read = command.spec.has(flags::READONLY) && !is_inspection;
         let has_history = match keyspace.policy().order {
             Some(Order::Auto) if !is_read => command.spec.has(flags::WRITE) && !keyspace.replays,
             Some(Order::Auto | Order::LeastRecent | Order::LeastFrequent) => is_read && keyspace.touches,
