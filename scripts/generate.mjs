@@ -229,7 +229,7 @@ ${commands.filter(({ flags }) => flags.includes("blocking")).map(timeoutOf).join
 
 /** What Redis declares less of than its clients need: the keys of SORT, and what every node has to do for itself. */
 const computed = { sort: "1,0,1 STORE>-2,0,1", sort_ro: "1,0,1" };
-const everywhere = ["bgrewriteaof", "bgsave", "save"];
+const everywhere = ["bgrewriteaof", "bgsave", "hotkeys|reset", "hotkeys|start", "hotkeys|stop", "save"];
 
 /** The text of routes.ts: what a client of a cluster has to know of commands. */
 export function routes(commands) {
@@ -245,6 +245,7 @@ export function routes(commands) {
   const places = ({ name, keys, flags }) => computed[name] ?? (keys.map(({ at }) => at).join(" ").trim() || (name === "publish" ? "1,0,1" : ""));
   const gathers = (command) => {
     if (everywhere.includes(command.name)) return "all_succeeded";
+    if (command.name === "hotkeys|get") return "joined";
     const request = tip(command, "request_policy");
     return request === undefined || request === "special" ? "" : (tip(command, "response_policy") ?? (request === "multi_shard" ? "by_key" : "joined"));
   };

@@ -214,7 +214,7 @@ const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
   agg_sum: sum,
   agg_min: least,
   agg_logical_and: least,
-  joined: (replies) => replies.flat() as Reply[],
+  joined: (replies) => (replies.some(Boolean) ? (replies.flat() as Reply[]) : null),
   special(replies) {
     const some = replies.filter((reply) => reply !== null);
     return some[Math.floor(Math.random() * some.length)] ?? null;

@@ -65,7 +65,9 @@ export interface SlotImport {
 /** An RPC between Durable Objects is limited to 32 MiB, and the receiver holds a batch in memory twice. */
 const BATCH = 1 << 20;
 
-const text = (slots: readonly SlotRange[]) => slots.map(([first, last]) => `${first}-${last}`).join(" ");
+/** Slots in the engine's notation. */
+export const slotsText = (slots: readonly SlotRange[]): string =>
+  slots.map(([first, last]) => `${first}-${last}`).join(" ");
 
 /** The slots of an instance. A call that the engine refuses throws a {@link ReplyError}. */
 export class Slots {
@@ -100,14 +102,14 @@ export class Slots {
       throw new TypeError(
         `invalid node name ${JSON.stringify(strange.name)}: it must be non-empty, without spaces or commas`,
       );
-    const lines = nodes.map(({ name, slots }) => `${name} ${text(slots)}`).join("\n");
+    const lines = nodes.map(({ name, slots }) => `${name} ${slotsText(slots)}`).join("\n");
     this.#ask((engine) => engine.set_slots(epoch, lines));
   }
 
   /** Starts sending the keys of these slots. */
   export(slots: readonly SlotRange[]): SlotExport {
     const ask = this.#ask.bind(this);
-    const id = ask((engine) => engine.begin_export(text(slots)));
+    const id = ask((engine) => engine.begin_export(slotsText(slots)));
     return {
       get left() {
         return ask((engine) => engine.left_to_export(id));
@@ -122,7 +124,7 @@ export class Slots {
 
   /** Starts receiving the keys of slots that another node still owns. */
   import(slots: readonly SlotRange[]): SlotImport {
-    const id = this.#ask((engine) => engine.begin_import_of_slots(text(slots)));
+    const id = this.#ask((engine) => engine.begin_import_of_slots(slotsText(slots)));
     return {
       apply: (batch) => this.#ask((engine, now) => engine.import_keys(id, batch, now)),
       end: () => this.#ask((engine) => engine.end_import_of_slots(id)),
@@ -133,17 +135,17 @@ export class Slots {
    * Postpones commands with keys in these slots, and writes without keys. An in-process client gets TRYAGAIN instead.
    */
   hold(slots: readonly SlotRange[]): void {
-    this.#ask((engine) => engine.hold_slots(text(slots), true));
+    this.#ask((engine) => engine.hold_slots(slotsText(slots), true));
   }
 
   /** Resumes the postponed commands, which run or are redirected. */
   release(slots: readonly SlotRange[]): void {
-    this.#ask((engine) => engine.hold_slots(text(slots), false));
+    this.#ask((engine) => engine.hold_slots(slotsText(slots), false));
   }
 
   /** Deletes the keys of slots that other nodes own, in slices and without notifications. */
   drop(slots: readonly SlotRange[]): void {
-    this.#ask((engine) => engine.drop_slots(text(slots)));
+    this.#ask((engine) => engine.drop_slots(slotsText(slots)));
   }
 
   /** Whether {@link drop} has keys left to delete. */
@@ -179,6 +181,6 @@ export class Slots {
 
   /** The number of keys in these slots. */
   count(slots: readonly SlotRange[]): number {
-    return this.#ask((engine) => engine.keys_in_slots(text(slots)));
+    return this.#ask((engine) => engine.keys_in_slots(slotsText(slots)));
   }
 }

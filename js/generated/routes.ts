@@ -28,9 +28,9 @@ export const GATHERED: Readonly<Record<string, string>> = {
   "agg_logical_and": "script|exists",
   "agg_min": "wait waitaof",
   "agg_sum": "dbsize del exists latency|reset slowlog|len touch unlink",
-  "all_succeeded": "acl|deluser acl|save acl|setuser bgrewriteaof bgsave client|setinfo client|setname config|resetstat config|rewrite config|set flushall flushdb function|delete function|flush function|load function|restore json.mset memory|purge mset ping save script|flush script|load slowlog|reset",
+  "all_succeeded": "acl|deluser acl|save acl|setuser bgrewriteaof bgsave client|setinfo client|setname config|resetstat config|rewrite config|set flushall flushdb function|delete function|flush function|load function|restore hotkeys|reset hotkeys|start hotkeys|stop json.mset memory|purge mset ping save script|flush script|load slowlog|reset",
   "by_key": "json.mget mget",
-  "joined": "keys slowlog|get",
+  "joined": "hotkeys|get keys slowlog|get",
   "one_succeeded": "function|kill script|kill",
   "special": "function|stats info latency|doctor latency|graph latency|histogram latency|history latency|latest memory|doctor memory|malloc-stats memory|stats randomkey",
 };

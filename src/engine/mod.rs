@@ -50,6 +50,7 @@ mod storage;
 pub use acl::scope::scope_includes;
 pub use acl::{Acl, Entropy};
 pub use admin::config::{read_directives, Config, Directive};
+pub use admin::hot_keys::HotKeys;
 pub use admin::metrics::{CommandStats, Metrics, Stats, Stopwatch};
 pub use admin::shutdown::Shutdown;
 pub use clients::connection::REDIS_VERSION;
@@ -99,6 +100,7 @@ crate::families! { EngineHandler;
     admin::server::TABLE,
     "tracking" features::tracking::TABLE,
     "monitoring" admin::monitor::TABLE,
+    "monitoring" admin::hot_keys::TABLE,
     "monitoring" admin::metrics::slowlog::TABLE,
     "monitoring" admin::metrics::latency::TABLE,
     memory::TABLE,
@@ -146,6 +148,8 @@ pub struct Engine {
     pub expiry: ActiveExpiry,
     /// Counters and timings.
     pub metrics: Metrics,
+    /// The keys that take the most time or traffic.
+    pub hot_keys: HotKeys,
     /// The changes that commands make, for the log, the replicas and the host.
     pub effects: EffectStream,
     /// Snapshots and the append-only log.
@@ -194,6 +198,7 @@ impl Engine {
             acl: Acl::new(&table),
             memory: Memory::default(),
             metrics: Metrics::new(table.commands().len(), now_us),
+            hot_keys: HotKeys::default(),
             effects: EffectStream::default(),
             persist: Persistence::default(),
             loading: Loading::default(),

@@ -93,7 +93,7 @@ impl Door {
 }
 
 /// Calls a callback that returns a string if it has failed.
-fn call_fallible(callback: &Function, first: &JsValue, second: &JsValue) -> Result<(), String> {
+pub(super) fn call_fallible(callback: &Function, first: &JsValue, second: &JsValue) -> Result<(), String> {
     let outcome = callback.call2(&JsValue::UNDEFINED, first, second);
     outcome.map_or(Some("the host threw an exception".into()), |result| result.as_string()).map_or(Ok(()), Err)
 }

@@ -18,6 +18,8 @@ mod allocator;
 mod files;
 mod effects;
 mod host;
+#[cfg(feature = "monitoring")]
+mod hot_keys;
 mod fast_path;
 #[cfg(feature = "server")]
 mod server;

@@ -27,6 +27,10 @@ const OWNERS = {
     await cache.run(["CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 10_000]);
     for (const at of range(200)) await cache.run(["MGET", ...names(at, 30, 200)]);
   },
+  async "hot keys"(cache) {
+    await cache.run(["HOTKEYS", "START", "METRICS", 2, "CPU", "NET"]);
+    for (const at of range(100)) await cache.run(["MGET", ...names(30 * at, 30, 600)]);
+  },
   async "the ACL log"(cache) {
     for (const user of names(0, 128, 4000)) await cache.send(["AUTH", user, "wrong"], "socket");
   },

@@ -41,6 +41,7 @@ import {
  * @property {"socket" | "in-process"} transport
  * @property {2 | 3} resp
  * @property {boolean} [hasSlowSubscriber] whether a client subscribes to all events, and never reads them
+ * @property {boolean} [tracksHotKeys] whether HOTKEYS counts every command
  * @property {Record<string, string | number>} config further parameters of the database under test
  *
  * @typedef {{ kind: string } & Record<string, any>} Step steps.mjs runs each kind
@@ -134,6 +135,7 @@ function settingsOf(seed, random, featured) {
     resp: isShared ? 3 : random.pick([2, 3]),
     config: isShared || random.percent(60) ? {} : { "auto-aof-rewrite-min-size": random.pick(["16kb", "256kb"]) },
     ...(seed % 10 === 8 && { hasSlowSubscriber: true }),
+    ...(seed % 6 === 4 && !isShared && { tracksHotKeys: true }),
     ...(startsWithTurnover(seed, memoryLimit) && {
       maxmemory: 0,
       policy: random.pick(POLICIES.filter((name) => name.startsWith("allkeys"))),

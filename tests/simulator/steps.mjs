@@ -209,5 +209,6 @@ const STEPS = {
     await world.expiry.settle();
     await world.compare("contents");
     await world.redis?.compare(world.model);
+    if (await world.subject.hotKeys?.check()) world.count("checks of hot keys");
   },
 };

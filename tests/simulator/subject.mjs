@@ -6,6 +6,7 @@ import { STORES } from "../memory/support/stores.mjs";
 import { contentsOf } from "./contents.mjs";
 import { DATABASES } from "./data.mjs";
 import { Disk } from "./disk.mjs";
+import { HotKeys } from "./hot-keys.mjs";
 import { applyPartSize } from "./parts.mjs";
 import { SqliteDisk } from "./sqlite-disk.mjs";
 import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";
@@ -69,6 +70,7 @@ export class Subject {
     this.#listener = connect();
     await ask(this.#listener, "PSUBSCRIBE", "__keyevent@*:evicted");
     if (this.#settings.hasSlowSubscriber) slowClient(db, "PSUBSCRIBE __key*");
+    this.hotKeys = this.#settings.tracksHotKeys ? await HotKeys.start(this.control) : undefined;
   }
 
   /** Takes effect in the next {@link open}. */

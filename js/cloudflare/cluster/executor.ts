@@ -4,6 +4,7 @@ import type { Args } from "../../client/core/endpoint.js";
 import { SessionExecutor } from "../../client/core/executor.js";
 import { Pool } from "../../client/core/pool.js";
 import { ShardedExecutor } from "../../client/core/sharded.js";
+import { isRepeatable } from "../../client/core/traits.js";
 import { isMarked, word } from "../../client/marks.js";
 import { commandName } from "../../client/names.js";
 import { isForAll, needsAllNodes } from "../../client/scatter.js";
@@ -166,10 +167,10 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     let from = 0;
     for (const [at, args] of commands.entries()) {
       if (!isForCluster(args)) continue;
-      // FUNCTION commands need the current table first. A removed shard has outdated libraries, and a shard that has
-      // already run the command rejects a repetition.
-      const isOfLibraries = word(args[0]) === "function";
-      if (isOfLibraries) await this.#view.refresh();
+      // FUNCTION and HOTKEYS need the current table first. A removed shard has outdated libraries and sessions, and a
+      // shard that has already run the command rejects a repetition.
+      const isOfShardState = /^(?:function|hotkeys)$/.test(word(args[0]));
+      if (isOfShardState) await this.#view.refresh();
       let { changes } = known;
       const { rewinds } = known;
       const replies = await this.runPipeline(commands.slice(from, at + 1), binary, commands.slice(0, from), onBlocked);
@@ -179,7 +180,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");
         ({ changes } = known);
         const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1), onBlocked);
-        if (!isOfLibraries) replies[replies.length - 1] = renewed!;
+        if (!isOfShardState || isRepeatable(args)) replies[replies.length - 1] = renewed!;
       }
       parts.push(replies);
       from = at + 1;

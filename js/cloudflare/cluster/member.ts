@@ -9,6 +9,7 @@
 // The cluster state is one SQLite row. It is committed in the same transaction as the database's writes, before any
 // reply leaves the object.
 import type { Connection, Instance } from "../../database/instance.js";
+import { slotsText } from "../../database/slots.js";
 import { concat, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
@@ -18,6 +19,7 @@ import type { ScopedHub } from "../../http/scoped/hub.js";
 import type { Revocation } from "../../http/scoped/revocation.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { sleep } from "../../timing/timers.js";
+import { discardHotKeys } from "../object/hot-keys.js";
 import { asBytesOrStream, asRpcReplies } from "../object/replies.js";
 import { RevocationTable } from "../object/revocations.js";
 import type { RpcReplies } from "../rpc.js";
@@ -258,7 +260,19 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
       await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
     if (batch?.revocations) new RevocationTable(this.#host.storage).addAll(batch.revocations);
+    if (batch?.hotKeys) this.#takeHotKeys(batch.hotKeys, pull.move);
     return batch;
+  }
+
+  /** Continues counting the keys of a move. A shard without slots has missed any HOTKEYS START or RESET. */
+  #takeHotKeys(session: Uint8Array, move: number): void {
+    const { table, index } = this.#shard!;
+    const { door } = this.#host.instance;
+    const ranges = table.moves.find(({ id }) => id === move)?.ranges;
+    if (!ranges) return;
+    if (rangesOf(table, index).length === 0) discardHotKeys(door);
+    // A failure must not stop the move. HOTKEYS GET then shows that this shard has no session.
+    if (session.length > 0) door.rarely((engine) => engine.import_hot_keys(session, slotsText(ranges)));
   }
 
   async #call(...args: Arg[]): Promise<Reply> {
@@ -487,6 +501,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
           ...batch,
           functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array,
           revocations: new RevocationTable(this.#host.storage).list(),
+          hotKeys: this.#host.instance.door.rarely((engine) => engine.export_hot_keys()),
         };
   }
 

@@ -62,6 +62,8 @@ export interface Batch {
   readonly functions?: Uint8Array;
   /** The revocations of scoped tokens. They also accompany `attempt`. */
   readonly revocations?: readonly Revocation[];
+  /** The session of HOTKEYS, which is empty if there is none. It also accompanies `attempt`. */
+  readonly hotKeys?: Uint8Array | undefined;
 }
 
 /** A request for the next batch. The target has stored `batches` batches of the export `source`. */

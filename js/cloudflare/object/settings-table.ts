@@ -5,10 +5,12 @@
 //   user        ann                on #<SHA-256> ~* +@all      for `default`, the hash of the class's requirepass
 //   alarm       application        the time, or Infinity       NULL
 //   replica     backoff            the engine's state          NULL
+//   hotkeys     session            a BLOB from the engine      NULL
 //
 // Each row also has the version of its format.
 import { StorageError } from "../../errors/index.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
+import { afterRollback } from "./transactions.js";
 
 /** Raise it for rows that this release would misread, or must not ignore. */
 const VERSION = 1;
@@ -19,14 +21,17 @@ const CREATE = `CREATE TABLE IF NOT EXISTS cachelet_settings (
   kind TEXT, name TEXT, value TEXT NOT NULL, class_value TEXT, version INTEGER NOT NULL, PRIMARY KEY (kind, name)
 ) WITHOUT ROWID`;
 
-/** Rows written are billed, so an unchanged row is left alone. */
-const UPSERT = `INSERT INTO cachelet_settings (kind, name, value, class_value, version) VALUES (?1, ?2, ?3, ?4, ${VERSION})
+/**
+ * Rows written are billed, so an unchanged row is left alone. With VALUES in place of SELECT, a full database would restart
+ * the object: see object-table.ts.
+ */
+const UPSERT = `INSERT INTO cachelet_settings (kind, name, value, class_value, version) SELECT ?1, ?2, ?3, ?4, ${VERSION} WHERE true
   ON CONFLICT DO UPDATE SET value = ?3, class_value = ?4 WHERE value IS NOT ?3 OR class_value IS NOT ?4`;
 
-export interface SettingRow {
-  readonly kind: "parameter" | "user" | "alarm" | "replica";
+export interface SettingRow<Value = string> {
+  readonly kind: "parameter" | "user" | "alarm" | "replica" | "hotkeys";
   readonly name: string;
-  readonly value: string;
+  readonly value: Value;
   readonly classValue: string | null;
 }
 
@@ -51,7 +56,7 @@ export class SettingsTable {
     });
   }
 
-  put({ kind, name, value, classValue }: SettingRow): void {
+  put({ kind, name, value, classValue }: SettingRow<string | Uint8Array>): void {
     if (!this.#exists()) this.#query(CREATE);
     this.#query(UPSERT, kind, name, value, classValue);
   }
@@ -63,6 +68,11 @@ export class SettingsTable {
   /** Runs `work`, and undoes its writes if it throws. */
   atomically(work: () => void): void {
     this.#storage.transactionSync(work);
+  }
+
+  /** Calls `repair` after a transaction of the application that may have undone some of the counted writes. */
+  afterRollback(countWrites: () => number, repair: () => unknown): void {
+    afterRollback(this.#storage, countWrites, repair);
   }
 
   #exists(): boolean {

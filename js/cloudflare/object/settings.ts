@@ -1,4 +1,4 @@
-// Makes CONFIG SET, ACL SETUSER and ACL DELUSER survive hibernation and restarts.
+// Makes CONFIG SET, ACL SETUSER and ACL DELUSER survive hibernation and restarts. hot-keys.ts does the same for HOTKEYS.
 //
 // The engine reports each change before it replies, so the row is committed with the turn's other writes, and other
 // commands pay nothing. A row also records the class's value at that time. Once that differs, the class wins.
@@ -6,6 +6,7 @@ import { messageOf } from "../../database/store/errors.js";
 import type { Door } from "../../engine/door.js";
 import { warnOnce } from "../../errors/options.js";
 import { encode } from "../../resp/text.js";
+import { discardHotKeys, persistHotKeys } from "./hot-keys.js";
 import type { SettingRow, SettingsTable } from "./settings-table.js";
 import { afterRollback } from "./transactions.js";
 
@@ -62,7 +63,7 @@ export class Settings {
         this.#classConfig.set(engine.canonical_name(name) ?? name, String(value));
       if (this.#classPassword) this.#classPasswordHash = engine.password_hash(encode(this.#classPassword));
     });
-    for (const row of this.#stored.splice(0)) {
+    for (const row of this.#stored) {
       if (row.kind === "parameter") this.#restoreParameter(row);
       else if (row.kind === "user") this.#restoreUser(row);
     }
@@ -84,6 +85,7 @@ export class Settings {
       else this.#table.delete(kind, name);
     }
     isStarted = true;
+    persistHotKeys(this.#door, this.#table, this.#stored.splice(0));
   }
 
   /** Stores changes again that the application has rolled back, because they still apply in memory. */
@@ -98,6 +100,7 @@ export class Settings {
   /** Returns the engine to the class's settings, after `deleteAll()` has dropped the table. */
   reset(): void {
     for (const [name, value] of this.#initial) this.#door.configure(name, [value]);
+    discardHotKeys(this.#door);
     this.#initial.clear();
     this.#changes.clear();
     if (this.#users.delete(DEFAULT_USER)) {

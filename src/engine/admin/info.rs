@@ -28,6 +28,8 @@ const SECTIONS: &[SectionSpec] = &[
     ("stats", "Stats", true, stats),
     ("replication", "Replication", true, crate::engine::replication::info),
     ("cpu", "CPU", true, |_, _| {}),
+    #[cfg(feature = "monitoring")]
+    ("hotkeys", "Hotkeys", true, super::hot_keys::info),
     ("module_list", "Modules", true, |_, _| {}),
     ("commandstats", "Commandstats", false, commandstats),
     ("errorstats", "Errorstats", true, errorstats),

@@ -408,6 +408,11 @@ impl ClusterNode {
         IS_SUPPORTED && self.state.is_some()
     }
 
+    /// The state machine, if cluster mode is enabled.
+    pub(super) fn state(&self) -> Option<&Cluster> {
+        self.state.as_deref()
+    }
+
     /// Whether a command may be redirected to another node, or may have to wait for keys in transit.
     #[inline(always)]
     pub(super) fn routes_commands(&self) -> bool {

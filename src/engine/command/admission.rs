@@ -219,11 +219,12 @@ fn caller(engine: &Engine, id: SessionId) -> &Session {
 }
 
 /// Whether a command needs nothing from the general path apart from admission: no renamed commands, no suppressed
-/// replies, and no monitors or tracking clients to notify.
+/// replies, no monitors or tracking clients to notify, and no hot keys to count.
 #[inline(always)]
 fn is_unobserved(engine: &Engine, session: &Session) -> bool {
     session.reply_mode == ReplyMode::On
         && engine.monitors.is_empty()
+        && !engine.hot_keys.is_active()
         && !engine.tracking.is_active()
         && !engine.table.has_renames()
 }

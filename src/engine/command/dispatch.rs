@@ -141,7 +141,7 @@ impl Engine {
                         }
                         start = out.len();
                     }
-                    self.run_inside(id, command, args, out, OnWait::Block);
+                    self.run_requested(id, command, args, out, OnWait::Block);
                     self.serve_waits();
                     self.unload_after(command.spec);
                 }

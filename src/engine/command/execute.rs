@@ -11,6 +11,7 @@ use super::table::{Command, Run};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome, Pass};
 use crate::engine::acl::scope;
+use crate::engine::admin::hot_keys::Finished;
 use crate::engine::clients::session::ClientRef;
 use crate::engine::memory::{reply_bounds, Supply};
 use crate::engine::residency::TAG_FULL;
@@ -47,6 +48,48 @@ impl Table {
 }
 
 impl Engine {
+    /// [`Engine::run_inside`] for a command that a client or its script has requested, which counts for HOTKEYS.
+    #[inline(always)]
+    pub(in crate::engine) fn run_requested(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &mut Vec<u8>,
+        on_wait: OnWait,
+    ) -> bool {
+        if self.hot_keys.is_active() {
+            return self.run_measured(id, command, args, out, on_wait);
+        }
+        self.run_inside(id, command, args, out, on_wait)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn run_measured(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &mut Vec<u8>,
+        on_wait: OnWait,
+    ) -> bool {
+        let spec = command.spec;
+        let start = out.len();
+        let is_in_script = self.scripts.is_executing();
+        let begun = self.hot_keys.begin(spec, args, self.metrics.stopwatch());
+        let has_finished = self.run_inside(id, command, args, out, on_wait);
+        if has_finished {
+            let reply_bytes = out.len().saturating_sub(start);
+            self.hot_keys.record(Finished { spec, args, begun, reply_bytes, is_in_script }, self.keyspace.now());
+        }
+        if !self.hot_keys.is_active() {
+            // The host may use its read cache again.
+            self.sessions.next_epoch();
+        }
+        has_finished
+    }
+
     /// The entry point for running one command inside another, or on behalf of the engine. It passes the changes on at
     /// once, and shows the command to monitors. The caller is responsible for admission. Returns false if the command blocks.
     pub(in crate::engine) fn run_inside(

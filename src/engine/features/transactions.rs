@@ -187,7 +187,7 @@ impl Engine {
             let permitted = self.acl.check_queued(&mut self.sessions, id, command, args, self.keyspace.now());
             let admitted = permitted.and_then(|()| self.check_room(id, command, args));
             match &admitted {
-                Ok(()) => _ = self.run_inside(id, command, args, out, OnWait::Refuse),
+                Ok(()) => _ = self.run_requested(id, command, args, out, OnWait::Refuse),
                 Err(fault) => self.refuse(id, fault, out),
             }
             let is_data = matches!(command.run, Run::Data(_));

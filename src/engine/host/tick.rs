@@ -32,6 +32,7 @@ impl Engine {
         self.limit_tracking();
         let now = self.keyspace.now();
         self.keyspace.tracker.readings.expire(now);
+        self.hot_keys.tick(now);
         let mut more = self.expire_for_tick();
         if self.memory.is_evicting() {
             self.make_room(0);
@@ -105,6 +106,8 @@ impl Engine {
             self.replication.next_tick(self.keyspace.now()),
             self.cluster.next_tick(),
             self.sentinel.next_tick(),
+            #[cfg(feature = "monitoring")]
+            self.hot_keys.next_tick(),
         ];
         deadlines.iter().flatten().min().copied()
     }

@@ -25,7 +25,7 @@ impl Engine {
         let parts = keyspace.stored.part_store().map_or(0, |store| store.heap_bytes());
         let exports = keyspace.export_bytes() + self.cluster.followed_bytes();
         let background = parts + exports + keyspace.stored.reclaim_bytes() + self.shared.snapshot_bytes();
-        let diagnostics = self.metrics.slowlog_bytes() + self.acl.log_bytes();
+        let diagnostics = self.metrics.slowlog_bytes() + self.acl.log_bytes() + self.hot_keys.heap_bytes();
         let clients = self.client_bytes() + self.tracking.bytes() + diagnostics;
         let buffers = [
             memory.buffers_in_use() + sessions.buffer_bytes(),

@@ -4,7 +4,7 @@
 //!
 //! Nothing here evicts a key or changes data, so it is safe while a command's changes are being logged or published.
 
-use super::piece::{Effort, Owners};
+use super::piece::{Effort, Owners, OTHER_OWNERS};
 use super::state::SHORT_REPLY;
 use super::supply::Supply;
 use crate::engine::{Engine, Memory, SessionId};
@@ -25,11 +25,13 @@ impl Engine {
 
     pub(in crate::engine) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 14] = [
+        let others: [&mut dyn Relocate; OTHER_OWNERS] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
             &mut self.metrics,
+            #[cfg(feature = "monitoring")]
+            &mut self.hot_keys,
             &mut self.tracking,
             &mut self.scripts,
             &mut self.subscriptions,

@@ -57,10 +57,12 @@ const BLOCK_GAP: usize = 32;
 /// Bytes that the allocator adds to a request when it grows the heap for it.
 const GROWTH_OVERHEAD: usize = 4096;
 
+pub(in crate::engine) const OTHER_OWNERS: usize = 14 + cfg!(feature = "monitoring") as usize;
+
 /// The parts of the engine whose allocations can move.
 pub(in crate::engine) struct Owners<'e> {
     pub(in crate::engine) keyspace: &'e mut Keyspace,
-    pub(in crate::engine) others: [&'e mut dyn Relocate; 14],
+    pub(in crate::engine) others: [&'e mut dyn Relocate; OTHER_OWNERS],
 }
 
 impl Relocate for Owners<'_> {

@@ -341,7 +341,7 @@ impl Engine {
         // The log names positions in collections in parts, so it must have every change before them.
         let unmuted = if self.keyspace.stored.may_have_parts() { LOG } else { 0 };
         self.effects.mute(run.muted & !unmuted);
-        self.run_inside(id, command, args, out, OnWait::Refuse);
+        self.run_requested(id, command, args, out, OnWait::Refuse);
         self.effects.mute(0);
         Ok(())
     }

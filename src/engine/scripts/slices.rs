@@ -7,6 +7,7 @@
 use super::convert::error;
 use super::{Interpreter, Run, Script, Scripts};
 use crate::commands::{Outcome, TimeoutReply, Wait};
+use crate::engine::admin::hot_keys::Finished;
 use crate::engine::clients::session::Blocked;
 use crate::engine::{Engine, Metrics, SessionId, Sessions, Stopwatch};
 use crate::lua;
@@ -171,6 +172,11 @@ impl Engine {
         }
         self.keyspace.set_clock(now_us);
         let blocked = self.unblock(id);
+        if let Some(Blocked { command, args, .. }) = blocked.as_ref().filter(|_| self.hot_keys.is_active()) {
+            let (spec, args, begun) = (command.spec, args.args(), paused.begun);
+            let finished = Finished { spec, args, begun, reply_bytes: out.len(), is_in_script: false };
+            self.hot_keys.record(finished, self.keyspace.now());
+        }
         if let Some((blocked, begun)) = blocked.zip(paused.begun) {
             self.metrics.end_timing(
                 self.sessions.get(id),

@@ -146,7 +146,7 @@ impl Engine {
         };
         let permitted = permitted.and_then(|()| self.check_room(id, blocked.command, blocked.args.args()));
         let served = match permitted {
-            Ok(()) => self.run_inside(id, blocked.command, blocked.args.args(), &mut out, OnWait::Leave),
+            Ok(()) => self.run_requested(id, blocked.command, blocked.args.args(), &mut out, OnWait::Leave),
             Err(fault) => {
                 self.metrics.count_rejected(blocked.command);
                 self.refuse(id, &fault, &mut out);
