@@ -39,8 +39,8 @@ export function scenario(featureName, name, run, requires) {
 }
 
 /** Declares a scenario that injects nothing, and so runs only once for each client. */
-export function quietScenario(featureName, name, run) {
-  scenario(featureName, name, run);
+export function quietScenario(featureName, name, run, requires) {
+  scenario(featureName, name, run, requires);
   SCENARIOS.at(-1).isQuiet = true;
 }
 

@@ -4,7 +4,7 @@ import { memory } from "cachelet/storage/memory";
 
 export default {
   name: "in-process",
-  capabilities: ["databases", "maxstorage"],
+  capabilities: ["databases", "maxstorage", "hotkeys"],
   events: {},
   async open({ requires, defer }) {
     const db = await open(

@@ -7,7 +7,7 @@ import { callOnce } from "../sessions.mjs";
 
 export default {
   name: "object-cluster",
-  capabilities: ["maxstorage"],
+  capabilities: ["maxstorage", "hotkeys"],
   events: {
     ...OBJECT_EVENTS,
     reshard: RESHARDS,

@@ -6,7 +6,7 @@ import { callOnce } from "../sessions.mjs";
 
 export default {
   name: "object",
-  capabilities: ["databases", "maxstorage"],
+  capabilities: ["databases", "maxstorage", "hotkeys"],
   events: OBJECT_EVENTS,
   async open({ event, defer }) {
     const name = crypto.randomUUID();

@@ -4,7 +4,7 @@ import { REDIS_EVENTS, startRedis, timeoutsFor } from "../redis.mjs";
 
 export default {
   name: "replica",
-  capabilities: ["databases"],
+  capabilities: ["databases", "hotkeys"],
   events: REDIS_EVENTS,
   async open({ event, defer }) {
     const redis = await startRedis(event, defer);

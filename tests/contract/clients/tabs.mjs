@@ -57,7 +57,7 @@ const takeover = ({ client }) => until("this tab is the leader", () => client.is
 
 export default {
   name: "tabs",
-  capabilities: ["databases"],
+  capabilities: ["databases", "hotkeys"],
   events: {
     disconnect: { "CLIENT KILL between requests": KILL_SESSIONS },
     silence: {

@@ -8,7 +8,7 @@ let turn;
 
 export default {
   name: "threads",
-  capabilities: [],
+  capabilities: ["hotkeys"],
   events: {
     disconnect: { "CLIENT KILL between requests": KILL_SESSIONS },
   },

@@ -20,7 +20,7 @@ async function connectThroughProxy({ port, path = "/" }, { event, defer }) {
 
 export const server = {
   name: "websocket-server",
-  capabilities: ["databases"],
+  capabilities: ["databases", "hotkeys"],
   events: { disconnect, silence },
   async open(context) {
     const db = await open();
@@ -47,7 +47,7 @@ const restartsOf = (kind) => ({
 /** The fixture for an "object" or a "cluster" of `startDeployment()`. */
 export const deployed = (deployment, kind) => ({
   name: `websocket-${kind}`,
-  capabilities: kind === "object" ? ["databases"] : [],
+  capabilities: kind === "object" ? ["databases", "hotkeys"] : ["hotkeys"],
   events: { disconnect, silence, restart: restartsOf(kind), ...(kind === "cluster" && { reshard: RESHARDS }) },
   async open(context) {
     const database = deployment.database(kind, context.injection.shards);

@@ -222,16 +222,21 @@ quietScenario("commands", "an aborted blocking pop loses no element", async ({ c
   }
 });
 
-quietScenario("database", "HOTKEYS counts the commands on every shard", async ({ client }) => {
-  same(await client.call("HOTKEYS", "GET"), null, "the result without a session");
-  same(await client.call("HOTKEYS", "START", "METRICS", 1, "NET"), "OK", "the reply of START");
-  await client.multi().incr("{a}n").exec();
-  await client.pipeline().incr("{b}n").incr("{b}n").exec();
-  for (let step = 0; step < 3; step++) await client.incr("{c}n");
-  same([await client.call("HOTKEYS", "STOP"), await client.call("HOTKEYS", "STOP")], ["OK", null], "STOP, twice");
-  const listed = (await client.call("HOTKEYS", "GET")).flatMap((shard) => shard["by-net-bytes"]);
-  const bytes = ["{a}n", "{b}n", "{c}n"].map((name) => listed[listed.indexOf(name) + 1]);
-  same([listed.length, bytes], [6, [28, 56, 84]], "the traffic");
-  await client.call("HOTKEYS", "RESET");
-  same(await client.call("HOTKEYS", "GET"), null, "the result after RESET");
-});
+quietScenario(
+  "database",
+  "HOTKEYS counts the commands on every shard",
+  async ({ client }) => {
+    same(await client.call("HOTKEYS", "GET"), null, "the result without a session");
+    same(await client.call("HOTKEYS", "START", "METRICS", 1, "NET"), "OK", "the reply of START");
+    await client.exists("{a}n");
+    await client.pipeline().exists("{b}n").exists("{b}n").exec();
+    for (let step = 0; step < 3; step++) await client.exists("{c}n");
+    same([await client.call("HOTKEYS", "STOP"), await client.call("HOTKEYS", "STOP")], ["OK", null], "STOP, twice");
+    const listed = (await client.call("HOTKEYS", "GET")).flatMap((shard) => shard["by-net-bytes"]);
+    const bytes = ["{a}n", "{b}n", "{c}n"].map((name) => listed[listed.indexOf(name) + 1]);
+    same([listed.length, bytes], [6, [30, 60, 90]], "the traffic");
+    await client.call("HOTKEYS", "RESET");
+    same(await client.call("HOTKEYS", "GET"), null, "the result after RESET");
+  },
+  "hotkeys",
+);
