@@ -28,6 +28,8 @@ export interface Nodes<N> extends Transport<N> {
   moved?(error: ReplyError, node: N, slot: number): boolean | Promise<boolean>;
   /** Identifies the current assignment of slots to nodes, in 32 bits. A SCAN starts over when it changes. Default: 0. */
   layout?(): number;
+  /** The plan for a command that these nodes route in their own way. */
+  plan?(args: Args): Plan<N> | undefined;
 }
 
 /** The parts of a command, and how to merge their replies. */
@@ -260,7 +262,7 @@ export class Scatter<N> implements Router<N> {
       try {
         if (refusal && !/^(?:exec|discard)$/.test(word(args[0]))) throw refusal;
         refusal = undefined;
-        return this.#plan(args, binary);
+        return this.nodes.plan?.(args) ?? this.#plan(args, binary);
       } catch (error) {
         if (!(error instanceof ReplyError)) throw error;
         if (word(args[0]) === "multi") refusal = error;

@@ -30,6 +30,7 @@ aof_last_cow_size:aof_last_cow_size_bytes aof_current_size:aof_current_size_byte
 aof_buffer_length aof_pending_bio_fsync aof_delayed_fsync aof_last_bgrewrite_status aof_last_write_status module_fork_in_progress
 module_fork_last_cow_size maxstorage:storage_max_bytes stored_values_bytes stored_values_orphaned_bytes stored_values_cached_bytes
 stored_keys stored_keys_bytes stored_keys_page_bytes stored_keys_cached
+backup_in_progress backup_last_success_time:backup_last_success_timestamp_seconds backup_last_status
 current_eviction_exceeded_time:current_eviction_exceeded_time_ms pubsub_channels pubsub_patterns pubsubshard_channels tracking_total_keys
 tracking_total_items tracking_total_prefixes instantaneous_eventloop_cycles_per_sec instantaneous_eventloop_duration_usec
 connected_slaves repl_backlog_size:replication_backlog_bytes repl_backlog_active:repl_backlog_is_active repl_backlog_first_byte_offset
@@ -55,6 +56,9 @@ reply_buffer_expands:reply_buffer_expands_total acl_access_denied_auth:acl_acces
 acl_access_denied_key:acl_access_denied_key_total acl_access_denied_channel:acl_access_denied_channel_total
 stored_values_memory_hits:stored_values_memory_hits_total stored_values_storage_hits:stored_values_storage_hits_total
 stored_keys_storage_hits:stored_keys_storage_hits_total`;
+
+/** A Durable Object with a history reports some counters again under this prefix, with totals that survive hibernation. */
+const STORED_PREFIX = "history_";
 
 /** The INFO fields that become labels of `instance_info`. */
 const LABELS = [
@@ -82,6 +86,15 @@ function namesOf(table: string, kind: Kind): [string, [string, Kind]][] {
       const [field, name = field] = entry.split(":") as [string, string?];
       return [field, [name, kind]];
     });
+}
+
+function fieldsOf(info: string): Record<string, string> {
+  const fields: Record<string, string> = {};
+  for (const line of info.split(/\r?\n/)) {
+    const colon = line.indexOf(":");
+    if (colon >= 0) fields[line.slice(0, colon)] = line.slice(colon + 1);
+  }
+  return fields;
 }
 
 /** Parses `a=1,b=2` into an object. */
@@ -117,17 +130,13 @@ class Page {
 export function metrics(call: (...args: string[]) => Reply, now: number): string {
   names ??= new Map([...namesOf(GAUGES, "gauge"), ...namesOf(COUNTERS, "counter")]);
   const page = new Page();
-  const fields: Record<string, string> = {};
+  const fields = fieldsOf(String(call("INFO", "all")));
   const calls: Record<string, Record<string, string>> = {};
   page.add("up", "gauge", 1);
-  for (const line of String(call("INFO", "all")).split(/\r?\n/)) {
-    const colon = line.indexOf(":");
-    if (colon < 0) continue;
-    const [field, value] = [line.slice(0, colon), line.slice(colon + 1)];
-    fields[field] = value;
+  for (const [field, value] of Object.entries(fields)) {
     const known = names.get(field);
     const [, group, which] = /^(cmdstat|latency_percentiles_usec|errorstat|db(?=\d))_?(.*)$/.exec(field) ?? [];
-    if (known) page.add(known[0], known[1], value);
+    if (known) page.add(known[0], known[1], fields[STORED_PREFIX + field] ?? value);
     else if (group) addGroupMetrics(page, group, which!, partsOf(value), calls);
   }
   page.add("start_time_seconds", "gauge", Math.floor(now / 1000) - Number(fields["uptime_in_seconds"]));

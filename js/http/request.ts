@@ -20,6 +20,8 @@ export interface Call {
   sync?: CallSync;
   /** @internal Runs the commands, for a host that cannot hold all of their replies. */
   run?(job: Job): Awaitable<Answer>;
+  /** @internal Lets the host bring its figures up to date for an authorized scrape. */
+  beforeMetrics?(): void;
 }
 
 /** An HTTP response. */

@@ -109,8 +109,10 @@ export class Router {
     }
     if (endpoint === "/multi-exec")
       return run("transaction", stepsOf(request, body, "transaction", "ERR empty command"));
-    if (endpoint === "/metrics" && method === "GET" && request.metrics)
+    if (endpoint === "/metrics" && method === "GET" && request.metrics) {
+      call.beforeMetrics?.();
       return { status: 200, headers: PROMETHEUS, body: await request.metrics() };
+    }
 
     const args: Arg[] =
       path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);

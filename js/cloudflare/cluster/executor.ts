@@ -12,6 +12,7 @@ import { ReplyError } from "../../errors/index.js";
 import { READS } from "../../generated/reads.js";
 import type { Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
+import { asksForHistory, historyPlan } from "./history.js";
 import { taggedCommand } from "./ratelimit-keys.js";
 import type { Replicas, ShardOptions, View } from "./view.js";
 
@@ -55,6 +56,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       owner: (slot) => view.known.owners[slot]!,
       all: () => view.known.shards,
       layout: () => view.known.layout,
+      plan: (args) => (asksForHistory(args) ? historyPlan(args, view.extent) : undefined),
       moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
       pool: (shard) => new Pool(view.endpoint(shard, options)),
       subscription: (args) => view.subscription(args),
@@ -171,6 +173,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       // shard that has already run the command rejects a repetition.
       const isOfShardState = /^(?:function|hotkeys)$/.test(word(args[0]));
       if (isOfShardState) await this.#view.refresh();
+      if (asksForHistory(args)) await this.#view.refreshExtent();
       let { changes } = known;
       const { rewinds } = known;
       const replies = await this.runPipeline(commands.slice(from, at + 1), binary, commands.slice(0, from), onBlocked);

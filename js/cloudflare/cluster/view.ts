@@ -123,6 +123,7 @@ export class View {
    * ones.
    */
   readonly #writes = new Map<number, { open: number; until: number }>();
+  #witnessedExtent = 0;
 
   constructor(
     readonly namespace: ObjectNamespace,
@@ -178,6 +179,18 @@ export class View {
     const table = await this.ask("table");
     this.known.learn(table, assumed);
     return table;
+  }
+
+  /** The number of shards that have ever been used, as far as this client knows. */
+  get extent(): number {
+    return Math.max(this.#witnessedExtent, this.known.shards.at(-1)! + 1);
+  }
+
+  /** Asks the witness for the shards that the table no longer names. */
+  async refreshExtent(): Promise<void> {
+    this.cost.requests++;
+    const record = await stubOf(this.namespace, this.cluster, "witness").cacheletCluster(this.cluster, "witness");
+    this.#witnessedExtent = record?.extent ?? 0;
   }
 
   /**

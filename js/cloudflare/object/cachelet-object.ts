@@ -36,6 +36,7 @@ import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
+import { History } from "./history.js";
 import { HostInfo } from "./host-info.js";
 import { runInParts } from "./parts.js";
 import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
@@ -102,6 +103,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   cacheletReplicaOf: string | undefined = undefined;
   /** Seconds between polls of the master that `cacheletReplicaOf` names. */
   cacheletCatchUp = 5;
+  /** Keeps hourly hits, misses, evictions and size for 30 days, for `INFO history`, the console and `/metrics`. */
+  cacheletHistory = false;
 
   readonly #table: SettingsTable;
   readonly #alarms: Alarms;
@@ -117,6 +120,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   #batches!: BatchRunner;
   #sockets!: Sockets;
   #scoped!: ScopedSockets;
+  #history: History | undefined;
   #rest: Rest | undefined;
   #following: Following | undefined;
   #member: Member | undefined;
@@ -200,6 +204,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     hideHostClient(this.#db);
     const { instance } = this.#db;
     this.#info.attach(instance.door);
+    this.#history = History.start(this.cacheletHistory, instance, ctx.storage, this.#info);
     this.#settings = settings;
     settings.start(() => this.#initializers > 0);
     settings.surviveRollbacks(ctx.storage);
@@ -230,7 +235,9 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     storage.deleteAll = (...options) => {
       const done = deleteAll.apply(storage, options);
       this.#alarms.cleared();
-      if (!this.#db?.instance.closed) this.#settings?.reset();
+      if (this.#db?.instance.closed) return done;
+      this.#settings?.reset();
+      this.#history?.reset();
       return done;
     };
   }
@@ -456,6 +463,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       body: (most) => bodyOf(request, most),
       sync: restSync(new SyncState(header(SYNC_HEADER))),
       run: (job) => streamedAnswer(job, db.instance, this.#restStreams),
+      beforeMetrics: () => this.#history?.flush(),
     });
     if (db.instance.closed) this.ctx.abort("the engine stopped");
     return new Response(body, { status, headers });
