@@ -64,7 +64,7 @@ export const KEPT = new Set(["client|getname", "client|setname", "client|no-touc
 /** Commands that are not generated. */
 export const LEFT_OUT = [
   { match: /\|help$/, reason: "texts of another version; compared with the declarations instead" },
-  { match: /^(acl|config|latency|slowlog|memory|command|debug|client)(\||$)/, reason: "they tell of the server itself; transcripts compare them" },
+  { match: /^(acl|config|latency|slowlog|hotkeys|memory|command|debug|client)(\||$)/, reason: "they tell of the server itself; transcripts compare them" },
   { match: /^(info|time|role|lolwut|shutdown|monitor|wait|waitaof|lastsave|save|bgsave|bgrewriteaof|reset|quit|auth|restore-asking|pfselftest|pfdebug)$/, reason: "they tell of the server itself, or end the connection; transcripts compare them" },
   { match: /^(failover|migrate|psync|replconf|replicaof|slaveof|sync)$/, reason: "they have servers call others; tests/clients/replication.mjs has them" },
   { match: /^(asking|readonly|readwrite|cluster|module)(\||$)/, reason: "there is no cluster and no module; tests/clients/parity.mjs compares what is answered" },
