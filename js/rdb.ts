@@ -3,6 +3,7 @@ import type { Cachelet } from "./client/client.js";
 import { openWith } from "./client/open.js";
 import type { AsyncClient } from "./client/portable.js";
 import { checkDatabase, checkParts } from "./redis-files/arguments.js";
+import { joinChunks } from "./redis-files/chunks.js";
 import { importClient } from "./redis-files/import-client.js";
 import {
   checkImportOptions,
@@ -12,7 +13,6 @@ import {
   type Source,
 } from "./redis-files/index.js";
 import { FILE_DATABASES } from "./redis-files/items.js";
-import { joinChunks } from "./redis-files/match.js";
 
 export type { ExportOptions, ExportProgress } from "./redis-files/export-client.js";
 export { exportRdb, ImportError, importRdbSync } from "./redis-files/index.js";

@@ -2,35 +2,11 @@
 //
 // The engine skips the other keys of an RDB file as it reads. Commands can derive any key from any other, so an
 // append-only file runs whole in a private database, from which the other keys are then deleted.
-import { isBytes } from "../resp/bytes.js";
-import { checkChunk } from "./arguments.js";
 import { keyspaceOf, scanPages, SeenKeys } from "./dump.js";
-import type { ImportReport, Source } from "./index.js";
 import { ask, type Runner, textOf } from "./items.js";
 import { ImportError } from "./log.js";
 
 export type Pattern = string | Uint8Array;
-
-const JOINED_BYTES = 256 << 10;
-
-/** Joins small chunks, such as the 4 KB of an R2 object's body. A call into the engine costs more than skipping those. */
-export async function* joinChunks(source: Source): AsyncGenerator<Uint8Array> {
-  const joined = new Uint8Array(JOINED_BYTES);
-  let length = 0;
-  for await (const chunk of isBytes(source) ? [source] : source) {
-    checkChunk(chunk);
-    if (length + chunk.length > JOINED_BYTES) {
-      yield joined.slice(0, length);
-      length = 0;
-    }
-    if (chunk.length > JOINED_BYTES) yield chunk;
-    else {
-      joined.set(chunk, length);
-      length += chunk.length;
-    }
-  }
-  yield joined.subarray(0, length);
-}
 
 /** Lists the keys of a database that match. */
 export function scanMatching(runner: Runner, db: number, match: Pattern): AsyncGenerator<Uint8Array[]> {
@@ -38,8 +14,15 @@ export function scanMatching(runner: Runner, db: number, match: Pattern): AsyncG
   return scanPages({ run }, db);
 }
 
+/** The part of an import's report that explains why no key was found. */
+interface Counts {
+  expired: number;
+  skipped?: Record<string, number>;
+  commands: number;
+}
+
 /** Throws if the file had nothing to restore. `found` counts the matching keys that were imported or exist already. */
-export function checkMatched(match: Pattern, found: number, { expired, skipped = {}, commands }: ImportReport): void {
+export function checkMatched(match: Pattern, found: number, { expired, skipped = {}, commands }: Counts): void {
   if (found > 0) return;
   const pattern = JSON.stringify(textOf(match));
   if (expired > 0) throw new ImportError(`every key that matches ${pattern} has expired (${expired} in all)`);

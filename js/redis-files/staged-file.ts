@@ -5,7 +5,7 @@
 import type { Cachelet } from "../client/client.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { checkChunk } from "./arguments.js";
+import { blocksOf } from "./chunks.js";
 import { addLibraries, LIST_LIBRARIES, parseInfo, readKeys } from "./dump.js";
 import { HEADER_BYTES, headerOf, PREAMBLE_FIELD } from "./header.js";
 import { Import, type ImportReport, LateCommandsError, type Source } from "./index.js";
@@ -89,11 +89,10 @@ export class StagedFile implements Staging {
     if (parts.length > 1) file.expectCommands();
     for (const [at, part] of parts.entries()) {
       file.begin();
-      for await (const block of blocksOf(part)) {
+      for await (const block of blocksOf(part, BLOCK_BYTES)) {
         this.#feed(block);
         onBlock?.();
-        const mayHaveCommands = file.hasCommands || PREAMBLE_FIELD.test(this.#header);
-        if (mayHaveCommands) continue;
+        if (file.hasCommands || PREAMBLE_FIELD.test(this.#header)) continue;
         const before = usage;
         usage = await this.#usage();
         if (file.instance.stats().keys === 0) {
@@ -169,12 +168,5 @@ export class StagedFile implements Staging {
     const memory = Number(info.get("used_memory"));
     const total = memory + Number(info.get("stored_values_bytes") ?? 0);
     return { memory, total, memoryLimit: Number(info.get("total_system_memory")) || Infinity };
-  }
-}
-
-async function* blocksOf(source: Source): AsyncGenerator<Uint8Array> {
-  for await (const chunk of isBytes(source) ? [source] : source) {
-    checkChunk(chunk);
-    for (let at = 0; at < chunk.length; at += BLOCK_BYTES) yield chunk.subarray(at, at + BLOCK_BYTES);
   }
 }

@@ -42,6 +42,14 @@ export default {
     const input = await request.json();
     const db = name === "cluster" ? cluster(env.CACHE, { shards: 2 }) : cacheletClient(env.CACHE, name);
     if (action === "call") return Response.json(await db.call(...input));
+    if (action === "exhausted") {
+      const { body } = await env.BACKUPS.get("backup.rdb");
+      async function* exhausting() {
+        for (let count = 0; count <= 1000; count++) await db.ping().catch(() => {});
+        yield* body;
+      }
+      return Response.json(await importRdb(db, exhausting()).catch(({ message }) => message));
+    }
     if (action === "endless") return Response.json(await importRdb(db, endlessHash()).catch(({ message }) => message));
     return Response.json(await (name === "method" ? env.CACHE.getByName(name).restore(input) : restore(env, db, input)));
   },
@@ -82,4 +90,20 @@ test("one key is restored from a file with a key that exceeds the object's memor
 test("a key that exceeds the Worker's memory fails with the name of the command that can import it", async (t) => {
   const { ask } = await start(t);
   assert.match(await ask("/object/endless", {}), /^out of memory.*Use cachelet import.*Nothing was imported$/);
+});
+
+test("so does an import that runs out of subrequests", async () => {
+  const options = { durableObjects: { CACHE: "Cache" }, r2Buckets: ["BACKUPS"], production: { plan: "free" } };
+  const worker = startWorker(bundle, { ...options, handleRuntimeStdio() {} });
+  try {
+    const post = async (path, body) =>
+      (await fetch(new URL(path, await worker.ready), { method: "POST", body })).json();
+    await post(
+      "/upload",
+      fileOf((db) => db.set("key", "value")),
+    );
+    assert.match(await post("/cluster/exhausted", "{}"), /Too many (?:subrequests|API requests).*Use cachelet import/);
+  } finally {
+    await assert.rejects(worker.dispose(), /Production limit exceeded/);
+  }
 });
