@@ -23,7 +23,7 @@ export interface CacheletStub {
 }
 
 /** The stub of a session in the object. It can be called before the session exists. */
-interface SessionStub extends Partial<Disposable> {
+export interface SessionStub extends Partial<Disposable> {
   receive(bytes: Uint8Array): Promise<void>;
   close(): Promise<void>;
 }

@@ -139,7 +139,7 @@ export class Cluster extends AsyncClient {
     if (header("upgrade")?.toLowerCase() === "websocket") {
       const offered = offeredProtocols(header);
       if (offered.includes(SCOPED_PROTOCOL)) return upgradeScoped(request, offered, this.#view);
-      return upgrade(header, url, token, executors);
+      return upgrade(header, url, token, executors, this.#view);
     }
     const sync = new SyncState(header(SYNC_HEADER));
     const call = {

@@ -24,6 +24,8 @@ import { isForCluster } from "./executor.js";
 import { PipelineScripts } from "./pipeline-scripts.js";
 import { RequestQueue } from "./request-queue.js";
 import type { PipelineClient } from "./socket-executor.js";
+import { Standalone } from "./socket-standalone.js";
+import type { View } from "./view.js";
 
 type Args = readonly Arg[];
 
@@ -33,12 +35,22 @@ const MIN_BATCH_WEIGHT = 2 << 20;
 /** The reason in a close frame, which may have 123 bytes. */
 const OVERFLOW = "too many bytes are queued for this Worker's clients. Read faster, or send and request less at once";
 
+const SUBREQUEST_LIMIT =
+  "this connection has reached the Worker's limit on subrequests. Reconnect, and use pipelines or a larger SCAN COUNT";
+
 /** Creates the backend that runs a connection's commands, for RESP2 or RESP3. It may send a pipeline's first replies early. */
 export type Executors = (resp2: boolean, client: PipelineClient) => Backend;
 
 /** The client says itself which command was interrupted. */
 const causeOf = (error: Error): Error =>
   error instanceof InterruptedError && error.cause instanceof Error ? error.cause : error;
+
+/** Cloudflare's own message does not say that the limit is per connection. */
+const explain = ({ message }: Error): string =>
+  /Too many (?:subrequests|API requests)/.test(message) ? SUBREQUEST_LIMIT : message;
+
+/** Shortens a reason to the 123 bytes of a close frame. */
+const closeReason = (text: string): string => text.replace(/[^ -~]/g, "?").slice(0, 123);
 
 const isClientCommand = (args: Args, subcommand: string, argument: string): boolean =>
   args.length === 3 && word(args[0]) === "client" && word(args[1]) === subcommand && word(args[2]) === argument;
@@ -50,9 +62,14 @@ const isClientCommand = (args: Args, subcommand: string, argument: string): bool
  * - After `CLIENT CAPA reconnect`, a failed shard or a gap in a subscription ends the connection with the push
  *   `reconnect REASON`. An error reply would wrongly tell the client that its write has not run. An empty message is
  *   then a heartbeat, which the push `alive` answers even while a command blocks.
+ *
+ * After `CLIENT CAPA standalone`, which `cachelet proxy` sends, it imitates a single server. A failure then closes the
+ * WebSocket with its reason, and sends no error reply.
  */
 export class ClusterSession implements Connection {
   readonly #transport: Transport;
+  readonly #view: View;
+  readonly #abort: (code: number, reason: string) => void;
   readonly #backlog: Backlog;
   readonly #executors: Executors;
   #requests = new RequestQueue();
@@ -68,6 +85,7 @@ export class ClusterSession implements Connection {
   /** Cancels the blocking commands that have been received so far. */
   #unblock = new AbortController();
   #canReconnect = false;
+  #standalone: Standalone | undefined;
   /** Messages are handled one after another, so that replies stay in order. */
   #done: Promise<void> = Promise.resolve();
   /** Further commands wait for the last reply to leave, in case the client does not read. */
@@ -80,7 +98,9 @@ export class ClusterSession implements Connection {
   /** Whether the current command may block. Without a client, it would take an element that nobody receives. */
   #isBlocking = false;
 
-  constructor(executors: Executors, transport: Transport, onOverflow: () => void) {
+  constructor(executors: Executors, view: View, transport: Transport, abort: (code: number, reason: string) => void) {
+    this.#view = view;
+    this.#abort = abort;
     this.#executors = executors;
     this.#transport = transport;
     this.#backlog = new Backlog(
@@ -90,7 +110,8 @@ export class ClusterSession implements Connection {
       },
       () => {
         this.#end();
-        if (!this.#isClientGone) onOverflow();
+        // An error reply could follow half of another reply, or be taken for that of a write that has run.
+        if (!this.#isClientGone) abort(1008, OVERFLOW);
       },
       // A socket whose client does not read can outlive its session.
       () => (this.#requests = new RequestQueue()),
@@ -170,15 +191,17 @@ export class ClusterSession implements Connection {
 
   #fail(error: Error): void {
     if (!this.#isOpen) return;
+    const reason = explain(causeOf(error));
+    if (this.#standalone) return this.#disconnect(() => this.#abort(1011, closeReason(reason)));
     if (error instanceof ReplyError) this.#reply([error]);
-    else if (this.#canReconnect) this.#push([encode("reconnect"), encode(causeOf(error).message)]);
-    else this.#reply([new ReplyError(`ERR ${error.message}`)]);
+    else if (this.#canReconnect) this.#push([encode("reconnect"), encode(reason)]);
+    else this.#reply([new ReplyError(`ERR ${explain(error)}`)]);
     this.#disconnect();
   }
 
-  #disconnect(): void {
+  #disconnect(close = () => this.#transport.close()): void {
     this.#end();
-    void this.#backlog.sent().then(() => this.#transport.close());
+    void this.#backlog.sent().then(close);
   }
 
   /** Releases the session's subscriptions and connections. */
@@ -187,6 +210,7 @@ export class ClusterSession implements Connection {
     this.#isOpen = false;
     // The request ends with the socket. A cancellation that takes a round trip could leave the command blocked on its shard.
     this.#unblock.abort(ABANDONED);
+    this.#standalone?.close();
     this.#tracking?.close();
     for (const subscription of this.#subscriptions.values()) subscription.close();
     this.#subscriptions.clear();
@@ -272,6 +296,15 @@ export class ClusterSession implements Connection {
         return 1;
       };
     }
+    if (isClientCommand(args, "capa", "standalone")) {
+      return () => {
+        this.#standalone ??= new Standalone(this.#view, {
+          send: (frame) => this.#send([frame]),
+          fail: (error) => this.#fail(error),
+        });
+        return "OK";
+      };
+    }
     if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
       return () => {
         if (takesOver(args)) {
@@ -284,6 +317,8 @@ export class ClusterSession implements Connection {
     }
     if (isClientCommand(args, "unblock", "0")) return () => 0;
     if (name === "client" && word(args[1]) === "tracking") return () => this.#track(args);
+    const imitation = this.#standalone?.handlerOf(name, args, this.#resp2);
+    if (imitation) return imitation;
     switch (name) {
       case "hello":
         return () => this.#hello(args);
@@ -389,6 +424,7 @@ export class ClusterSession implements Connection {
           : "ERR Protocol version is not an integer or out of range",
       );
     if ((version === 2) !== this.#resp2) this.#reset(version === 2);
+    this.#standalone?.noteHello(args);
     const about = [
       encode("server"),
       encode("redis"),
@@ -433,7 +469,7 @@ export class ClusterSession implements Connection {
       };
       const refuse = (error: unknown) => {
         this.#subscriptions.delete(key);
-        this.#reply([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+        this.#reply([error instanceof ReplyError ? error : new ReplyError(`ERR ${explain(error as Error)}`)]);
       };
       return subscription.confirmed.then(
         () => confirm,
@@ -478,6 +514,7 @@ export function upgrade(
   url: URL,
   token: string | null,
   executors: Executors,
+  view: View,
 ): Response {
   const offered = offeredProtocols(header);
   const sendsToken = token !== null && offered.includes(TOKEN_PROTOCOL);
@@ -494,12 +531,11 @@ export function upgrade(
       server.close(1000);
     },
   };
-  // An error reply could follow half of another reply, or be taken for that of a write that has run.
-  const overflow = () => {
+  const abort = (code: number, reason: string) => {
     end();
-    server.close(1008, OVERFLOW);
+    if (server.readyState !== WebSocket.CLOSED) server.close(code, reason);
   };
-  const open = () => new ClusterSession(executors, transport, overflow);
+  const open = () => new ClusterSession(executors, view, transport, abort);
   const session: Connection = sendsToken ? requireToken(token, transport, open) : open();
   const end = () => {
     sender.stop();

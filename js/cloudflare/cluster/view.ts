@@ -235,6 +235,11 @@ export class View {
     });
   }
 
+  /** Opens a session whose output is not decoded. The shard ends it when any of its slots move. */
+  attach(shard: number, write: (bytes: Uint8Array) => void, ended: () => void): unknown {
+    return new ShardStub(this, shard, { slots: "all" }).attach(write, ended);
+  }
+
   /** The endpoint of a subscription: the shards that own its channels, or all of them for patterns. */
   subscription(args: Args): Endpoint {
     const { commandTimeout } = this;
