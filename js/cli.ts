@@ -7,6 +7,7 @@ const HELP = `Cachelet: a Redis-compatible cache.
 
   cachelet serve [redis.conf] [--name value]...   Start a server (RESP, REST, WebSocket and web console)
   cachelet cli [options] [command]...             Send commands to a server
+  cachelet proxy wss://... [options]              Open a local Redis port for a Durable Object
   cachelet import FILE [options]                  Import an RDB or append-only file (AOF)
   cachelet import SOURCE_URL [options]            Copy a live Redis or Upstash database
   cachelet export FILE [options]                  Export a server's data to an RDB or append-only file
@@ -18,7 +19,7 @@ const HELP = `Cachelet: a Redis-compatible cache.
 Run cachelet COMMAND --help for a command's options.
 `;
 
-const COMMANDS = ["serve", "cli", "import", "export", "feed", "healthcheck", "help"];
+const COMMANDS = ["serve", "cli", "proxy", "import", "export", "feed", "healthcheck", "help"];
 
 /** The package's version. */
 export function version(): string {
@@ -34,6 +35,8 @@ async function main([command, ...args]: string[]): Promise<number | undefined> {
       return (await import("./cli/serve/serve.js")).serveCommand(args, version());
     case "cli":
       return (await import("./cli/client/client.js")).clientCommand(args);
+    case "proxy":
+      return (await import("./cli/proxy/proxy.js")).proxyCommand(args);
     case "import":
       return (await import("./cli/transfer/transfer.js")).importCommand(args);
     case "export":

@@ -13,7 +13,8 @@ import { isSecret } from "./guard.js";
 /** A connection that has not authenticated by then is closed. */
 export const AUTH_TIMEOUT_MS = 10_000;
 
-const MAX_AUTH_BYTES = 16 << 10;
+/** The input that a connection may send before it has authenticated. */
+export const MAX_AUTH_BYTES = 16 << 10;
 
 /** A subprotocol that checks credentials itself, so that the handshake needs none. */
 export interface Subprotocol {

@@ -10,7 +10,7 @@ import { textOf } from "../client/subscription.js";
 import { ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 import type { WebSocketUrl } from "../resp/url.js";
-import { RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
+import { KEEP_AWAKE_MS, RESP_PROTOCOL, STATE_LOST, TOKEN_PROTOCOL } from "../resp/websocket-protocol.js";
 import { timeoutError } from "../timing/timeouts.js";
 import { realTimer } from "../timing/timers.js";
 import type { RemoteEndpoint } from "./executor.js";
@@ -18,9 +18,6 @@ import type { RemoteOptions } from "./options.js";
 
 /** Every heartbeat wakes a hibernating object. */
 const HEARTBEAT_INTERVAL_MS = 300_000;
-
-/** Half of the idle time after which an object hibernates. */
-const KEEP_AWAKE_MS = 5_000;
 
 /** A cluster's socket is one Worker invocation, which may make 1,000 subrequests. A batch takes one for each of its shards. */
 const BATCHES_PER_CLUSTER_SOCKET = 200;

@@ -10,11 +10,13 @@ const NEWLINE = 0x0a;
 /** Reassembles requests from blocks of any size. A request is an array of bulk strings, or words on a line. */
 export class RequestReader {
   readonly #maxSize: number;
+  readonly #splitLine: (line: Uint8Array) => Uint8Array[];
   readonly #scanner = new FrameScanner();
   #parts: Uint8Array[] = [];
   #size = 0;
 
-  constructor(maxSize: number) {
+  constructor(maxSize: number, splitLine = wordsOf) {
+    this.#splitLine = splitLine;
     this.#maxSize = maxSize;
   }
 
@@ -39,7 +41,7 @@ export class RequestReader {
       if (end <= 0) return this.#hold(bytes.slice(start));
       const frame = concat([...this.#parts.splice(0), bytes.subarray(start, end)]);
       this.#size = 0;
-      const request = isArray ? argumentsOf(frame) : wordsOf(frame);
+      const request = isArray ? argumentsOf(frame) : this.#splitLine(frame);
       if (request.length > 0) yield request;
     }
   }

@@ -11,3 +11,6 @@ export const TOKEN_PROTOCOL = "cachelet.token";
  * it must be used only before any message is read.
  */
 export const STATE_LOST = "the object restarted and lost this connection's state. Reconnect";
+
+/** The interval of the empty messages that keep an object awake: half of the idle time after which it hibernates. */
+export const KEEP_AWAKE_MS = 5_000;

@@ -135,22 +135,28 @@ export function useWebSocket(text: string, options: ClientOptions): void {
   if (url.password) options.password = url.password;
 }
 
-/** Connects. On a WebSocket, CACHELET_TOKEN is sent as the first command. */
+/** The headers of a WebSocket's handshake, and the command that presents CACHELET_TOKEN if it is set. */
+export function tokenLogin(): { headers: Record<string, string>; commands: string[][] } {
+  const token = process.env["CACHELET_TOKEN"];
+  return {
+    headers: { "sec-websocket-protocol": token ? TOKEN_PROTOCOL : RESP_PROTOCOL },
+    commands: token ? [["AUTH", "default", token]] : [],
+  };
+}
+
 async function connect(place: Place): Promise<Wire> {
   const { webSocket, tls } = place;
   if (!webSocket) return Wire.connect(overSocket(place));
-  const token = process.env["CACHELET_TOKEN"];
-  const headers = { "sec-websocket-protocol": token ? TOKEN_PROTOCOL : RESP_PROTOCOL };
+  const { headers, commands } = tokenLogin();
   const wire = await Wire.connect(overWebSocket(webSocket, headers, tls));
-  const [reply] = token ? await wire.request([["AUTH", "default", token]]) : [];
+  const [reply] = commands.length > 0 ? await wire.request(commands) : [];
   if (!(reply instanceof ReplyError)) return wire;
   wire.close();
   throw new Error(`${webSocket.host} refused the token (${reply.message}). ${TOKEN_HINT}`);
 }
 
-/** Connects, and sends the AUTH, HELLO and SELECT commands that the options require. */
-export async function open(options: ClientOptions): Promise<Wire> {
-  const wire = await connect(options);
+/** The AUTH, HELLO and SELECT commands that the options require. */
+export function loginCommands(options: ClientOptions): string[][] {
   const login: string[][] = [];
   // Without AUTH, a user that has no password would silently be replaced by the default user.
   const needsUser = options.requiresLogin && options.user !== "" && options.user !== "default";
@@ -158,7 +164,13 @@ export async function open(options: ClientOptions): Promise<Wire> {
     login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);
   if (options.protocol) login.push(["HELLO", String(options.protocol)]);
   if (options.db) login.push(["SELECT", String(options.db)]);
-  for (const command of login) {
+  return login;
+}
+
+/** Connects and logs in. */
+export async function open(options: ClientOptions): Promise<Wire> {
+  const wire = await connect(options);
+  for (const command of loginCommands(options)) {
     const [reply] = await wire.request([command]);
     if (!(reply instanceof ReplyError)) continue;
     // A server without AUTH quotes the password.

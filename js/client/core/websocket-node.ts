@@ -40,6 +40,7 @@ export class WebSocketClient {
   /** The bytes of the current data frame that have yet to arrive. */
   #payloadLeft = 0;
   #isAnswered = true;
+  #isClosing = false;
   #why = "the connection was lost";
 
   constructor(socket: Socket, head: Buffer, listener: Listener) {
@@ -58,7 +59,8 @@ export class WebSocketClient {
   }
 
   #ping(): void {
-    if (!this.#isAnswered) return this.#end("the connection timed out");
+    // A paused socket does not read the response.
+    if (!this.#isAnswered && !this.#socket.isPaused()) return this.#end("the connection timed out");
     this.#isAnswered = false;
     this.#write(PING, new Uint8Array());
   }
@@ -108,6 +110,8 @@ export class WebSocketClient {
   }
 
   #write(opcode: number, payload: Uint8Array): boolean {
+    if (this.#isClosing) return true;
+    this.#isClosing = opcode === CLOSE;
     const { length } = payload;
     const start = length < 126 ? 2 : length < 65536 ? 4 : 10;
     const frame = Buffer.allocUnsafe(start + 4 + length);
@@ -126,8 +130,21 @@ export class WebSocketClient {
     return typeof data === "string" ? this.#write(TEXT, Buffer.from(data)) : this.#write(BINARY, data);
   }
 
-  close(): void {
+  /** Stops or resumes reading, so that the server sees backpressure. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#socket.isPaused()) return;
+    this.#isAnswered = true;
+    if (isPaused) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  /** Starts the closing handshake. Messages still arrive until the server completes it. */
+  end(): void {
     this.#write(CLOSE, new Uint8Array([1000 >> 8, 1000 & 0xff]));
+  }
+
+  close(): void {
+    this.end();
     this.#socket.destroySoon();
   }
 }

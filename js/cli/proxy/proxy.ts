@@ -1,0 +1,117 @@
+// `cachelet proxy`: a local Redis port for a database that is reachable only over WebSocket.
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { textOf } from "../../client/subscription.js";
+import { ReplyError } from "../../errors/index.js";
+import type { Reply } from "../../resp/codec.js";
+import {
+  type ClientOptions,
+  connecting,
+  isWebUrl,
+  numeric,
+  open,
+  standard,
+  usage,
+  useWebSocket,
+} from "../client/connection.js";
+import { meant } from "../nearest.js";
+import { ShortCursors } from "./cursors.js";
+import { type Proxy, Tunnel } from "./tunnel.js";
+
+const HELP = `cachelet proxy wss://... [options]
+
+Lets redis-cli, RedisInsight and other Redis clients reach a Durable Object or a cluster of them. Listens on 127.0.0.1,
+and prints a redis:// URL with a random password. Set CACHELET_TOKEN to the deployment's token.
+
+  -p port, --port port  Local port (default: any free port)
+  -a password           The database's own password, if it has one. The REDISCLI_AUTH environment variable is safer
+  --user name           ACL user name, used with -a
+  --cacert file         Trusted certificates. --cert and --key take a client certificate. --insecure skips verification
+`;
+
+/** The options that mean the same as in `cachelet cli`. */
+const SHARED_OPTIONS = ["-a", "--pass", "--user", "--cacert", "--cert", "--key", "--sni", "--insecure"];
+
+const HOST = "127.0.0.1";
+
+/** Beyond this many connections that have not authenticated, the oldest is closed. */
+const MAX_ANONYMOUS = 512;
+
+const log = (text: string): void => void process.stderr.write(`cachelet: ${text}\n`);
+
+/** Resolves with an exit code, or with undefined once the proxy is listening. */
+export async function proxyCommand(args: readonly string[]): Promise<number | undefined> {
+  try {
+    if (args.includes("--help")) {
+      process.stdout.write(HELP);
+      return 0;
+    }
+    const { options, port } = read(args);
+    const password = randomBytes(24).toString("hex");
+    const isCluster = await probe(options);
+    const address = await listen(port, { options, isCluster, password, cursors: new ShortCursors(), log });
+    log(`forwarding to ${isCluster ? "the cluster at " : ""}${options.webSocket!.host}. Press Ctrl-C to stop`);
+    process.stdout.write(`redis://default:${password}@${HOST}:${address.port}\n`);
+    return undefined;
+  } catch (error) {
+    log((error as Error).message);
+    return 1;
+  }
+}
+
+function read(args: readonly string[]): { options: ClientOptions; port: number } {
+  const options = { ...standard(), requiresLogin: true };
+  let port = 0;
+  for (let at = 0; at < args.length; at++) {
+    const option = args[at]!;
+    const value = () => args[++at] ?? usage(`${option} requires a value`);
+    if (option === "-p" || option === "--port") port = numeric(option, value(), 65535);
+    else if (SHARED_OPTIONS.includes(option)) connecting(option, value, options);
+    else if (isWebUrl(option) && !options.webSocket) useWebSocket(option, options);
+    else if (/^--?[a-z-]+$/.test(option))
+      usage(`unknown option ${option}${meant(option, ["--port", ...SHARED_OPTIONS])}\nSee cachelet proxy --help`);
+    // The argument may be a misplaced secret, so it is not quoted.
+    else usage(`unexpected argument ${at + 1}. Pass one wss:// or https:// URL. See cachelet proxy --help`);
+  }
+  if (!options.webSocket) usage("a URL is required, as in: cachelet proxy wss://example.com/state");
+  return { options, port };
+}
+
+/** Checks the URL and the credentials. Resolves with whether a cluster of Durable Objects answers. */
+async function probe(options: ClientOptions): Promise<boolean> {
+  const { host } = options.webSocket!;
+  const wire = await open(options).catch((error: Error) => {
+    throw error.message.includes(host) ? error : new Error(`${host}: ${error.message}`);
+  });
+  const [reply] = await wire.request([["HELLO", 2]]).finally(() => wire.close());
+  if (reply instanceof ReplyError)
+    throw new Error(
+      reply.code === "NOAUTH"
+        ? `${host} requires a password. Set REDISCLI_AUTH to it`
+        : `HELLO failed: ${reply.message}`,
+    );
+  const fields = (reply as Reply[]).map((field) => textOf(field));
+  // The Worker in front of a cluster has no client IDs.
+  return fields[fields.indexOf("id") + 1] === "0";
+}
+
+async function listen(port: number, proxy: Proxy): Promise<AddressInfo> {
+  const anonymous = new Set<Socket>();
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    anonymous.add(socket);
+    if (anonymous.size > MAX_ANONYMOUS) {
+      const [oldest] = anonymous;
+      anonymous.delete(oldest!);
+      oldest!.destroy();
+    }
+    const forget = () => void anonymous.delete(socket);
+    socket.on("close", forget);
+    void new Tunnel(socket, proxy, forget).run();
+  });
+  await once(server.listen(port, HOST), "listening").catch((error: NodeJS.ErrnoException) => {
+    throw error.code === "EADDRINUSE" ? new Error(`port ${port} is in use. Choose another with --port`) : error;
+  });
+  server.on("error", (error) => log(error.message));
+  return server.address() as AddressInfo;
+}
