@@ -19,9 +19,21 @@ async function ask(path, argument = null) {
   return response.json();
 }
 
+/**
+ * A local workerd keeps all objects in one isolate, where each takes about 0.3 MB beside its engine. A cluster's scenario has up
+ * to five, so a whole batch would approach the isolate's limit.
+ */
+const MAX_CONCURRENT_SCENARIOS = 14;
+
+async function runBatch({ scenarios, ...batch }) {
+  const outcomes = [];
+  for (let at = 0; at < scenarios.length; at += MAX_CONCURRENT_SCENARIOS)
+    outcomes.push(...(await ask("/run", { ...batch, scenarios: scenarios.slice(at, at + MAX_CONCURRENT_SCENARIOS) })));
+  return outcomes;
+}
+
 try {
-  const run = (batches) => testMatrix(batches, (batch) => ask("/run", batch));
-  for (const batches of await ask("/plan")) await run(batches);
+  for (const batches of await ask("/plan")) await testMatrix(batches, runBatch);
 
   const extra = (name, body) => isSelected(name) && test(name, body);
   await extra("object: a client that was given a stub reports a restart instead of hanging", async () => {
