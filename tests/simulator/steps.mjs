@@ -1,5 +1,6 @@
 // Runs each kind of step that plan.mjs generates.
 import { contentsOfBackup } from "./backup.mjs";
+import { backUpToBucket } from "./bucket-backup.mjs";
 import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
 import { MAXSTORAGE_STEPS } from "./maxstorage.mjs";
 import { MIGRATION_STEPS } from "./migration.mjs";
@@ -65,6 +66,21 @@ async function elementsOf(world, { from, via, count }, type) {
     if (pops ? page.length === 0 : (cursor = reply.value[0]) === "0") break;
   }
   return { elements, size };
+}
+
+/** Imports the chunks of a file `delay` milliseconds after its export, and compares the result with the model. */
+async function compareBackup(world, what, exporting, delay) {
+  const { simulation, settings } = world;
+  const chunks = await exporting.catch((error) => world.reportFailedExport(error));
+  if (!chunks) return world.absorbEvictions("export");
+  // An import has no guarantee to fit where the data only just did.
+  const fits = settings.maxstorage ? await world.hasOnlySmallKeys() : world.used < settings.memoryLimit / 2;
+  const limits = { memoryLimit: fits ? settings.memoryLimit : 0, settings };
+  simulation.now += delay;
+  await world.expiry.follow();
+  const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, ...limits }) };
+  await world.compare(what, expected);
+  await world.expiry.settle();
 }
 
 export const runStep = (world, step) => STEPS[step.kind](world, step, (inner) => runStep(world, inner));
@@ -170,17 +186,10 @@ const STEPS = {
   },
 
   async backup(world, { delay }) {
-    const { simulation, settings } = world;
-    const chunks = await world.subject.export().catch((error) => world.reportFailedExport(error));
-    if (!chunks) return world.absorbEvictions("export");
-    // An import has no guarantee to fit where the data only just did.
-    const fits = settings.maxstorage ? await world.hasOnlySmallKeys() : world.used < settings.memoryLimit / 2;
-    const limits = { memoryLimit: fits ? settings.memoryLimit : 0, settings };
-    simulation.now += delay;
-    await world.expiry.follow();
-    const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, ...limits }) };
-    await world.compare("backup", expected);
-    await world.expiry.settle();
+    if (!world.isShared && world.settings.seed % 2 === 0) {
+      await compareBackup(world, "backup in a bucket", backUpToBucket(world.subject.db), 0);
+    }
+    await compareBackup(world, "backup", world.subject.export(), delay);
   },
 
   async replica(world, { action, delay }) {

@@ -19,10 +19,13 @@ import type { ScopedHub } from "../../http/scoped/hub.js";
 import type { Revocation } from "../../http/scoped/revocation.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { sleep } from "../../timing/timers.js";
+import { type BackupSource, type Cursor, type Piece, readPiece } from "../backup/source.js";
+import type { BackupStatus } from "../backup/status.js";
 import { discardHotKeys } from "../object/hot-keys.js";
 import { asBytesOrStream, asRpcReplies } from "../object/replies.js";
 import { RevocationTable } from "../object/revocations.js";
 import type { RpcReplies } from "../rpc.js";
+import { clusterSource } from "./backup-source.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
 import { isUnknownCall, mapCalls } from "./map-calls.js";
 import type { Report } from "./map-recovery.js";
@@ -48,7 +51,7 @@ import { withinWindow } from "./reply-window.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { type BatchHost, ShardBatches, startsWith } from "./shard-batches.js";
 import { EngineSlots } from "./slots.js";
-import { ownerOf, type Range, rangesOf, type SlotTable } from "./table.js";
+import { isWithin, ownerOf, type Range, rangesOf, type SlotTable } from "./table.js";
 import { TableCheck } from "./table-check.js";
 import { forbidRestore, updatedRecord, type WitnessRecord, type WitnessUpdate } from "./witness.js";
 
@@ -84,6 +87,10 @@ export interface MemberHost extends BatchHost {
   openInMemory(): Instance;
   /** Ensures that the alarm fires at this time or earlier. */
   ringBy(at: number): void;
+  /** Called when this object has stored a slot table as the map. */
+  onMapStored(): void;
+  /** Adds the status of the cluster's backups to this object's INFO. */
+  showBackups(status: BackupStatus): void;
 }
 
 /** The stored cluster state of an object. */
@@ -213,7 +220,10 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #makeMap(): ClusterMap {
     return new ClusterMap({
       load: () => this.#stored.map,
-      save: (map) => this.#save({ map }),
+      save: (map) => {
+        this.#save({ map });
+        this.#host.onMapStored();
+      },
       wake: () => this.#host.ringBy(Date.now()),
       now: CLOCK.now,
       ...mapCalls(
@@ -476,6 +486,33 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     const keys = shard.hasOthers ? this.#slots!.count(rangesOf(shard.table, index)) : allKeys;
     const isRestored = shard.hasProvisionalSlots && shard.report().confirmedEpoch >= 0;
     return { keys, memory: instance.door.memory, usedMemory, ...(isRestored ? { isRestored } : {}) };
+  }
+
+  /** The cluster's keys, if this object is its map. */
+  get backupSource(): BackupSource | undefined {
+    const map = this.#stored.map && this.#map;
+    return (
+      map &&
+      clusterSource(
+        this.#cluster,
+        () => map.currentTable(),
+        (index) => this.#stubOf(index),
+      )
+    );
+  }
+
+  async backupPiece(index: number, epoch: number, cursor: Cursor): Promise<Piece | undefined> {
+    const shard = await this.#forClient(index, epoch);
+    await shard.meet(epoch);
+    if (!isWithin([[cursor.first, cursor.last]], rangesOf(shard.table, index)))
+      throw new ReplyError(`ERR shard ${index} no longer owns the slots ${cursor.first}-${cursor.last}`);
+    return readPiece(this.#host.instance, cursor);
+  }
+
+  async backupStatus(status: BackupStatus): Promise<void> {
+    // Without its stored membership, the object would take the status for that of its own backups.
+    await this.#asShard(0);
+    this.#host.showBackups(status);
   }
 
   async learn(index: number, table: SlotTable): Promise<boolean> {

@@ -2,6 +2,8 @@
 import { ReplyError } from "../../errors/index.js";
 import type { Revocation } from "../../http/scoped/revocation.js";
 import type { Arg } from "../../resp/codec.js";
+import type { Cursor, Piece } from "../backup/source.js";
+import type { BackupStatus } from "../backup/status.js";
 import { type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
 import type { ReshardFailure, Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
@@ -105,6 +107,10 @@ export interface MemberCalls {
   fence(move: number, attempt: number): Promise<SlotTable>;
   reshard(shards: number): Promise<SlotTable>;
   progress(): Promise<Progress>;
+  /** Throws unless the shard owns all of the cursor's slots. */
+  backupPiece(index: number, epoch: number, cursor: Cursor): Promise<Piece | undefined>;
+  /** For shard 0. */
+  backupStatus(status: BackupStatus): Promise<void>;
 }
 
 /** A stub of an object of a cluster. */

@@ -25,6 +25,9 @@ import { SCOPED_PROTOCOL } from "../../resp/scoped-protocol.js";
 import { watchEngine } from "../../server/lost.js";
 import { durableObject } from "../../storage/durable-object.js";
 import { attach, type Attached, type Remote } from "../attached-session.js";
+import { Backups } from "../backup/backups.js";
+import type { BackupOptions } from "../backup/options.js";
+import { ownSource } from "../backup/source.js";
 import { Member, type MemberCalls, type Membership, membershipOf } from "../cluster/member.js";
 import type { ClusterName } from "../cluster/peers.js";
 import { Following } from "../object-replica.js";
@@ -32,6 +35,7 @@ import { asStartFailure, checkRpcVersion, type RpcReplies } from "../rpc.js";
 import { SyncState } from "../sync-token.js";
 import { restSync } from "../synced-client.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
+import { afterEachUse } from "./after-use.js";
 import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
@@ -94,6 +98,13 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   recover: this[typeof FIELD_TYPES]["recover"] = "refuse";
   /** Drops keys while loading if the stored data exceeds {@link memoryLimit}. Ignored with `recover = "salvage"`. */
   cacheletEvictOnLoad = false;
+  /**
+   * Writes RDB files to R2. A cluster writes one file for all its shards.
+   *
+   * @example
+   * cacheletBackup = { bucket: this.env.BACKUPS, interval: "1d", keep: 7 };
+   */
+  cacheletBackup: BackupOptions | undefined = undefined;
   /** Loads keys when a command needs them. With `false`, the object loads all of them each time it wakes. */
   cacheletLoadOnDemand = true;
   /**
@@ -124,6 +135,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   #rest: Rest | undefined;
   #following: Following | undefined;
   #member: Member | undefined;
+  #backups: Backups | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #timerAt = Infinity;
   /** The `blockConcurrencyWhile()` callbacks of the subclass's constructor that are running. */
@@ -225,6 +237,25 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     this.#scoped.resume();
     this.#sockets = new Sockets(ctx, instance);
     this.#sockets.resume();
+    if (this.cacheletBackup) this.#startBackups(this.cacheletBackup);
+  }
+
+  #startBackups(options: BackupOptions): void {
+    const { id } = this.ctx;
+    const { instance } = this.db;
+    const own = ownSource((id as { name?: string }).name, instance, async (commands, database) =>
+      asBytes(await this.#queue.inTurn(() => this.#run(commands, { database }))),
+    );
+    const backups = (this.#backups = new Backups(options, {
+      id: String(id),
+      table: this.#table,
+      account: this.#account,
+      source: () => (this.#member ? this.#member.backupSource : own),
+      ringBy: (at) => this.#alarms.ensureBy(at),
+    }));
+    this.#info.add("persistence", () => backups.infoLines);
+    afterEachUse(instance, () => backups.schedule());
+    backups.schedule();
   }
 
   /** The storage adapter wraps `deleteAll()` later, so it empties the keyspace after this wrapper has run. */
@@ -238,6 +269,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       if (this.#db?.instance.closed) return done;
       this.#settings?.reset();
       this.#history?.reset();
+      this.#backups?.cleared();
       return done;
     };
   }
@@ -284,8 +316,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   async #runScheduledWork(): Promise<void> {
     this.#guard(() => this.db.instance.tick());
-    await this.#following?.turn();
-    await this.#member?.ring();
+    try {
+      await this.#following?.turn();
+      await this.#member?.ring();
+    } finally {
+      await this.#backups?.ring();
+    }
   }
 
   /** Makes this object a member of a cluster. */
@@ -312,6 +348,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         run: async (commands, resp2, stopsAt) => this.#run(commands, { resp2, stopsAt }),
         queue: this.#queue,
         ringBy: (at) => this.#alarms.ensureBy(at),
+        onMapStored: () => this.#backups?.schedule(),
+        showBackups: (status) => this.#backups?.adopt(status),
       },
       membership,
     ));

@@ -6,6 +6,7 @@
 //   alarm       application        the time, or Infinity       NULL
 //   replica     backoff            the engine's state          NULL
 //   hotkeys     session            a BLOB from the engine      NULL
+//   backup      status             JSON, see backup/status.ts  NULL
 //
 // Each row also has the version of its format.
 import { StorageError } from "../../errors/index.js";
@@ -29,7 +30,7 @@ const UPSERT = `INSERT INTO cachelet_settings (kind, name, value, class_value, v
   ON CONFLICT DO UPDATE SET value = ?3, class_value = ?4 WHERE value IS NOT ?3 OR class_value IS NOT ?4`;
 
 export interface SettingRow<Value = string> {
-  readonly kind: "parameter" | "user" | "alarm" | "replica" | "hotkeys";
+  readonly kind: "parameter" | "user" | "alarm" | "replica" | "hotkeys" | "backup";
   readonly name: string;
   readonly value: Value;
   readonly classValue: string | null;
