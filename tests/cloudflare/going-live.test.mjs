@@ -13,6 +13,7 @@ import { connect } from "../../dist/remote/index.js";
 import { installed } from "../js/package.mjs";
 import { runsAllCases } from "../memory/support/selection.mjs";
 import { parseExamples } from "../packaging/doc-examples.mjs";
+import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const TOKEN = "a-token-of-at-least-32-characters";
@@ -67,6 +68,7 @@ test("the documented Worker serves each object below its prefix", async (t) => {
   const worker = startWorker(await bundleWorker(code), {
     durableObjects: { STATE: "State", CACHE: "Cache" },
     bindings: { CACHELET_TOKEN: TOKEN },
+    r2Buckets: ["BACKUPS"],
     production: { plan: "free" },
   });
   t.after(() => worker.dispose());
@@ -78,10 +80,11 @@ test("the documented Worker serves each object below its prefix", async (t) => {
     assert.equal(await textAt(`${url}ment`), "Hello");
   }
 
-  const db = await connect(`${origin.replace("http", "ws")}/cache`, { token: TOKEN });
-  await db.call("CONFIG", "SET", "maxstorage", "700mb").finally(() => db.close());
-  const metrics = await textAt(`${origin}/cache/metrics`);
-  for (const name of page.match(/\bredis_\w+/g)) assert.match(metrics, new RegExp(`^${name} \\d`, "m"));
+  await until("the first backup", async () => /backup_last_key:main-/.test(await textAt(`${origin}/state/info`)));
+  assert.match(await textAt(`${origin}/cache/info/history`), /hour_\d+:hits=[1-9]/);
+  const metrics = await textAt(`${origin}/state/metrics`);
+  for (const name of readFileSync("docs/cloudflare-operations.md", "utf8").match(/\bredis_\w+/g))
+    assert.match(metrics, new RegExp(`^${name} \\d`, "m"));
 });
 
 for (const name of readdirSync("examples").filter((example) => existsSync(`examples/${example}/wrangler.jsonc`))) {

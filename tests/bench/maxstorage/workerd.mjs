@@ -55,7 +55,7 @@ export async function withWorkerd({ directory, classes, dist = join(root, "dist"
       await call(...action);
       return cpuMs() - start;
     };
-    return await work({ call, time, mainThreadMs: () => threadMs(pid) });
+    return await work({ url, call, time, mainThreadMs: () => threadMs(pid) });
   } finally {
     await miniflare.dispose();
   }
