@@ -67,6 +67,7 @@ const TIERS = {
     "playground/deployment.test.mjs",
     "playground/keyboard.test.mjs",
     "playground/lessons-redis.test.mjs",
+    "playground/operations.test.mjs",
     "playground/page.test.mjs",
     "playground/pictures.test.mjs",
     "playground/programs.test.mjs",

@@ -1,15 +1,20 @@
-// The dashboard of a server or deployment: consoles, keys, charts, memory, the slow log and clients.
+// The dashboard of a server or deployment: consoles, keys, charts, history, memory, the slow log and clients.
 import { html, render } from "lit-html";
 import { answersText } from "../dist/resp/print.js";
 import { splitLine } from "../dist/resp/split.js";
 import { Console } from "./console/console.js";
 import { History } from "./console/history.js";
 import { textOf } from "./learn/replies.js";
-import { failure, KeyBrowser } from "./server/browser.js";
+import { backupFigures, backupWarning } from "./server/backups.js";
+import { KeyBrowser } from "./server/browser.js";
 import { charts } from "./server/charts.js";
+import { failure, switcher } from "./server/controls.js";
 import { Guard } from "./server/guard.js";
+import { HistoryView } from "./server/history-view.js";
+import { HotView } from "./server/hot-view.js";
 import { clients, slow } from "./server/inspect.js";
 import { CommandError, Inspector } from "./server/inspector.js";
+import { LargestView } from "./server/largest-view.js";
 import { Metrics } from "./server/metrics.js";
 import { askToRun } from "./server/question.js";
 import { SessionState } from "./server/session.js";
@@ -26,6 +31,13 @@ const REPLY_WAIT_MS = 250;
 const LOOKUP_TIMEOUT_MS = 3000;
 /** A deployment is billed for requests and subscriptions, so the page disconnects after this long without input. */
 const IDLE_TIMEOUT_MS = 300_000;
+
+/** The tabs that have several views, and the label of each view. Any other tab is one view. */
+const TAB_VIEWS = {
+  keys: { keys: "Browse", largest: "Largest", hottest: "Hottest" },
+  charts: { charts: "Live", history: "History" },
+};
+const FIRST_SHARD_VIEWS = ["charts", "memory", "slow", "clients"];
 
 const target = await chooseTarget();
 
@@ -45,14 +57,38 @@ const turns = new Map();
 const openLinks = new Set();
 const metrics = new Metrics();
 const keys = new KeyBrowser(refresh);
+const largest = new LargestView(pageFor("largest"));
+const hottest = new HotView(pageFor("hottest"));
+const history = new HistoryView(pageFor("history"));
 const guard = new Guard(lookupFor, confirm);
 let credentials;
 /** The answer to the open password dialog, which all connections share. */
 let asking;
 let inspecting;
-let view = "keys";
+let tab = "keys";
+/** The view that each tab showed last. */
+const chosenViews = {};
 let lastInputAt = Date.now();
 let isPaused = false;
+
+/** An open key covers the view from which it was opened. */
+const currentView = () => (tab === "keys" && keys.hasOpenKey ? "keys" : (chosenViews[tab] ?? tab));
+
+/**
+ * @param {string} view
+ * @returns {import("./server/page.js").Page}
+ */
+function pageFor(view) {
+  return {
+    isRemote,
+    isCluster: Boolean(target.isCluster),
+    connect: inspector,
+    redraw: (focus) => void (currentView() === view && refresh(focus)),
+    openKey: (key, database, returnTo) => keys.open(key, database, returnTo),
+    confirm: (line, risk) =>
+      askToRun({ commands: [{ line, risk, isRead: false }] }, { name: target.name }, new AbortController().signal),
+  };
+}
 
 /** Opens a connection and signs in. `onClose` is also called if that fails. */
 async function connect(onClose) {
@@ -232,12 +268,17 @@ const MEMORY = [
 
 const FROZEN_CLOCK_NOTE = html`<p class="empty">On Cloudflare, slow commands are not detected: the clock stands still while code runs, so every command takes 0 ms. Use the CPU time in Cloudflare's dashboard instead.</p>`;
 
+const selectedDatabase = () => play.world.stateOf(screen.active).db;
+
 const views = {
-  keys: async () => keys.view(await inspector(), play.world.stateOf(screen.active).db),
+  keys: async () => keys.view(await inspector(), selectedDatabase()),
+  largest: () => largest.view(selectedDatabase()),
+  hottest: () => hottest.view(selectedDatabase()),
+  history: () => history.view(),
   charts: () => html`${samplingError ? failure(samplingError) : ""}${charts(metrics)}`,
   memory: async () => {
     const { fields } = await (await inspector()).info();
-    return html`<dl class="figures">${MEMORY.filter((name) => fields.has(name)).map((name) => html`<dt>${name}</dt><dd>${fields.get(name)}</dd>`)}</dl>`;
+    return html`<dl class="figures">${MEMORY.filter((name) => fields.has(name)).map((name) => html`<dt>${name}</dt><dd>${fields.get(name)}</dd>`)}</dl>${backupFigures(fields)}`;
   },
   slow: async () => [
     isRemote ? FROZEN_CLOCK_NOTE : "",
@@ -274,6 +315,7 @@ async function sample() {
     const { fields } = info;
     metrics.add(info, Date.now());
     samplingError = "";
+    render(backupWarning(fields), $("warning"));
     $("figures").textContent =
       `${target.isCluster ? "First shard: " : ""}${fields.get("redis_version") ?? ""}, ${plural(Number(fields.get("connected_clients")), "client")}, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
   } catch (error) {
@@ -282,6 +324,19 @@ async function sample() {
     $("figures").textContent = "";
   }
   screen.idle = inspecting ? "Connected. Destructive commands ask first." : "Disconnected. Retrying…";
+}
+
+/** Shows a view with current data. */
+function choose(view) {
+  chosenViews[tab] = view;
+  hottest.reset();
+  history.reset();
+  void refresh();
+}
+
+function viewSwitcher() {
+  const isShown = tab in TAB_VIEWS && !(tab === "keys" && keys.hasOpenKey);
+  return isShown ? switcher("View", TAB_VIEWS[tab], currentView(), choose) : "";
 }
 
 let isDrawing = false;
@@ -296,11 +351,11 @@ async function refresh(focus) {
   isDrawing = true;
   while (isOutdated) {
     isOutdated = false;
-    const shown = view;
+    const shown = currentView();
     const drawn = await Promise.resolve(views[shown]()).catch((error) => failure(explain(error)));
-    const note =
-      target.isCluster && shown !== "keys" ? html`<p class="empty">This view covers the first shard only.</p>` : "";
-    if (shown === view) render([note, drawn], $("view"));
+    const isPartial = target.isCluster && FIRST_SHARD_VIEWS.includes(shown);
+    const note = isPartial ? html`<p class="empty">This view covers the first shard only.</p>` : "";
+    if (shown === currentView()) render([viewSwitcher(), note, drawn], $("view"));
   }
   isDrawing = false;
   if (focusAfterDrawing) ($("view").querySelector(focusAfterDrawing) ?? $("view")).focus();
@@ -308,7 +363,7 @@ async function refresh(focus) {
 }
 
 function pauseIfIdle() {
-  if (isPaused || Date.now() - lastInputAt < IDLE_TIMEOUT_MS) return;
+  if (isPaused || largest.isRunning || Date.now() - lastInputAt < IDLE_TIMEOUT_MS) return;
   isPaused = true;
   for (const link of openLinks) link.close();
   $("figures").textContent = "Paused";
@@ -329,7 +384,7 @@ if (isRemote) {
 async function poll() {
   if (document.visibilityState === "visible" && !isPaused) {
     // Listing keys reads a deployment's billed rows, so only the user or a new connection causes it.
-    const keepsView = isRemote && view === "keys" && inspecting;
+    const keepsView = isRemote && currentView() === "keys" && inspecting;
     await sample();
     if (!isDrawing && !keepsView) void refresh();
   }
@@ -337,7 +392,7 @@ async function poll() {
 }
 
 listenToTabs((chosen) => {
-  view = chosen;
-  void refresh();
+  tab = chosen;
+  choose(chosenViews[tab] ?? tab);
 });
 await poll();

@@ -1,10 +1,12 @@
-// The server dashboard's searches, value pages and metrics, against an engine in this process.
+// The server dashboard's searches, value pages, rankings and metrics, against an engine in this process.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { Session } from "../../www/learn/session.js";
 import { readable } from "../../www/server/bytes.js";
+import { daysOf, hitRatio, hoursOf } from "../../www/server/hours.js";
 import { Inspector } from "../../www/server/inspector.js";
+import { LargestScan } from "../../www/server/largest-scan.js";
 import { Metrics, WINDOW_MS } from "../../www/server/metrics.js";
 import { KeySearch } from "../../www/server/search.js";
 import { describeKey, readPage, readPreview } from "../../www/server/values.js";
@@ -27,7 +29,7 @@ async function setUp(t, rules) {
     await call(["AUTH", "ann", "any"]);
   }
   const repeat = (count, command) => db.call("EVAL", `for i = 1, ${count} do redis.call(${command}) end`, 0);
-  return { db, repeat, inspector: await Inspector.open({ call }) };
+  return { db, call, repeat, inspector: await Inspector.open({ call }) };
 }
 
 async function pagesOf(inspector, name) {
@@ -46,6 +48,20 @@ function fillCollections(repeat) {
     repeat(250, `${command}, ${element}`);
   repeat(250, `'XADD', 'stream', i .. '-0', 'f', ${element}`);
   return ["list", "set", "hash", "zset", "stream"];
+}
+
+async function scanLargest(inspector, { scan = new LargestScan(0), onProgress = () => {} } = {}) {
+  await scan.run(async () => inspector, onProgress);
+  return scan;
+}
+
+const namesOf = ({ largest }) => largest.map(({ key }) => readable(key));
+
+/** Creates 3,000 small keys and 30 large ones, and returns the names of the 25 largest. */
+function fillSizes(repeat) {
+  repeat(3000, "'SET', 'small:' .. i, i");
+  repeat(30, "'SET', 'large:' .. i, string.rep('x', i * 1000)");
+  return Array.from({ length: 25 }, (_, at) => `large:${30 - at}`);
 }
 
 test("a search counts every match, and says when it has not finished", async (t) => {
@@ -148,6 +164,7 @@ test("browsing changes neither the charts nor the eviction data", async (t) => {
     await new KeySearch("").scan(inspector);
     for (const query of ["string", '"missing"']) await new KeySearch(query).scan(inspector);
     await describeKey(inspector, bytes("missing"));
+    await scanLargest(inspector);
     for (const name of names) await pagesOf(inspector, name);
     metrics.add(await inspector.info(), 0);
     return metrics.points.at(-1);
@@ -202,4 +219,88 @@ test("ACL errors name the command, and optional details are left out", async (t)
   assert.equal((await describeKey(inspector, bytes("public:1"))).bytes, undefined);
   await assert.rejects(describeKey(inspector, bytes("secret")), /Permission denied for TYPE: NOPERM/);
   await assert.rejects(inspector.info(), /Permission denied for INFO: NOPERM/);
+});
+
+test("the scan for the largest keys stops, continues, and stays in its database", async (t) => {
+  const { repeat, inspector } = await setUp(t);
+  const expected = fillSizes(repeat);
+  const scan = new LargestScan(0);
+  await scanLargest(inspector, { scan, onProgress: () => scan.stop() });
+  assert.deepEqual([scan.state, scan.total], ["stopped", 3030]);
+  assert.ok(scan.scanned > 0 && scan.scanned < 3030 && scan.largest.length > 0);
+  await inspector.select(2);
+  await scanLargest(inspector, { scan });
+  assert.deepEqual([scan.state, scan.scanned, namesOf(scan)], ["complete", 3030, expected]);
+  assert.ok(scan.largest.every(({ type }) => type === "string"));
+  assert.deepEqual(namesOf(await scanLargest(inspector, { scan: new LargestScan(2) })), []);
+});
+
+test("a disconnection at any command loses no key of the scan", async (t) => {
+  const { call, repeat } = await setUp(t);
+  const expected = fillSizes(repeat);
+  // A cluster answers the first command beyond its limit with an error, and then closes the socket.
+  const refusal = { type: "error", text: bytes("ERR Too many subrequests") };
+  for (const name of ["DBSIZE", "SCAN", "MEMORY", "TYPE"]) {
+    let connections = 0;
+    let isClosed = false;
+    const failing = async (words) => {
+      if (isClosed) throw new Error("the connection was closed");
+      isClosed = words[0] === name;
+      return isClosed ? refusal : call(words);
+    };
+    const scan = new LargestScan(0);
+    await scan.run(
+      async () => new Inspector({ call: connections++ === 0 ? failing : call }),
+      () => {},
+    );
+    assert.deepEqual([scan.state, scan.scanned, namesOf(scan)], ["complete", 3030, expected], name);
+  }
+});
+
+test("the scan reports the keys and commands that its user may not use", async (t) => {
+  const restricted = await setUp(t, "~large:* +@read +memory -dbsize");
+  const expected = fillSizes(restricted.repeat);
+  const scan = await scanLargest(restricted.inspector);
+  assert.deepEqual([scan.state, scan.skipped.count, namesOf(scan)], ["complete", 3000, expected]);
+  const denied = await setUp(t, "~* +@read -memory");
+  fillSizes(denied.repeat);
+  assert.match((await scanLargest(denied.inspector)).error, /^Permission denied for MEMORY/);
+});
+
+test("commands that a cluster has routed leave a gap in the rates of its first shard", async (t) => {
+  const { call, repeat } = await setUp(t);
+  const other = await setUp(t);
+  fillSizes(other.repeat);
+  const inspector = await Inspector.open({ call: (words) => (words[0] === "INFO" ? call : other.call)(words) }, true);
+  const metrics = new Metrics();
+  metrics.add(await inspector.info(), 0);
+  await scanLargest(inspector);
+  repeat(10, "'PING'");
+  metrics.add(await inspector.info(), 2000);
+  assert.deepEqual([metrics.events, metrics.points.at(-1).operations], [[], undefined]);
+});
+
+test("history fills idle hours, and adds up local days across a clock change", (t) => {
+  const { TZ } = process.env;
+  process.env.TZ = "Europe/Berlin";
+  t.after(() => (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)));
+  const hour = (time) => `hour_${Date.parse(time) / 1000}`;
+  const fields = new Map([
+    ["history_enabled", "1"],
+    [hour("2026-10-24T21:00Z"), "hits=1,misses=1,evictions=0,keys=5,bytes=50"],
+    [hour("2026-10-24T22:00Z"), "hits=90,misses=0,evictions=2,keys=6,bytes=60"],
+    [hour("2026-10-25T22:00Z"), "hits=0,misses=10,evictions=3,keys=7,bytes=70,newer=1"],
+  ]);
+  const hours = hoursOf(fields, Date.parse("2026-10-26T01:30Z"));
+  assert.equal(hours.length, 29);
+  assert.deepEqual(
+    daysOf(hours).map((day) => [new Date(day.at).getDate(), hitRatio(day), day.evictions, day.bytes]),
+    [
+      [24, 0.5, 0, 50],
+      [25, 0.9, 5, 70],
+      [26, undefined, 0, 70],
+    ],
+  );
+  assert.equal(hoursOf(fields, 0).length, 26);
+  assert.deepEqual(hoursOf(new Map(), Date.now()), []);
 });

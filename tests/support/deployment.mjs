@@ -5,12 +5,13 @@ import { bundleWorker, startWorker } from "./workerd.mjs";
 
 export const TOKEN = "the-full-token-of-the-test-deployment";
 
-const SOURCE = `
+const sourceWith = (fields) => `
 import { CacheletObject, cacheletClient, cluster, stripPrefix } from "cachelet/durable-object";
 import { upgradeWebSocket } from "cachelet/http";
 
 export class Cache extends CacheletObject {
   token = "${TOKEN}";
+  ${fields}
   #instanceId = crypto.randomUUID();
   instanceId() { return this.#instanceId; }
   #runs = 0;
@@ -49,10 +50,13 @@ export default {
   },
 };`;
 
-/** Starts workerd with these options of production mode. `database("object" | "own" | "cluster")` names a new database in it. */
-export async function startDeployment(production = {}) {
+/**
+ * Starts workerd with these options of production mode, and the source of more `fields` for the class.
+ * `database("object" | "own" | "cluster")` names a new database in it.
+ */
+export async function startDeployment(production = {}, fields = "") {
   const wasm = readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm")));
-  const bundle = await bundleWorker(SOURCE, { directory: import.meta.dirname, wasm });
+  const bundle = await bundleWorker(sourceWith(fields), { directory: import.meta.dirname, wasm });
   const worker = startWorker(bundle, {
     production,
     durableObjects: { CACHE: "Cache" },

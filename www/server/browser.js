@@ -3,28 +3,21 @@
 import { html, nothing } from "lit-html";
 import { JSON_TYPE, jsonTree } from "../views/json-tree.js";
 import { keyspace } from "../views/keyspace.js";
+import { readable } from "./bytes.js";
+import { button, failure } from "./controls.js";
 import { asValue, CommandError } from "./inspector.js";
 import { KeySearch, SCAN_COUNT } from "./search.js";
+import { number } from "./units.js";
 import { describeKey, readPage, readPreview, TYPES } from "./values.js";
 
 /** @typedef {import("./inspector.js").Inspector} Inspector */
 /** @typedef {KeySearch["matches"][number]} Match */
-/** @typedef {Match & { type?: string, trail: { position: string, offset: number }[], page?: Awaited<ReturnType<typeof readPage>> }} OpenKey */
+/** @typedef {Match & { database: number, type?: string, trail: { position: string, offset: number }[], page?: Awaited<ReturnType<typeof readPage>> }} OpenKey */
 
 const FIRST_PAGE = [{ position: "0", offset: 0 }];
 const MAX_CELL_LENGTH = 500;
 const MAX_NAME_LENGTH = 60;
 const MAX_DOCUMENT_STRING_LENGTH = 16_384;
-
-/** @param {number} count */
-const number = (count) => count.toLocaleString("en");
-
-/** @param {string} message */
-export const failure = (message) => html`<p class="failure" role="alert">${message}</p>`;
-
-/** It stays focusable when unavailable, so that paging to the end does not lose the keyboard focus. @type {(label: string, isAvailable: boolean, click: () => void) => unknown} */
-const button = (label, isAvailable, click) =>
-  html`<button aria-disabled=${!isAvailable} @click=${() => isAvailable && click()}>${label}</button>`;
 
 /** @param {string} text */
 const cell = (text) =>
@@ -61,15 +54,28 @@ export class KeyBrowser {
     this.#search = undefined;
   }
 
+  get hasOpenKey() {
+    return this.#open !== undefined;
+  }
+
+  /** Shows a key instead of the list. @param {Uint8Array} key @param {number} database @param {string} returnTo The selector of the element to focus afterwards. */
+  open(key, database, returnTo) {
+    this.#open = { name: readable(key), key, database, trail: FIRST_PAGE };
+    this.#returnTo = returnTo;
+    this.#refresh("#back");
+  }
+
   /** Reads the current page from the server and returns its template. @param {Inspector} inspector @param {number} database */
   async view(inspector, database) {
-    await inspector.select(database);
     if (database !== this.#database) {
-      this.#search = this.#open = undefined;
+      this.#search = undefined;
+      if (this.#open?.database === this.#database) this.#open = undefined;
       this.#page = 0;
       this.#database = database;
     }
-    if (this.#open) return this.#keyView(inspector, this.#open);
+    const open = this.#open;
+    await inspector.select(open?.database ?? database);
+    if (open) return this.#keyView(inspector, open);
     const list = await this.#list(inspector).catch(asValue);
     return html`<form class="find" @submit=${(/** @type {SubmitEvent} */ event) => this.#find(event)}>
         <input name="pattern" type="search" aria-label="Key name or pattern" aria-describedby="find-help" .value=${this.#pattern} placeholder="Key name or pattern" autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" />
@@ -139,11 +145,7 @@ export class KeyBrowser {
       return keyspace({ keys: [drawn], more: 0, total: 1 }, undefined);
     };
     const drawing = await draw().catch((error) => plain(html`<span class="failure">${asValue(error).message}</span>`));
-    const open = () => {
-      this.#open = { name, key, trail: FIRST_PAGE };
-      this.#returnTo = `#open-${index}`;
-      this.#refresh("#back");
-    };
+    const open = () => this.open(key, this.#database, `#open-${index}`);
     return html`<div class="match">${drawing}<button id=${`open-${index}`} aria-label=${`Open ${label}`} @click=${open}>Open</button></div>`;
   }
 

@@ -44,3 +44,6 @@ export function hexDump(bytes, offset) {
   }
   return rows.join("\n");
 }
+
+/** @param {Uint8Array} a @param {Uint8Array} b */
+export const isSameBytes = (a, b) => a.length === b.length && a.every((byte, at) => byte === b[at]);

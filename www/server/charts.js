@@ -2,51 +2,34 @@
 // Line charts of the server's metrics. Each caption states the same figures as text.
 import { html, nothing } from "lit-html";
 import { WINDOW_MS } from "./metrics.js";
+import { plot } from "./plot.js";
+import { byteSize, percent, rounded } from "./units.js";
 
 /** @typedef {import("./metrics.js").Point} Point */
 /** @typedef {{ name: "operations" | "memory" | "hitRatio", title: string, format: (value: number) => string, top?: number }} Chart */
 
-const WIDTH = 300;
-const HEIGHT = 60;
 const MIN_SPAN_MS = 60_000;
-
-/** @param {number} value */
-const rounded = (value) => value.toLocaleString("en", { maximumFractionDigits: value < 100 ? 1 : 0 });
 
 /** @type {Chart[]} */
 const CHARTS = [
   { name: "operations", title: "Operations per second", format: rounded },
-  {
-    name: "memory",
-    title: "Memory",
-    format: (bytes) => (bytes < 2 ** 20 ? `${rounded(bytes / 1024)} KB` : `${rounded(bytes / 2 ** 20)} MB`),
-  },
-  { name: "hitRatio", title: "Hit ratio", format: (ratio) => `${rounded(ratio * 100)}%`, top: 1 },
+  { name: "memory", title: "Memory", format: byteSize },
+  { name: "hitRatio", title: "Hit ratio", format: percent, top: 1 },
 ];
 
 /** @param {Chart} chart @param {Point[]} points @param {number} start @param {number} span */
-function figure({ name, title, format, top: fixedTop }, points, start, span) {
+function figure({ name, title, format, top }, points, start, span) {
   const values = points.flatMap((point) => point[name] ?? []);
-  const highest = Math.max(0, ...values);
-  const top = fixedTop ?? (highest || 1);
-  const path = points.map(({ at, [name]: value }, index) => {
-    if (value === undefined) return "";
-    const position = `${(((at - start) / span) * WIDTH).toFixed(1)} ${(HEIGHT * (1 - value / top)).toFixed(1)}`;
-    // A line of no length draws a lone sample as a dot.
-    return points[index - 1]?.[name] === undefined ? `M${position}h0` : `L${position}`;
-  });
+  const line = points.map(({ at, [name]: value }) => ({ at, value }));
   const latest = points.at(-1);
   const now = latest?.[name];
   const missing = name === "hitRatio" && latest?.operations !== undefined ? "no lookups" : "no data";
   return html`<figure class="metric" id=${`chart-${name}`}>
     <figcaption>
       ${title} <b>${now === undefined ? missing : format(now)}</b>
-      <small>${values.length > 0 ? `Lowest ${format(Math.min(...values))}, highest ${format(highest)}` : "No samples yet"}</small>
+      <small>${values.length > 0 ? `Lowest ${format(Math.min(...values))}, highest ${format(Math.max(...values))}` : "No samples yet"}</small>
     </figcaption>
-    <div class="plot" aria-hidden="true">
-      <span>${format(top)}</span><span>0</span>
-      <svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none"><path d=${path.join("")} /></svg>
-    </div>
+    ${plot([line], { start, span }, { format, top })}
   </figure>`;
 }
 

@@ -4,13 +4,14 @@ import { textOf } from "../learn/replies.js";
 
 /** @typedef {Parameters<typeof textOf>[0]} Reply */
 /** @typedef {(string | Uint8Array)[]} Words */
-/** @typedef {{ commands: number, hits: number, misses: number }} Counters */
+/** @typedef {{ commands: number, hits: number, misses: number, routed: number }} Counters The `routed` commands may have run on any shard. */
 
 /** The server answered with an error. */
 export class CommandError extends Error {
   /** @param {string} command @param {string} reply */
   constructor(command, reply) {
     super(`${reply.startsWith("NOPERM") ? `Permission denied for ${command}` : `${command} failed`}: ${reply}`);
+    this.reply = reply;
   }
 }
 
@@ -33,7 +34,7 @@ export class Inspector {
   /** Resolves when `database` is the one that the connection has selected. @type {Promise<unknown>} */
   #selection = Promise.resolve();
   /** @type {Counters} */
-  #own = { commands: 0, hits: 0, misses: 0 };
+  #own = { commands: 0, hits: 0, misses: 0, routed: 0 };
 
   /** @param {{ call(words: Words): Promise<Reply> }} link */
   constructor(link) {
@@ -56,6 +57,7 @@ export class Inspector {
     // Commands that are rejected before they run are not in the server's statistics.
     if (!/^(?:NOPERM|NOAUTH|MOVED|ASK|CLUSTERDOWN|LOADING|BUSY|MASTERDOWN|ERR unknown)\b/.test(error)) {
       this.#own.commands++;
+      if (this.isCluster && (isLookup || words[0] === "SCAN" || words[0] === "MEMORY")) this.#own.routed++;
       const isMiss =
         reply.type === "null" ||
         (words[0] === "TYPE" && textOf(reply) === "none") ||
@@ -87,25 +89,28 @@ export class Inspector {
   }
 
   /**
-   * Returns the types of keys in any database. Its commands are sent together, so other queries are not affected.
+   * Runs commands in any database. They are sent together, so other queries are not affected.
+   * @template T
    * @param {number} database
-   * @param {Uint8Array[]} keys
+   * @param {() => Promise<T>} send Must send all its commands before it returns.
    */
-  types(database, keys) {
+  inDatabase(database, send) {
     return this.#selection.then(async () => {
       const visit = (/** @type {number} */ target) => database !== this.database && this.call("SELECT", String(target));
-      const [, replies] = await Promise.all([
-        visit(database),
-        Promise.all(keys.map((key) => this.lookup("TYPE", key))),
-        visit(this.database),
-      ]);
-      return replies.map(textOf);
+      const [, result] = await Promise.all([visit(database), send(), visit(this.database)]);
+      return result;
     });
   }
 
+  /** Returns the types of keys in any database. @param {number} database @param {Uint8Array[]} keys */
+  async types(database, keys) {
+    const replies = await this.inDatabase(database, () => Promise.all(keys.map((key) => this.lookup("TYPE", key))));
+    return replies.map(textOf);
+  }
+
   /** Returns the fields of INFO, and this connection's share of its counters. */
-  async info() {
-    const { reply, own } = await this.#send(["INFO", "everything"], false);
+  async info(section = "everything") {
+    const { reply, own } = await this.#send(["INFO", section], false);
     const lines = [...textOf(reply).matchAll(/^(\w+):(.*?)\r?$/gm)];
     return { fields: new Map(lines.map(([, name, value]) => [name, value])), own };
   }

@@ -36,7 +36,8 @@ export class Metrics {
     const point = { at, memory: field(info, "used_memory") };
     if (this.#runId !== undefined && runId !== this.#runId) this.interrupt("The server restarted", at);
     else if (previous && at - previous.at > MAX_INTERVAL_MS) this.interrupt("Sampling resumed after a pause", at);
-    else if (previous) {
+    // The first shard has counted an unknown share of routed commands, so such an interval has no rates.
+    else if (previous?.own.routed === info.own.routed) {
       /** @type {(name: string, own: keyof Info["own"]) => number} */
       const growth = (name, own) => field(info, name) - field(previous, name) - (info.own[own] - previous.own[own]);
       const commands = growth("total_commands_processed", "commands");

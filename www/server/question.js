@@ -25,7 +25,7 @@ function summary(commands) {
 
 /**
  * Resolves with true only if the user chooses Run.
- * @param {import("./guard.js").Question} question
+ * @param {Pick<import("./guard.js").Question, "commands"> & { console?: string }} question A view's command has no console.
  * @param {{ name: string, db?: number, tx?: boolean }} destination
  * @param {AbortSignal} signal Closes the dialog.
  * @returns {Promise<boolean>}
@@ -38,7 +38,7 @@ export function askToRun({ commands, console }, { name, db, tx }, signal) {
     html`<form method="dialog">
       <h2 id="confirm-title">Run ${isBatch ? `${commands.length} pasted commands` : "this command"} on a live database?</h2>
       <div id="confirm-details">
-        <p class="destination"><b>${name}</b> <span>Console ${console}${db === undefined ? "" : `, database ${db}`}${tx ? ", queued until EXEC" : ""}</span></p>
+        <p class="destination"><b>${name}</b> ${console ? html`<span>Console ${console}${db === undefined ? "" : `, database ${db}`}${tx ? ", queued until EXEC" : ""}</span>` : nothing}</p>
         ${isBatch ? html`<p>${summary(commands)}</p>` : nothing}
         <ol class=${isBatch ? "batch" : ""} tabindex="0" aria-label="Commands">
           ${commands.map(({ line, risk }) => html`<li class=${risk ? "risky" : ""}><code>${visible(line)}</code>${risk ? html`<small>${risk}</small>` : nothing}</li>`)}

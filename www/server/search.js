@@ -4,6 +4,7 @@ import { splitLine } from "../../dist/resp/split.js";
 import { itemsOf, textOf } from "../learn/replies.js";
 import { escaped, readable } from "./bytes.js";
 import { asValue, bytesOf, CommandError } from "./inspector.js";
+import { number } from "./units.js";
 
 export const PAGE_KEYS = 50;
 export const SCAN_COUNT = 1000;
@@ -102,7 +103,6 @@ export class KeySearch {
 
   /** Says which matches a page shows, and whether there may be more. @param {number} page */
   summary(page) {
-    const number = (/** @type {number} */ count) => count.toLocaleString("en");
     const { length } = this.matches;
     const isAll = this.#patterns[0] === "*";
     if (length === 0) return this.isComplete ? `No ${isAll ? "keys" : "matches"}.` : "No matches so far.";
