@@ -356,6 +356,7 @@ async function refresh(focus) {
     const isPartial = target.isCluster && FIRST_SHARD_VIEWS.includes(shown);
     const note = isPartial ? html`<p class="empty">This view covers the first shard only.</p>` : "";
     if (shown === currentView()) render([viewSwitcher(), note, drawn], $("view"));
+    else isOutdated = true;
   }
   isDrawing = false;
   if (focusAfterDrawing) ($("view").querySelector(focusAfterDrawing) ?? $("view")).focus();

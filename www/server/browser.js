@@ -12,7 +12,7 @@ import { describeKey, readPage, readPreview, TYPES } from "./values.js";
 
 /** @typedef {import("./inspector.js").Inspector} Inspector */
 /** @typedef {KeySearch["matches"][number]} Match */
-/** @typedef {Match & { database: number, type?: string, trail: { position: string, offset: number }[], page?: Awaited<ReturnType<typeof readPage>> }} OpenKey */
+/** @typedef {Match & { database: number, selected?: number, type?: string, trail: { position: string, offset: number }[], page?: Awaited<ReturnType<typeof readPage>> }} OpenKey */
 
 const FIRST_PAGE = [{ position: "0", offset: 0 }];
 const MAX_CELL_LENGTH = 500;
@@ -69,10 +69,11 @@ export class KeyBrowser {
   async view(inspector, database) {
     if (database !== this.#database) {
       this.#search = undefined;
-      if (this.#open?.database === this.#database) this.#open = undefined;
       this.#page = 0;
       this.#database = database;
     }
+    // Selecting another database in the console closes the key.
+    if (this.#open && (this.#open.selected ??= database) !== database) this.#open = undefined;
     const open = this.#open;
     await inspector.select(open?.database ?? database);
     if (open) return this.#keyView(inspector, open);

@@ -28,6 +28,8 @@ export class HotView {
   #isOutdated = true;
   #isSupported = true;
   #isBusy = false;
+  #readError = "";
+  /** Why the last start or stop has failed. */
   #error = "";
   #page;
 
@@ -50,7 +52,6 @@ export class HotView {
     try {
       this.#report = await readReport(await this.#page.connect());
       this.#isSupported = true;
-      this.#error = "";
     } catch (error) {
       if (!(error instanceof CommandError && error.reply.startsWith("ERR unknown command"))) throw error;
       this.#isSupported = false;
@@ -59,7 +60,8 @@ export class HotView {
 
   async #start() {
     await this.#read();
-    if (this.#report?.isActive) throw new Error("Another client has just started tracking. These are its results.");
+    // Another client has started since the last reading, so the view shows that session.
+    if (this.#report?.isActive) return;
     const risk = "Discards the results of a session that this page did not start";
     if (this.#isForeign && !(await this.#page.confirm("HOTKEYS START", risk))) return;
     await startTracking(await this.#page.connect());
@@ -92,15 +94,16 @@ export class HotView {
   /** Each reading calls every shard, so only an active session is read again. @param {number} database The database in which keys open. */
   async view(database) {
     if (!this.#isBusy && (this.#isOutdated || this.#report?.isActive))
-      await this.#read().catch((error) => (this.#error = asValue(error).message));
+      this.#readError = (await this.#read().catch(asValue))?.message ?? "";
     this.#isOutdated = false;
     if (!this.#isSupported) return html`<p class="empty" role="status">${UNSUPPORTED}</p>`;
     const report = this.#report;
+    const error = this.#error || this.#readError;
     return html`<div class="pager">
         <p role="status">${this.#status()}</p>
         <span><button class=${report ? "" : "main"} @click=${() => this.#toggle()}>${report?.isActive ? "Stop" : `Track for ${TRACKING_SECONDS} s`}</button></span>
       </div>
-      ${this.#error ? failure(this.#error) : nothing}
+      ${error ? failure(error) : nothing}
       ${report ? this.#results(report, database) : html`<p class="empty"><code>HOTKEYS</code> ranks the keys${this.#page.isCluster ? " of all shards" : ""} by the bytes of their requests and replies. Tracking ends by itself, even if you close this page.</p>`}`;
   }
 
