@@ -55,7 +55,7 @@ for (const target of TARGETS.filter(({ name }) => new RegExp(option("ROWS", ""))
   await withWorkerd(options, async ({ call, url, mainThreadMs }) => {
     await call("meter", null, { isOn: true });
     for (let first = 0; first < KEYS; first += KEYS_PER_FILL)
-      await call("fill", target, { first, end: Math.min(first + KEYS_PER_FILL, KEYS) });
+      await call("fill", target, { first, end: first + KEYS_PER_FILL, keys: KEYS });
     await call("idle", null, { ms: SETTLE_MS });
     await call("counts");
     const startMs = mainThreadMs();

@@ -106,7 +106,8 @@ for (const kind of ["object", "cluster"]) {
     assert.equal((await names("hot-net"))[0], "key:3");
     await press("Stop");
     await press("Cancel");
-    await assert.rejects(peer("HOTKEYS", "RESET"), /in progress/);
+    await poll();
+    assert.equal(count("STOP"), 0);
     await press("Stop");
     await press("Run command");
     await press("Track for 60 s");

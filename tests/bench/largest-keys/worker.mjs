@@ -2,6 +2,7 @@
 import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 import { countingCalls } from "../cloudflare/meter.mjs";
 import { measurable, stubOf, workerOf } from "../maxstorage/measured.mjs";
+import { bySegment } from "../sessions/worker.mjs";
 import { keyOf, SHARDS, TOKEN, valueOf } from "./data.mjs";
 
 export class InMemory extends measurable(CacheletObject) {
@@ -17,10 +18,10 @@ export class Stored extends InMemory {
 const clusterOf = (env, { kind, name }) => cluster(countingCalls(env[kind]), { name, shards: SHARDS, token: TOKEN });
 
 const worker = workerOf({
-  async fill(env, target, { first, end }) {
+  async fill(env, target, { first, end, keys }) {
     const client = target.isCluster ? clusterOf(env, target) : cacheletClient(env[target.kind], target.name);
     const pipeline = client.pipeline();
-    for (let index = first; index < end; index++) pipeline.set(keyOf(index), valueOf(index));
+    for (const index of bySegment(keys).subarray(first, end)) pipeline.set(keyOf(index), valueOf(index));
     await pipeline.exec();
   },
 });

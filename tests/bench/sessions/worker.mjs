@@ -20,7 +20,7 @@ const SEGMENTS = 1_024;
 let fillOrder = [];
 
 /** The indices of so many keys, by segment. Writing them in this order rewrites few pages, which saves minutes. */
-function bySegment(keys) {
+export function bySegment(keys) {
   if (fillOrder.length !== keys) {
     const segments = Array.from({ length: SEGMENTS }, () => []);
     for (let index = 0; index < keys; index++) segments[keySlot(keyOf(index)) % SEGMENTS].push(index);
