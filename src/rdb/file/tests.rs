@@ -501,7 +501,7 @@ fn a_selection_skips_every_encoding_in_pieces_of_any_size() {
 fn a_selection_rejects_any_truncation_or_bit_flip() {
     let sealed = small().text("wanted", "yes").sealed();
     for length in 0..sealed.len() {
-        assert_eq!(read_selected(&sealed[..length], 5).map_err(|damage| damage.kind), Err(Kind::Truncated));
+        assert_eq!(read_selected(&sealed[..length], 5).expect_err("the end is missing").kind, Kind::Truncated);
     }
     // A flip in the header can select a version without a checksum.
     for bit in 9 * 8..sealed.len() * 8 {
