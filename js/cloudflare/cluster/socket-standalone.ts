@@ -8,6 +8,7 @@ import { textOf } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
+import { asksForHistory } from "./history.js";
 import { ClusterMonitor, type MonitorOutput } from "./socket-monitor.js";
 import type { View } from "./view.js";
 
@@ -79,7 +80,7 @@ export class Standalone {
     if (!["info", "cluster", "config", "client"].includes(name)) return undefined;
     const subcommand = word(args[1]);
     // The cluster's client merges the history itself.
-    if (name === "info" && subcommand !== "history") return () => this.#info(args);
+    if (name === "info" && !asksForHistory(args)) return () => this.#info(args);
     if (name === "cluster" && subcommand !== "keyslot")
       return () => new ReplyError("ERR This instance has cluster support disabled");
     // Tools offer a choice of this many databases.

@@ -145,6 +145,7 @@ test("a cluster sums its INFO, and names the commands that it lacks", async (t) 
   assert.match(await client.call("INFO", "stats"), /^keyspace_misses:20\r$/m);
   assert.match(await client.call("INFO", "memory"), /^maxmemory:201326592\r\nmaxmemory_human:192.00M\r$/m);
   assert.equal(await client.call("INFO", "keyspace"), "# Keyspace\r\n");
+  assert.match(await client.call("INFO", "history"), /^# History/);
   for (const args of [
     ["CLIENT", "REPLY", "OFF"],
     ["CLIENT", "LIST"],
