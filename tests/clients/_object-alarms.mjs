@@ -19,14 +19,14 @@ export class Scheduled extends CacheletObject {
     return fields.get(String(this.ctx.id)) ?? {};
   }
   async alarm(info) {
-    const { callsSuper = true, failsOnce, repeats = 0, wipes } = this.options();
+    const { callsSuper = true, failsOnce, repeats = 0, delays = [50], wipes } = this.options();
     const { storage } = this.ctx;
     if (callsSuper) await super.alarm();
     const calls = [...(storage.kv.get("calls") ?? []), { at: Date.now(), isDue: this.cacheletAlarmIsDue, alarm: await storage.getAlarm() }];
     if (wipes) await storage.deleteAll();
     storage.kv.put("calls", calls);
     if (failsOnce && !info.isRetry) throw new Error("on purpose");
-    if (calls.length <= repeats) await storage.setAlarm(Date.now() + 50);
+    if (calls.length <= repeats) await storage.setAlarm(Date.now() + delays[calls.length % delays.length]);
   }
   /** Runs the steps in one turn. Times are relative. Returns the time of the last alarm that was set. */
   async steps(...steps) {
@@ -113,6 +113,12 @@ export function alarmTests(object) {
       await stub.steps(["expire", 600_000], ["set", 10]);
       const { calls } = await stateWhen("it fired three times", stub, ({ calls, real }) => calls.length === 3 && real);
       assert.ok(calls.every((call) => call.isDue));
+    });
+
+    test("can be set to the current time by its handler, which is often the time of the running alarm", async () => {
+      const stub = scheduled({ repeats: 200, delays: [0, 15] });
+      await stub.steps(["set", 10]);
+      await stateWhen("it fired each time", stub, ({ calls }) => calls.length > 200);
     });
 
     test("is retried if its handler throws, although a key has a TTL", async () => {

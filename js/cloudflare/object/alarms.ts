@@ -62,6 +62,8 @@ export class Alarms {
   /** Whether the application's alarm may be what woke the object. An alarm that is being delivered reads as null. */
   #mayHaveWoken = false;
   #invocation: Invocation | undefined;
+  /** When the handler last started. */
+  #deliveredAt = 0;
   #writes = 0;
 
   /** Replaces the alarm methods of `objectStorage`. */
@@ -171,6 +173,7 @@ export class Alarms {
     const isPending = this.#applicationAt < Infinity;
     const invocation = { isDue, keepsRetry: isDue && !isPending && handler !== undefined, hasRunInternal: false };
     this.#invocation = invocation;
+    this.#deliveredAt = now;
     this.#mayHaveWoken = false;
     this.#internalAt = this.#realAt = Infinity;
     let willRetry = false;
@@ -239,6 +242,8 @@ export class Alarms {
     if (at === this.#realAt) return;
     this.#writes++;
     this.#realAt = at;
-    return at === Infinity ? this.#real.deleteAlarm(options) : this.#real.setAlarm(at, options);
+    if (at === Infinity) return this.#real.deleteAlarm(options);
+    // workerd never delivers an alarm that is set to the time of the running one. The clock often shows exactly that time.
+    return this.#real.setAlarm(Math.max(at, this.#deliveredAt + 1), options);
   }
 }
