@@ -58,6 +58,10 @@ export class State extends CacheletObject {
     production.limitSqlite(this.ctx.storage);
   }
 
+  sql(statements) {
+    this.ctx.storage.sql.exec(statements);
+  }
+
   deleteAll() {
     return this.ctx.storage.deleteAll();
   }
@@ -83,7 +87,7 @@ const ACTIONS = {
   status: (env, name) => clientOf(env, name).status(),
   method: (env, name, method, binding = "STATE", ...args) => env[binding].getByName(name)[method](...args),
   restart: (env, ...names) => Promise.allSettled(names.map((name) => env.STATE.getByName(name).restart())),
-  put: (env, key) => env.BACKUPS.put(key, "not a backup"),
+  put: (env, key, bytes = []) => env.BACKUPS.put(key, Uint8Array.from(bytes)),
   list: async (env, prefix) => (await env.BACKUPS.list({ prefix })).objects.map(({ key }) => key),
   logs: () => logs,
 };

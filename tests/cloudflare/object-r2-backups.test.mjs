@@ -1,9 +1,10 @@
 // The backups that Durable Objects and clusters write to R2, in workerd.
 // needs: redis-server
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import { parseInfo } from "../../dist/redis-files/dump.js";
 import { folder, loaded } from "../clients/_redis.mjs";
 import { addLargeKey, addSmallKeys, fileOf, MB, stateOfFile, TYPES } from "../persistence/backup/large-keys.mjs";
@@ -128,6 +129,20 @@ test("a backup wakes many shards within the limits on subrequests and their dept
   assert.equal(await keysInRedis(backup), 500);
   assert.deepEqual(await ask("calls", "wide"), { get: 1, list: 2, put: 1, delete: 1 });
   assert.equal((await ask("method", "wide:1", "storage")).alarm, null);
+});
+
+test("a backup continues from a status and a checkpoint in format 1", async () => {
+  const example = (name) => readFileSync(join(import.meta.dirname, "../released/backup-1", name));
+  await ask("setUp", "released", {});
+  await ask("call", "released", "MSET", ...Array.from({ length: 2_000 }, (_, n) => [`key:${n}`, "new"]).flat());
+  await ask("method", "released", "sql", "STATE", String(example("status.sql")));
+  await ask("put", "example/in-progress", [...gunzipSync(example("in-progress.gz"))]);
+  await ask("setUp", "released", { backup: {} });
+  await ask("restart", "released");
+  await nextBackup("released");
+  const backup = await download("example/2027-01-05T00-12-34Z.rdb");
+  assert.equal(await keysInRedis(backup), 2_000);
+  assert.equal(backup.toString("latin1").match(/key:\d+.new/gs).length, 2_000 - 397);
 });
 
 describe("schedules and failures", { concurrency: true }, () => {
