@@ -17,6 +17,7 @@ function withFaults(target, setup, object) {
     setup.calls[method] = (setup.calls[method] ?? 0) + 1;
     const fault = setup.always?.[method] ?? setup.faults?.[method]?.shift();
     if (fault === "error") throw new Error(`${method} failed\non purpose`);
+    if (fault === "hang") await scheduler.wait(3_600_000);
     const result = await target[method](...args);
     if (fault === "lost reply") throw new Error("the reply was lost");
     if (fault === "restart") {

@@ -203,6 +203,26 @@ describe("schedules and failures", { concurrency: true }, () => {
     assert.match(info.backup_last_error, /not an R2 binding/);
   });
 
+  test("a call to R2 that never returns is repeated", async () => {
+    await ask("setUp", "hanging", { backup: {}, faults: { put: ["hang"] } });
+    await ask("call", "hanging", "SET", "a", 1);
+    await nextBackup("hanging");
+    assert.equal((await ask("calls", "hanging")).put, 2);
+  });
+
+  test("a cluster that has been flushed keeps its backups", async () => {
+    await ask("setUp", "flushed", { backup: { interval: "1s", keep: 1 }, shards: 2 });
+    await ask("call", "flushed", "SET", "a", 1);
+    await nextBackup("flushed");
+    await ask("call", "flushed", "FLUSHALL");
+    const { get } = await ask("calls", "flushed");
+    await until("three more backups have begun", async () => (await ask("calls", "flushed")).get >= get + 3);
+    const [file, ...others] = await ask("list", "flushed-");
+    assert.deepEqual([summaryOf(await download(file)).keys, others], [1, []]);
+    await ask("setUp", "flushed", { backup: undefined });
+    await ask("restart", "flushed:map");
+  });
+
   test("invalid options are refused by name", async () => {
     for (const backup of [
       { keep: 0 },

@@ -7,10 +7,11 @@ import { messageOf } from "../../database/store/errors.js";
 import type { MemoryAccount } from "../../http/isolate-memory.js";
 import { doublingDelay } from "../../timing/backoff.js";
 import type { SettingsTable } from "../object/settings-table.js";
+import { bucketOf } from "./bucket.js";
 import { discardCheckpoint, loadCheckpoint } from "./checkpoint.js";
 import { BackupFolder, prefixOf } from "./folder.js";
 import { BackupJob, firstCheckpoint } from "./job.js";
-import { type BackupOptions, type BucketObject, bucketOf, checkBackupOptions } from "./options.js";
+import { type BackupOptions, type BucketObject, checkBackupOptions } from "./options.js";
 import type { BackupSource } from "./source.js";
 import { type BackupStatus, infoLines, readStatus, reasonOf, writeStatus } from "./status.js";
 
@@ -92,17 +93,18 @@ export class Backups {
     }
   }
 
-  /** An empty database gets no new backup, so an abandoned object stops waking, and a flush displaces no backups. */
+  /** An object that is known to be empty sets no alarm, so an abandoned one stops waking. */
   #source(): BackupSource | undefined {
     const source = this.#host.source();
     return this.#status?.attempts === undefined && source?.isEmpty?.() ? undefined : source;
   }
 
   #dueAt(): number {
-    const { attempts, failure, success } = this.#status ?? {};
+    const { attempts, failure, success, emptyAt } = this.#status ?? {};
     if (attempts !== undefined) return this.#nextAttemptAt;
     if (failure) return failure.time + doublingDelay(failure.count - 1, FIRST_RETRY_DELAY_MS, this.#intervalMs);
-    return success ? this.#periodStart(success.time) + this.#intervalMs : 0;
+    const lastAt = emptyAt ?? success?.time;
+    return lastAt === undefined ? 0 : this.#periodStart(lastAt) + this.#intervalMs;
   }
 
   /** The latest time for a backup that is not after `time`. */
@@ -120,9 +122,10 @@ export class Backups {
     if (!complete) return;
     const folder = this.#folder();
     await folder.bucket.delete(folder.checkpointKey);
+    if (complete === "empty") return this.#update({ attempts: undefined, failure: undefined, emptyAt: Date.now() });
     await folder.prune(complete, this.#options.keep);
     const success = { key: complete.key, bytes: complete.size, time: Date.now() };
-    await this.#update({ attempts: undefined, failure: undefined, success });
+    await this.#update({ attempts: undefined, failure: undefined, emptyAt: undefined, success });
   }
 
   /** Starts a job, or returns the backup if the bucket already has it. The status may be outdated, as after a restore. */

@@ -23,6 +23,9 @@ const READS_PER_STEP = 32;
  */
 type Pause = "read" | "step";
 
+/** A database without keys gets no file, so that a flush displaces no backups. */
+type Outcome = BucketObject | "empty";
+
 /** The checkpoint of a backup that has not begun. */
 export const firstCheckpoint = (key: string): Checkpoint => ({
   ...emptyUpload(key),
@@ -53,7 +56,7 @@ export class BackupJob {
   }
 
   /** Returns the file once it is complete. */
-  async step(): Promise<BucketObject | undefined> {
+  async step(): Promise<Outcome | undefined> {
     for (let reads = 0; reads < READS_PER_STEP; reads++) {
       const { done, value } = await this.#work.next();
       if (done) return value;
@@ -64,14 +67,16 @@ export class BackupJob {
     return undefined;
   }
 
-  async *#writeFile(): AsyncGenerator<Pause, BucketObject> {
+  async *#writeFile(): AsyncGenerator<Pause, Outcome> {
     const upload = this.#upload;
     const remaining = this.#remaining;
+    let hasKeys = !upload.isEmpty;
     if (upload.isEmpty) await upload.write(header(FUNCTIONS_VERSION));
     for (;;) {
       const node = await this.#ownerOfNext();
       const piece = await node.read(remaining[0]!);
       if (piece) {
+        hasKeys ||= piece.items.length + piece.large.length > 0;
         yield* this.#writePiece(node, piece);
         continue;
       }
@@ -80,6 +85,7 @@ export class BackupJob {
         yield "step";
         continue;
       }
+      if (!hasKeys) return "empty";
       await upload.write(ending(addLibraries(new Map(), await ask(node, 0, ...LIST_LIBRARIES))));
       return upload.complete();
     }

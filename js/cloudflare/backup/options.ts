@@ -64,9 +64,3 @@ export function checkBackupOptions(options: BackupOptions): number {
     );
   return intervalMs;
 }
-
-/** Throws unless the class names an R2 binding. */
-export function bucketOf({ bucket }: BackupOptions): BackupBucket {
-  if (typeof bucket?.createMultipartUpload === "function") return bucket;
-  throw new TypeError("cacheletBackup.bucket is not an R2 binding. Add it to r2_buckets in the Worker's configuration");
-}

@@ -10,6 +10,8 @@ export interface BackupStatus {
   readonly attempts?: number | undefined;
   /** The latest complete backup, and the time at which it was completed. */
   readonly success?: { readonly key: string; readonly bytes: number; readonly time: number } | undefined;
+  /** When a later backup last found no keys, and so wrote no file. */
+  readonly emptyAt?: number | undefined;
   /** The backups that have failed since then. */
   readonly failure?: { readonly count: number; readonly reason: string; readonly time: number } | undefined;
 }
