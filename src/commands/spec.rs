@@ -119,6 +119,8 @@ pub mod marks {
     /// The handler calls `Pass::validated` after every check that can refuse the command or make it a no-op, and before
     /// it changes data or copies its arguments. The engine can therefore run it before it evicts keys for it.
     pub const VALIDATES: u32 = 1 << 27;
+    /// Only exports and backups send the command, so HOTKEYS does not count it.
+    pub const EXPORTS: u32 = 1 << 28;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

@@ -22,6 +22,15 @@ function hottest(db, field = "by-net-bytes") {
   return Object.fromEntries(flat.flatMap((name, at) => (at % 2 ? [] : [[name, flat[at + 1]]])));
 }
 
+test("an export or a backup makes no key hot", (t) => {
+  const db = open(t);
+  db.set("large", "x".repeat(100_000));
+  db.call(...START);
+  db.call("DUMPUPTO", "large", 1_000_000);
+  db.call("DUMPPART", "large", 0);
+  assert.deepEqual(hottest(db), {});
+});
+
 /** Returns a function that checks that Cachelet and Redis give the same reply, apart from measured times. */
 async function besideRedis(t, isCluster) {
   const options = isCluster ? ["--cluster-enabled", "yes", "--cluster-require-full-coverage", "no"] : [];

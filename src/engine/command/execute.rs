@@ -79,7 +79,7 @@ impl Engine {
         let is_in_script = self.scripts.is_executing();
         let begun = self.hot_keys.begin(spec, args, self.metrics.stopwatch());
         let has_finished = self.run_inside(id, command, args, out, on_wait);
-        if has_finished {
+        if has_finished && !spec.is_marked(marks::EXPORTS) {
             let reply_bytes = out.len().saturating_sub(start);
             self.hot_keys.record(Finished { spec, args, begun, reply_bytes, is_in_script }, self.keyspace.now());
         }

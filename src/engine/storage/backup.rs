@@ -43,7 +43,7 @@ crate::commands! {
         args "key@RO.access cursor:int",
         reply "any",
         tips "nondeterministic_output",
-        marks [NO_METHOD IGNORES_VALUES],
+        marks [NO_METHOD IGNORES_VALUES EXPORTS],
         run dump_part,
     }
     /// Serializes a small value or reports the size of a large one, for cachelet export.
@@ -52,7 +52,7 @@ crate::commands! {
         args "key@RO.access max-bytes:int",
         reply "any",
         tips "nondeterministic_output",
-        marks [NO_METHOD BULK],
+        marks [NO_METHOD BULK EXPORTS],
         run dump_up_to,
     }
 }
