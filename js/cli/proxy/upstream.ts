@@ -80,6 +80,8 @@ export class Upstream {
   /** The frame that has partly arrived. A reply is held only if it will be rewritten. */
   #frame: { request: Request | undefined; held: Uint8Array[] } | undefined;
   #isMonitoring = false;
+  #isWatching = false;
+  #isQueueing = false;
   #isWaitingForRoom = false;
   /** Whether the last request has been queued. */
   #isFinishing = false;
@@ -125,10 +127,17 @@ export class Upstream {
   /** Queues a request until the next {@link flush}. Returns a promise if the next one must wait. */
   send(args: Args, rewrite?: Rewrite): Promise<void> | undefined {
     if (this.#state !== "open") return undefined;
+    this.#noteTransaction(word(args[0]));
     const changesMode = isUncountable(args);
     if (changesMode) this.matchesReplies = false;
     this.#enqueue(args, rewrite, !changesMode && !isRepeatable(args));
     return this.#hasRoom() ? undefined : this.#waitForRoom();
+  }
+
+  #noteTransaction(name: string): void {
+    if (name === "multi") this.#isQueueing = true;
+    else if (this.#isQueueing && (name === "exec" || name === "discard")) this.#isQueueing = this.#isWatching = false;
+    else if (!this.#isQueueing && (name === "watch" || name === "unwatch")) this.#isWatching = name === "watch";
   }
 
   /** Sends MONITOR. If it is refused, replies can still be matched. */
@@ -221,10 +230,10 @@ export class Upstream {
     }
   };
 
-  /** Hibernation would end MONITOR and blocking commands. Empty messages prevent it, unlike ping frames. */
+  /** Hibernation would end MONITOR, transactions and blocking commands. Empty messages prevent it, unlike ping frames. */
   #keepAwake(): void {
     this.#cancelIfAbandoned();
-    const needsObject = this.#isMonitoring || this.#oldest?.blocks;
+    const needsObject = this.#isMonitoring || this.#isWatching || this.#isQueueing || this.#oldest?.blocks;
     if (needsObject && !this.#target.isCluster) this.#socket!.send("");
   }
 

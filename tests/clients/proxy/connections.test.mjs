@@ -41,12 +41,12 @@ async function steady(read) {
 
 // The other tests run while this one waits for workerd's own hibernation.
 describe("cachelet proxy", { concurrency: 2 }, () => {
-  test("idle connections let objects hibernate and keep their state, but MONITOR and BLPOP keep them awake", async (t) => {
+  test("idle connections let objects hibernate and keep their state, but MONITOR, WATCH and BLPOP keep them awake", async (t) => {
     const paths = ["object/idle", "object/monitored", "object/blocked", "cluster/idle"];
     const [idle, monitored, blocked, cluster] = await Promise.all(
       paths.map((path) => startProxy(t, [deployment.url(path)])),
     );
-    const [client, subscriber, watcher] = [await idle.login(), await idle.login(), await idle.login()];
+    const [client, subscriber, tracker] = [await idle.login(), await idle.login(), await idle.login()];
     await client.call("HELLO", 3);
     await client.call("SELECT", 2);
     await client.call("HSET", "hash", "a", "b");
@@ -67,12 +67,17 @@ describe("cachelet proxy", { concurrency: 2 }, () => {
     const anonymous = await idle.connect();
     const objects = ["idle", "monitored", "blocked", "idle:0", "idle:3", "monitored:3"];
     const ids = () => Promise.all(objects.map(async (name) => (await deployment.call(`object/${name}`, "stats")).id));
+    await client.call("WATCH", "a");
+    await client.call("UNWATCH");
+    await tracker.call("CLIENT", "TRACKING", "ON");
+    const lost = tracker.read();
+    const watched = await startProxy(t, [deployment.url("object/watched")]);
+    const watcher = await watched.login();
     await watcher.call("WATCH", "a");
-    const lost = watcher.read();
     const before = await ids();
     // Polling would prevent hibernation. This also spans the first ping frame, after 20 seconds.
     await sleep(22_000);
-    assert.equal(watcher.ended, false, "nothing has woken the object, which would have closed this connection");
+    assert.equal(tracker.ended, false, "nothing has woken the object, which would have closed this connection");
     assert.deepEqual(
       (await ids()).map((id, at) => id === before[at]),
       [false, true, true, false, false, true],
@@ -82,6 +87,10 @@ describe("cachelet proxy", { concurrency: 2 }, () => {
     await client.call("PUBLISH", "news", "hello");
     assert.deepEqual(await subscriber.read(), ["message", "news", "hello"]);
     assert.match((await lost).message, /lost this connection's state/);
+    await (await watched.login()).call("SET", "a", "other");
+    await watcher.call("MULTI");
+    await watcher.call("SET", "a", "own");
+    assert.equal(await watcher.call("EXEC"), null);
     await (await monitored.login()).call("GET", "seen");
     assert.match(await monitor.read(), /"GET" "seen"/);
     await (await blocked.login()).call("RPUSH", "jobs", "job");
