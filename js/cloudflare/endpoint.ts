@@ -6,7 +6,7 @@ import { RespConnection } from "../client/core/resp-connection.js";
 import { isRepeatable, isWrite } from "../client/core/traits.js";
 import { isMarked, word } from "../client/marks.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
-import type { Arg, Reply } from "../resp/codec.js";
+import type { Arg, Decoder, Reply } from "../resp/codec.js";
 import { isStartFailure, RPC_VERSION, type VersionedStub } from "./rpc.js";
 import { readReplies } from "./read-replies.js";
 import type { Duration } from "../errors/duration.js";
@@ -38,6 +38,7 @@ export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
   closedError?: ClosedError;
   readonly commandTimeout?: Duration | undefined;
   readonly resp2?: boolean;
+  readonly newDecoder?: (() => Decoder) | undefined;
   /** Called as replies arrive. If it throws a ReplyError, the rest is not read, and the connection fails for good. */
   readonly onReplyBytes?: ((bytes: number) => void) | undefined;
   /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
@@ -175,18 +176,24 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       }
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
       const body = await (stub as VersionedStub).execute(commands, database, true, RPC_VERSION);
-      await readReplies(body, sent, this.#onChunk, (replies, position) => {
-        const at = position - preamble.length;
-        if (at < 0) return;
-        const exchange = batch[at]!;
-        this.#observed(replies, stub, commands);
-        if (selectAt >= 0) {
-          const outcome = atomic ? (replies.at(-1) as Reply[] | null)?.[selectAt - 1] : replies[selectAt];
-          if (outcome !== "OK") this.#database = database;
-        }
-        if (at > 0 && wasSkipped(exchange, replies) && !this.#isClosed) void this.#execute([exchange], database);
-        else exchange.resolve(replies);
-      });
+      await readReplies(
+        body,
+        sent,
+        this.#onChunk,
+        (replies, position) => {
+          const at = position - preamble.length;
+          if (at < 0) return;
+          const exchange = batch[at]!;
+          this.#observed(replies, stub, commands);
+          if (selectAt >= 0) {
+            const outcome = atomic ? (replies.at(-1) as Reply[] | null)?.[selectAt - 1] : replies[selectAt];
+            if (outcome !== "OK") this.#database = database;
+          }
+          if (at > 0 && wasSkipped(exchange, replies) && !this.#isClosed) void this.#execute([exchange], database);
+          else exchange.resolve(replies);
+        },
+        this.#access.newDecoder?.(),
+      );
     } catch (error) {
       if (!(error as StubError).remote || isStartFailure(error as StubError)) this.#stub = undefined;
       if (isRefusal(error as StubError)) this.#refused(batch, database, error as StubError);
@@ -234,32 +241,36 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   #attach(): { connection: RespConnection; stub: S } {
     const stub = this.#stub ?? this.#access.stub();
     const events = this.#events;
-    const connection = new RespConnection(events, (onData) => {
-      let received = Promise.resolve();
-      // A call that failed explains the end better, so it goes first.
-      const ended = () => void received.then(() => events.lost({ cause: new Error("the object ended the session") }));
-      // The runtime disposes of the callback if the object restarts, which is the only sign of that.
-      const onEnd = Object.assign(ended, { [Symbol.dispose]: ended });
-      const write = (bytes: Uint8Array) => {
-        this.#access.onReplyBytes?.(bytes.length);
-        onData(bytes);
-      };
-      const session = (stub as VersionedStub).attach(write, onEnd, RPC_VERSION) as SessionStub;
-      return {
-        send: (bytes) => {
-          received = session.receive(bytes).catch((error: StubError) => {
-            // Once a session's object is gone, its calls fail without any of Cloudflare's properties.
-            const isGone = !isTransient(error) && !isRefusal(error);
-            events.lost(isGone ? this.#brokenStub(error) : this.#lossOf(error));
-          });
-        },
-        close() {
-          session.close().catch(() => {});
-          // The request may end before the reply arrives. Calls that were already made are still delivered.
-          session[Symbol.dispose]?.();
-        },
-      };
-    });
+    const connection = new RespConnection(
+      events,
+      (onData) => {
+        let received = Promise.resolve();
+        // A call that failed explains the end better, so it goes first.
+        const ended = () => void received.then(() => events.lost({ cause: new Error("the object ended the session") }));
+        // The runtime disposes of the callback if the object restarts, which is the only sign of that.
+        const onEnd = Object.assign(ended, { [Symbol.dispose]: ended });
+        const write = (bytes: Uint8Array) => {
+          this.#access.onReplyBytes?.(bytes.length);
+          onData(bytes);
+        };
+        const session = (stub as VersionedStub).attach(write, onEnd, RPC_VERSION) as SessionStub;
+        return {
+          send: (bytes) => {
+            received = session.receive(bytes).catch((error: StubError) => {
+              // Once a session's object is gone, its calls fail without any of Cloudflare's properties.
+              const isGone = !isTransient(error) && !isRefusal(error);
+              events.lost(isGone ? this.#brokenStub(error) : this.#lossOf(error));
+            });
+          },
+          close() {
+            session.close().catch(() => {});
+            // The request may end before the reply arrives. Calls that were already made are still delivered.
+            session[Symbol.dispose]?.();
+          },
+        };
+      },
+      this.#access.newDecoder?.(),
+    );
     const commands: Args[] = this.#access.resp2 || this.#preamble.length > 0 ? [...HELLO_2.commands] : [];
     if (this.#database !== 0) commands.push(["SELECT", this.#database]);
     if (commands.length > 0) connection.send([{ commands, atomic: false, binary: false, resolve() {}, reject() {} }]);

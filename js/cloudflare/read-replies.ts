@@ -11,15 +11,16 @@ export async function readReplies(
   batch: readonly Exchange[],
   onChunk: (bytes: number) => void,
   onReplies: (replies: Reply[], at: number) => void,
+  decoder = new Decoder(),
 ): Promise<void> {
   if (typeof body === "string" || body instanceof Uint8Array) {
     onChunk(body.length);
-    return decodeReplies(body, batch).forEach(onReplies);
+    return decodeReplies(body, batch, decoder).forEach(onReplies);
   }
   const replies: Reply[] = [];
   let at = 0;
   const frames = new FrameReader((bytes, start, end) => {
-    const decoder = new Decoder().reset(bytes, start, end);
+    decoder.reset(bytes, start, end);
     decoder.binary = batch[at]!.binary;
     if (replies.push(decoder.read()) === batch[at]!.commands.length) onReplies(replies.splice(0), at++);
   });

@@ -61,12 +61,16 @@ export function asStartFailure(cause: unknown): unknown {
 export const isStartFailure = (error: Error): boolean => String(error.message).endsWith(START_FAILURE);
 
 /** Decodes a result of `execute` that is not a stream. Each exchange gets text or bytes by its own mode. */
-export function decodeReplies(body: string | Uint8Array, batch: readonly Exchange[]): Reply[][] {
+export function decodeReplies(
+  body: string | Uint8Array,
+  batch: readonly Exchange[],
+  decoder = new Decoder(),
+): Reply[][] {
   if (typeof body === "string") {
     const reply = decodeScalar(body, batch[0]!.binary);
     if (reply !== undefined) return [[reply]];
   }
-  const decoder = new Decoder().reset(typeof body === "string" ? encode(body) : body);
+  decoder.reset(typeof body === "string" ? encode(body) : body);
   return batch.map(({ commands, binary }) => {
     decoder.binary = binary;
     return commands.map(() => decoder.read());

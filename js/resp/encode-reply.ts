@@ -2,16 +2,26 @@
 import { isBytes } from "./bytes.js";
 import type { Reply } from "./codec.js";
 import { encode } from "./text.js";
+import { typeOf } from "./typed-decoder.js";
 import { ReplyError } from "../errors/index.js";
 
 const LINE = encode("\r\n");
 
+function headerOf(bytes: Uint8Array, resp2: boolean): string {
+  const type = resp2 ? undefined : typeOf(bytes);
+  if (type === "=") return `=${bytes.length + "txt:".length}\r\ntxt:`;
+  return type ?? `$${bytes.length}\r\n`;
+}
+
 /** Encodes a reply in RESP3, so that decoding restores it. Set `resp2` for a reply from a RESP2 session. */
 export function encodeReply(reply: Reply, resp2 = false): Uint8Array[] {
-  if (isBytes(reply)) return [encode(`$${reply.length}\r\n`), reply, LINE];
+  if (isBytes(reply)) return [encode(headerOf(reply, resp2)), reply, LINE];
   if (reply instanceof ReplyError) return [encode(`-${reply.message}\r\n`)];
   if (Array.isArray(reply))
-    return [encode(`*${reply.length}\r\n`), ...reply.flatMap((item) => encodeReply(item, resp2))];
+    return [
+      encode(`${(!resp2 && typeOf(reply)) || "*"}${reply.length}\r\n`),
+      ...reply.flatMap((item) => encodeReply(item, resp2)),
+    ];
   switch (typeof reply) {
     case "string":
       return [encode(`+${reply}\r\n`)];

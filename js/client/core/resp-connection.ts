@@ -32,7 +32,7 @@ export class RespConnection implements Connection {
   readonly #events: ConnectionEvents;
   readonly #channel: Channel;
   readonly #queue = new ReplyQueue<Reply, Exchange>();
-  readonly #decoder = new Decoder();
+  readonly #decoder: Decoder;
   readonly #reader = new FrameReader((bytes, start, end) => this.#take(bytes, start, end));
   /** Confirmations received for the SUBSCRIBE or UNSUBSCRIBE at the head of the queue. */
   #confirmed = 0;
@@ -42,7 +42,8 @@ export class RespConnection implements Connection {
   #held: (readonly Exchange[])[] | undefined;
   #isClosed = false;
 
-  constructor(events: ConnectionEvents, open: OpenChannel) {
+  constructor(events: ConnectionEvents, open: OpenChannel, decoder = new Decoder()) {
+    this.#decoder = decoder;
     this.#events = events;
     this.#channel = open((bytes) => this.#receive(bytes));
   }

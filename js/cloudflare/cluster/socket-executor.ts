@@ -7,6 +7,7 @@ import { Delivery } from "../../client/delivery.js";
 import { isMarked } from "../../client/marks.js";
 import { ClosedError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { TypedDecoder } from "../../resp/typed-decoder.js";
 import type { Backlog } from "./backlog.js";
 import { ClusterExecutor } from "./executor.js";
 import { PartialPipeline } from "./partial-pipeline.js";
@@ -48,7 +49,12 @@ export class SocketExecutor extends ClusterExecutor {
 
   /** `onAnswered` receives the commands whose replies are about to be sent early. */
   constructor(view: View, resp2: boolean, client: PipelineClient, onAnswered: (commands: readonly Args[]) => void) {
-    const options: ShardOptions = { resp2, onReplyBytes: client.onReplyBytes, window: () => this.#window };
+    const options: ShardOptions = {
+      resp2,
+      newDecoder: () => new TypedDecoder(),
+      onReplyBytes: client.onReplyBytes,
+      window: () => this.#window,
+    };
     super(view, options);
     this.#view = view;
     this.#options = options;

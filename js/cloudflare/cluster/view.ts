@@ -5,6 +5,7 @@ import { word } from "../../client/marks.js";
 import { keySlot } from "../../client/scatter.js";
 import type { Arg } from "../../engine/types.js";
 import type { ReplyError } from "../../errors/index.js";
+import type { Decoder } from "../../resp/codec.js";
 import { type CacheletStub, objectEndpoint } from "../endpoint.js";
 import type { RpcReplies, VersionedStub } from "../rpc.js";
 import {
@@ -228,6 +229,7 @@ export class View {
       commandTimeout: this.commandTimeout,
       resp2: options.resp2 ?? false,
       onReplyBytes: options.onReplyBytes,
+      newDecoder: options.newDecoder,
       onError(error, stub, commands) {
         const table = stub.tableOf(commands);
         if (table) tableOfError.set(error, table);
@@ -278,6 +280,7 @@ export class View {
 const isRan = (result: Ran | RpcReplies): result is Ran => typeof result === "object" && "replies" in result;
 
 export interface ShardOptions {
+  readonly newDecoder?: (() => Decoder) | undefined;
   readonly onReplyBytes?: ((bytes: number) => void) | undefined;
   /** Returns the window for the next call, if it has one. */
   readonly window?: () => ReplyWindow | undefined;

@@ -2,8 +2,10 @@
 // needs: redis-cli, python
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { connect } from "node:net";
 import { after, describe, test } from "node:test";
 import { Redis } from "ioredis";
+import { encodeCommands } from "../../../dist/resp/codec.js";
 import { pythonWith, redisPy } from "../../support/python.mjs";
 import { until } from "../../support/wait.mjs";
 import { fill, startDeployment, startProgram, startProxy, TOKEN } from "./_deployment.mjs";
@@ -137,6 +139,37 @@ for (const kind of ["object", "cluster"]) {
     });
   });
 }
+
+test("a cluster's replies have the types of a single object's, in both protocols", async (t) => {
+  const commands = [
+    ["ZADD", "z", 1, "a", 1.5, "b", "1e20", "c", "-inf", "d", 7, "e"],
+    ["ZMSCORE", "z", "a", "b", "c", "d", "none"],
+    ["ZRANGE", "z", 0, -1, "WITHSCORES"],
+    ["BZPOPMAX", "z", 1],
+    ["BZPOPMAX", "z", 1],
+    ["SADD", "s", "member"],
+    ["SMEMBERS", "s"],
+    ["EVAL", "return { { double = 2 }, { big_number = '12' } }", 0],
+    ["EVAL", "return { verbatim_string = { format = 'txt', string = 'text' } }", 0],
+    ["WATCH", "z"],
+    ["ZSCORE", "z", "a"],
+    ["MULTI"],
+    ["ZINCRBY", "z", 1, "a"],
+    ["EXEC"],
+    ["ECHO", "the end"],
+  ];
+  async function output(kind, protocol) {
+    const { port, password } = await startProxy(t, [deployment.url(`${kind}/types-${protocol}`)]);
+    const socket = connect(port, "127.0.0.1");
+    t.after(() => socket.destroy());
+    let text = "";
+    socket.on("data", (bytes) => (text += bytes));
+    socket.write(encodeCommands([["HELLO", protocol, "AUTH", "default", password], ["ECHO", "start"], ...commands]));
+    await until(() => text.includes("the end"));
+    return text.slice(text.indexOf("start"));
+  }
+  for (const protocol of [2, 3]) assert.equal(await output("cluster", protocol), await output("object", protocol));
+});
 
 test("a cluster sums its INFO, and names the commands that it lacks", async (t) => {
   const proxy = await startProxy(t, [deployment.url("cluster/lacks")]);
