@@ -9,6 +9,9 @@ const SET_MEMBER: usize = 32;
 /// The overhead of a member in a sorted set, which also has a slot and a tree entry for each member.
 const SORTED_SET_MEMBER: usize = 72;
 
+/// The usual overhead once a set has been built in order, as measured: 32 to 43 bytes for short members, and 53 for others.
+const BUILT_SORTED_SET_MEMBER: usize = 44;
+
 /// The overhead of an element in a list, whose nodes are packed.
 const LIST_ELEMENT: usize = 8;
 
@@ -97,6 +100,13 @@ impl Size {
     /// The memory for a sorted set of these members.
     pub(super) fn as_sorted_set(self) -> Need {
         self.as_value(SORTED_SET_MEMBER)
+    }
+
+    /// The same for a set that is built at once. Only its final size may displace other keys: the rest is working space.
+    pub(super) fn as_sorted_result(self) -> Need {
+        let mut need = self.as_sorted_set();
+        need.stored = self.with(BUILT_SORTED_SET_MEMBER);
+        need
     }
 
     /// The least memory of a copy of these members of a sorted set in parts, which checks for more as it grows.

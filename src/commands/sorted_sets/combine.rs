@@ -393,7 +393,7 @@ pub(in crate::commands) fn need_to_store(
     size: Size,
     recorded_score: Option<usize>,
 ) -> Need {
-    let (mut need, mut effects) = (size.as_sorted_set(), size);
+    let (mut need, mut effects) = (size.as_sorted_result(), size);
     if let Some(length) = recorded_score {
         effects.add_many(size.count, length);
         effects.add_many(2 * (size.count / EFFECT_MEMBERS + 2), key.len().max(4));
