@@ -15,7 +15,7 @@ fn info_returns_the_requested_sections_in_order() {
         let titles: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# ")).collect();
         titles.join(" ")
     };
-    let default = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace";
+    let default = "Server Clients Memory Persistence Stats Replication CPU Hotkeys Modules Errorstats Cluster Keyspace";
     assert_eq!(titles(&ask(&mut engine, id, "INFO")), default);
     assert_eq!(titles(&ask(&mut engine, id, "INFO default")), default);
     assert_eq!(
