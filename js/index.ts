@@ -37,9 +37,11 @@ export {
   type OpenOptions,
 } from "./client/open.js";
 export {
-  type Executor,
   /** @deprecated `db.asyncClient()` gives a client that has one. */
   LocalExecutor,
+} from "./client/local-executor.js";
+export {
+  type Executor,
   AsyncClient,
   /** @deprecated Use `AsyncClient`. */
   AsyncClient as Portable,

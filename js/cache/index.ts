@@ -14,7 +14,15 @@ import { asyncClientOf, scopeOf } from "./below.js";
 import { timeoutOf, wasSkipped } from "./breaker.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
-import { CACHE_OPTIONS, type CacheOptions, checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "./options.js";
+import { Keys, VERSION_TTL_MS } from "./keys.js";
+import {
+  CACHE_OPTIONS,
+  type CacheOptions,
+  checkEntryOptions,
+  ENTRY_OPTIONS,
+  type EntryOptions,
+  versionOf,
+} from "./options.js";
 import { encodeOutcome, type Outcome } from "./outcome.js";
 import { encode, type Stamps } from "./record.js";
 import { Startup } from "./startup.js";
@@ -61,6 +69,7 @@ const warned = new WeakMap<object, Set<string>>();
 /** A cache in a database. */
 export class Cache {
   readonly #client: AsyncClient;
+  readonly #keys: Keys;
   readonly #store: Store;
   readonly #startup: Startup;
   readonly #options: CacheOptions;
@@ -83,9 +92,10 @@ export class Cache {
     this.#prefix = options.prefix ?? "cache:";
     this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_TIMER_MS);
     this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_TIMER_MS);
-    this.#store = new Store(this.#client, this.#prefix, this.#lockTtl, timeoutOf(options.timeout));
+    this.#keys = new Keys(this.#prefix, versionOf(options));
+    this.#store = new Store(this.#client, this.#keys, this.#lockTtl, timeoutOf(options.timeout));
     checkEntryOptions(options);
-    this.#startup = new Startup(this.#client, this.#store);
+    this.#startup = new Startup(this.#client, this.#store, this.#keys, (key) => this.#calls.delete(key));
   }
 
   /** The counts of this cache object so far. */
@@ -107,8 +117,7 @@ export class Cache {
   /** Returns the cached value, even if it is stale, or `undefined`. */
   async get<T = unknown>(key: string): Promise<T | undefined> {
     const hook = hookOf(this.#client);
-    const hints = { tags: this.#options.tags, ignoresAge: true };
-    const read = () => this.#startup.inOrder(() => this.#read(key, hints), Boolean(this.#startup.whenStored(key)));
+    const read = () => this.#read(key, this.#keys.withKeyTag(key, { tags: this.#options.tags, ignoresAge: true }));
     if (!hook) return this.#toHit(key, await read())?.value as T | undefined;
     const hit = await traced(
       hook,
@@ -121,20 +130,12 @@ export class Cache {
 
   /** Caches a value. A load that is running for the key is not cached. */
   async set<T>(key: string, value: T, options: EntryOptions<T> | Duration = {}): Promise<void> {
-    const given = resolveTtl(this.#merge("set", options as EntryOptions | Duration), value);
+    const given = resolveTtl(this.#merge("set", key, options as EntryOptions | Duration), value);
     const tagging = this.#tagging(given);
-    const hasTags = tagging.tags.length > 0;
-    const write = async () => {
-      const stamps = hasTags ? await this.#store.stamp(tagging, true) : {};
-      await this.#store.write(key, this.#toEntry(value, given, stamps));
-    };
-    const early = this.#startup.isActive ? this.#toEntry(value, given, {}) : undefined;
-    const writing = this.#startup.inOrder(write, hasTags);
-    if (this.#startup.isActive) {
-      this.#startup.remember(key, early, tagging.tags, writing);
-      this.#calls.delete(key);
-    }
-    await writing;
+    if (this.#startup.isActive) return this.#startup.write(key, this.#toEntry(value, given, {}), tagging);
+    const stamps = tagging.tags.length > 0 ? await this.#store.stamp(tagging, true) : {};
+    this.#startup.announceWrite(key);
+    await this.#store.write(key, this.#toEntry(value, given, stamps));
     this.#calls.delete(key);
   }
 
@@ -143,10 +144,11 @@ export class Cache {
    * invalidated in between.
    */
   async begin<T>(key: string, options: EntryOptions<T> | Duration = {}): Promise<(value: T) => Promise<void>> {
-    const given = this.#merge("begin", options as EntryOptions | Duration);
+    const given = this.#merge("begin", key, options as EntryOptions | Duration);
     const stamps = await this.#store.stamp(this.#tagging(given));
     return async (value) => {
       const known = resolveTtl(given, value);
+      this.#startup.announceWrite(key);
       await this.#store.write(
         key,
         this.#toEntry(value, known, stamps),
@@ -158,23 +160,21 @@ export class Cache {
 
   /** Deletes entries. Loads that are running for them are not cached. */
   async delete(...keys: string[]): Promise<void> {
-    this.#invalidateEarly((key) => keys.includes(key));
-    await this.#startup.inOrder(() => this.#store.delete(keys));
+    if (keys.length === 0) return;
+    await this.#startup.invalidate({ keys: this.#keys.toDelete(keys) }, () => this.#store.delete(keys));
     for (const key of keys) this.#calls.delete(key);
   }
 
   /** Invalidates the entries and running loads that have one of these tags, in constant time. */
   async deleteByTag(...tags: string[]): Promise<void> {
     if (tags.length === 0) return;
-    this.#invalidateEarly((_, own) => own.some((tag) => tags.includes(tag)));
-    await this.#startup.inOrder(() => this.#store.deleteTags(tags));
+    await this.#startup.invalidate({ keys: this.#keys.tags(tags) }, () => this.#store.deleteTags(tags));
     this.#calls.clear();
   }
 
   /** Deletes all entries of this cache. It scans the whole database. */
   async clear(): Promise<void> {
-    this.#invalidateEarly(() => true);
-    await this.#startup.inOrder(() => this.#store.clear(), true);
+    await this.#startup.invalidate({ keys: [], pattern: this.#keys.pattern }, () => this.#store.clear());
     this.#calls.clear();
   }
 
@@ -187,10 +187,7 @@ export class Cache {
       isStarting: () => this.#startup.isActive,
       watchEarly: (listener) => this.#startup.watch(key, (found) => listener(found && this.#toHit(key, found))),
       peek: async (options) => {
-        const hints = this.#merge("wrap", options);
-        // A queued read would miss the loads and writes that follow it before the engine arrives.
-        if (this.#startup.isActive) await store.read(key, hints);
-        const contents = await this.#startup.inOrder(() => this.#read(key, hints));
+        const contents = await this.#read(key, this.#merge("wrap", key, options));
         const hit = this.#toHit(key, contents);
         return hit && { value: hit.value, isFresh: hit.isFresh, tags: store.keysOf(key, contents.record!.stamps).tags };
       },
@@ -205,22 +202,19 @@ export class Cache {
 
   #read(key: string, hints: Hints): Promise<Contents> {
     const read = () => this.#store.read(key, hints);
-    return this.#startup.whenStored(key)?.then(read) ?? read();
-  }
-
-  /** A deletion waits for the engine, but later calls of `wrap()` do not. */
-  #invalidateEarly(matches: (key: string, tags: readonly string[]) => boolean): void {
-    for (const key of this.#startup.invalidate(matches)) this.#calls.delete(key);
+    const readWhenStored = () => this.#startup.whenStored(key)?.then(read) ?? read();
+    // A queued read would miss the loads and writes that follow it before the engine arrives.
+    return this.#startup.isActive ? this.#client.ping().then(readWhenStored) : readWhenStored();
   }
 
   /** Combines the options of a call, which may be a bare TTL, with those of the cache. */
-  #merge(caller: string, options: EntryOptions | Duration): EntryOptions {
+  #merge(caller: string, key: string, options: EntryOptions | Duration): EntryOptions {
     const own = typeof options === "object" ? options : { ttl: options };
     checkOptions(caller, own, ENTRY_OPTIONS);
     const given = { ...this.#options, ...own };
     if (own.ttl === undefined && this.#options.ttl !== undefined) given.ttl = this.#options.ttl;
     checkEntryOptions(given);
-    return given;
+    return this.#keys.withKeyTag(key, given);
   }
 
   /** Joins the running call for the key, or starts one. `onCounted` receives the result that `stats` counts. */
@@ -233,7 +227,7 @@ export class Cache {
     let call = this.#calls.get(key);
     const clears = this.#clears?.count;
     if (!call?.isHere() || call.clears !== clears) {
-      const own: Call = { result: this.#wrap(key, load, this.#merge("wrap", options)), isHere: border(), clears };
+      const own: Call = { result: this.#wrap(key, load, this.#merge("wrap", key, options)), isHere: border(), clears };
       const end = () => void (this.#calls.get(key) === own && this.#calls.delete(key));
       own.result.then(end, end);
       this.#calls.set(key, (call = own));
@@ -272,7 +266,7 @@ export class Cache {
 
   async #wrap(key: string, load: () => unknown, options: EntryOptions): Promise<Result> {
     const startup = this.#startup;
-    if (startup.isActive && !startup.isCold) await startup.waitForEngine(timeoutOf(this.#options.timeout));
+    if (startup.expectsHit) await startup.waitForEngine(timeoutOf(this.#options.timeout));
     if (startup.isActive) return this.#wrapEarly(key, load, options);
     const storing = startup.whenStored(key);
     if (storing) await storing;
@@ -321,14 +315,14 @@ export class Cache {
     if (hit) return [hit.value, "hits"];
     const { isCold } = startup;
     const report = (error: unknown) => void this.#report(error, key);
-    const finish = startup.begin(this.#newLease(key), this.#tagging(options));
+    const finish = startup.begin(this.#newLease(key), this.#tagging(options), report);
     let value: unknown;
     try {
       value = await this.#load(key, load);
     } catch (error) {
       void finish().catch(report);
       // An earlier visit may have stored the value.
-      const contents = isCold ? undefined : await this.#store.read(key, options).catch(report);
+      const contents = isCold ? undefined : await this.#readInTime(key, options).catch(report);
       const stored = contents && this.#toHit(key, contents);
       if (!stored) throw error;
       report(error);
@@ -347,8 +341,14 @@ export class Cache {
     }
   }
 
+  #readInTime(key: string, options: EntryOptions): Promise<Contents> {
+    const timeout = timeoutOf(this.#options.timeout);
+    const late = () => timeoutException(`the engine did not arrive within ${timeout} ms`);
+    return withTimeout(this.#store.read(key, options), timeout, late);
+  }
+
   #newLease(key: string, stale?: string): Load {
-    const id = this.#startup.dated(crypto.randomUUID());
+    const id = crypto.randomUUID();
     return { key, id, stale, lock: encode({ kind: "lock", body: String(this.#loadTimeout), id }) };
   }
 
@@ -437,7 +437,7 @@ export class Cache {
 
   /** Returns undefined for a value that is not to be cached. */
   #toEntry(value: unknown, { ttl, stale = 0, jitter = 0 }: Resolved, stamps: Stamps): Entry | undefined {
-    const fresh = milliseconds(ttl ?? Infinity, "ttl");
+    const fresh = this.#freshMs(ttl);
     if (value === undefined || fresh === 0) return undefined;
     const custom = this.#options.serialize ?? (this.#options.deserialize && JSON.stringify);
     const serialized = custom
@@ -446,16 +446,21 @@ export class Cache {
     if (serialized?.text === undefined) return undefined;
     const extra = fresh === Infinity ? 0 : milliseconds(stale, "stale");
     // A refresh replaces the entry only if it is unchanged, so an equal value that was set meanwhile must differ.
-    const id = this.#startup.dated(extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined);
+    const id = extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined;
     return {
       text: encode({ kind: serialized.format, body: serialized.text, stale: extra, stamps, id }),
       px: finite(Math.max(Math.round(fresh * (1 - jitter * Math.random())), 1) + extra),
     };
   }
 
+  #freshMs(ttl: Duration | undefined): number {
+    const ms = milliseconds(ttl ?? Infinity, "ttl");
+    return this.#keys.isVersioned && finite(ms) === undefined ? VERSION_TTL_MS : ms;
+  }
+
   /** Tags outlast their entries. While the TTL depends on an unknown value, they outlast the load. */
   #tagging({ tags = [], ttl, stale = 0 }: EntryOptions | Resolved): Tagging {
-    const fresh = typeof ttl === "function" ? this.#loadTimeout : milliseconds(ttl ?? Infinity, "ttl");
+    const fresh = typeof ttl === "function" ? this.#loadTimeout : this.#freshMs(ttl);
     return { tags, px: finite(fresh + milliseconds(stale, "stale") + 2 * this.#lockTtl) };
   }
 

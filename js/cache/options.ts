@@ -18,6 +18,11 @@ export interface EntryOptions<T = unknown> {
 export interface CacheOptions extends EntryOptions {
   /** Prefix of the cache's keys. Default: `cache:`. */
   prefix?: string;
+  /**
+   * Names the shape of the values. Change it when a deploy changes that shape. Each version has its own entries, which last 30 days
+   * without a `ttl`. `delete()`, `deleteByTag()` and `clear()` apply to all versions.
+   */
+  version?: string | number;
   /** Converts a value to a string. If only `deserialize` is given, the default is `JSON.stringify`. */
   serialize?: (value: unknown) => string;
   /** Converts the string back. If only `serialize` is given, the default is `JSON.parse`. */
@@ -39,6 +44,7 @@ export const ENTRY_OPTIONS: OptionNames<EntryOptions> = { ttl: 1, stale: 1, jitt
 export const CACHE_OPTIONS: OptionNames<CacheOptions> = {
   ...ENTRY_OPTIONS,
   prefix: 1,
+  version: 1,
   serialize: 1,
   deserialize: 1,
   lockTtl: 1,
@@ -47,6 +53,13 @@ export const CACHE_OPTIONS: OptionNames<CacheOptions> = {
   onError: 1,
   waitUntil: 1,
 };
+
+/** Returns the `version` option as a string. Throws if it is invalid, as an unset build variable can be. */
+export function versionOf({ version }: CacheOptions): string | undefined {
+  if (version === undefined) return undefined;
+  if (Number.isFinite(version) || (typeof version === "string" && version !== "")) return String(version);
+  throw new TypeError(`version must be a number or a non-empty string, got ${JSON.stringify(version)}`);
+}
 
 /** Throws for an invalid entry option. */
 export function checkEntryOptions({ ttl, stale, jitter }: EntryOptions): void {

@@ -4,7 +4,7 @@
 //
 //   STALE   how many of the key's last milliseconds the value is stale
 //   STAMPS  the record's tags, each with the stamp that it had before the value was loaded
-//   ID      distinguishes records with the same body. Clients of openSharedLazy() end it with "@" and the Unix time in ms
+//   ID      distinguishes records with the same body
 //
 //   KIND  BODY
 //   1     a value, as JSON
@@ -38,9 +38,6 @@ export function encode({ kind, body, stale = 0, stamps, id }: CacheRecord): stri
   const about = kind === "plain" ? (stamps ?? {}) : [KINDS.indexOf(kind), ...tagged];
   return `${JSON.stringify(id === undefined ? [stale, about] : [stale, about, id])}\n${body}`;
 }
-
-/** When the record was created, if its ID says so. */
-export const timeOf = ({ id }: CacheRecord): number | undefined => Number(id?.split("@")[1]) || undefined;
 
 /** Throws if the string is not a record. */
 export function decode(text: string): CacheRecord {

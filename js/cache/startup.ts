@@ -1,71 +1,84 @@
 // The part of a cache that works while a client of openSharedLazy() waits for its engine.
 //
-// wrap() queues the request for its lock, but runs the loader without waiting for the reply. The result stays here, and
-// replaces the lock later. An invalidation that runs after that request revokes the lock as usual. Another tab's may
-// run before it, and leaves no trace in a key. So the queue begins with INFO, and nothing is stored if that shows an
-// earlier deletion.
-//
-// If the key is occupied, the result replaces only a record from before its load. Tabs share a clock, so records carry
-// the time of their creation.
+// A load or a write queues the request for its lock, but does not wait for the reply. Its value stays here, and replaces the
+// lock later, unless an invalidation from any tab has come in between. Invalidations need no engine: see js/tabs/invalidations.ts.
+// A new value invalidates the stored one too, which would otherwise return after a reload.
 import { traitsOf } from "../client/backend.js";
-import type { EndpointTraits } from "../client/core/endpoint.js";
+import type { EndpointTraits, Invalidation } from "../client/core/endpoint.js";
+import { SESSIONS } from "../client/tracking-access.js";
+import { ClosedError } from "../errors/index.js";
 import type { AsyncClient } from "../index.js";
 import { atMost } from "../timing/timeouts.js";
 import { MAX_TIMER_MS, soon, timer } from "../timing/timers.js";
-import { decode, encode, timeOf } from "./record.js";
-import type { Contents, Entry, Lease, Store, Tagging } from "./store.js";
-
-/** `clear()` runs only SCAN if it finds no keys. */
-const DELETIONS = /^cmdstat_(?:del|unlink|scan|flush)/m;
+import { scopeOf } from "./below.js";
+import type { Keys } from "./keys.js";
+import { decode, encode } from "./record.js";
+import type { Claim, Contents, Entry, Lease, Store, Tagging } from "./store.js";
 
 /** A load or a write that has not reached the database. */
 interface Pending {
-  readonly tags: readonly string[];
+  readonly lease: Lease;
+  readonly tagging: Tagging;
+  readonly isLoad: boolean;
+  readonly beganAt: number;
   readonly clears: number | undefined;
-  readonly lock: string | undefined;
   value?: { text: string; expiresAt: number } | undefined;
-  isInvalid?: boolean;
-  /** Set once the loader has finished. It never rejects. */
+  /** A value that is replaced is not stored, but serves this cache object until the engine brings the newer one. */
+  fate?: "invalidated" | "replaced";
+  /** Set once the value is known. It never rejects. */
   storing?: Promise<void>;
 }
 
-/** For each client: whether no deletion ran before its queued commands. */
-const checks = new WeakMap<AsyncClient, Promise<boolean>>();
+type Target = Omit<Invalidation, "database">;
+
+/** A takeover fails if the key has changed in between, or does not hold valid UTF-8. */
+const MAX_TAKEOVERS = 3;
 
 const ignore = (): void => {};
 
-const valueOf = (entry: Entry | undefined): Pending["value"] =>
-  entry && { text: entry.text, expiresAt: Date.now() + (entry.px ?? Infinity) };
+/** A write's lock has no time to load. Unlike that of a load, it is never taken over by another load. */
+const WRITE_LOCK_BODY = "0";
+
+function isWriteLock(text: string): boolean {
+  try {
+    const { kind, body } = decode(text);
+    return kind === "lock" && body === WRITE_LOCK_BODY;
+  } catch {
+    return false;
+  }
+}
 
 export class Startup {
   readonly #client: AsyncClient;
   readonly #traits: EndpointTraits;
   readonly #store: Store;
+  readonly #keys: Keys;
+  readonly #onOutdated: (key: string) => void;
   readonly #pending = new Map<string, Pending>();
   readonly #watchers = new Set<{ key: string; check: () => void }>();
-  /** The last operation that later ones have to wait for. */
-  #barrier: Promise<void> | undefined;
   #waiting: Promise<void> | undefined;
 
-  constructor(client: AsyncClient, store: Store) {
+  /** `onOutdated` gets each key whose running load is of no use to later callers. */
+  constructor(client: AsyncClient, store: Store, keys: Keys, onOutdated: (key: string) => void) {
     this.#client = client;
     this.#traits = traitsOf(client);
     this.#store = store;
-    if (this.isCold) void this.#check();
+    this.#keys = keys;
+    this.#onOutdated = onOutdated;
   }
 
   get isActive(): boolean {
-    return this.#traits.isStarting?.() === true;
+    return this.#traits.invalidations !== undefined && this.#traits.isStarting?.() === true;
   }
 
-  /** Whether the store is empty, so that waiting for the engine cannot lead to a hit. */
+  /** Whether the store is empty. */
   get isCold(): boolean {
     return this.#traits.isColdStart?.() === true;
   }
 
-  /** Adds the current time to a record's ID, if this client can load before its engine arrives. */
-  dated<Id extends string | undefined>(id: Id): Id | string {
-    return this.#traits.isStarting ? `${id ?? ""}@${Date.now()}` : id;
+  /** Whether waiting for the engine may lead to a hit, and sooner than a loader would finish. */
+  get expectsHit(): boolean {
+    return this.isActive && !this.isCold && !this.#traits.startup!.needsDownload;
   }
 
   /** All callers share one timeout, so that consecutive calls do not add up. */
@@ -75,10 +88,15 @@ export class Startup {
 
   /** Returns a fresh value that is waiting to be stored. */
   find(key: string): Contents | undefined {
-    const { value, isInvalid, clears } = this.#pending.get(key) ?? {};
-    if (!value || isInvalid || clears !== this.#traits.clears?.count) return undefined;
+    const { value, fate, clears } = this.#pending.get(key) ?? {};
+    if (!value || fate === "invalidated" || clears !== this.#traits.clears?.count) return undefined;
     const record = decode(value.text);
     return Date.now() < value.expiresAt - (record.stale ?? 0) ? { text: value.text, record, isFresh: true } : undefined;
+  }
+
+  /** Returns a promise if the key's value has yet to be stored. */
+  whenStored(key: string): Promise<void> | undefined {
+    return this.#pending.get(key)?.storing;
   }
 
   /** Reports the changes and the expiry of a key's value until the engine arrives. Returns a function that stops. */
@@ -103,138 +121,156 @@ export class Startup {
     };
   }
 
-  /** Watchers run later, so that their loads are queued behind the operation that caused them. */
+  /** Watchers run later, so that their loads follow the operation that caused them. */
   #notify(key: string): void {
     for (const watcher of this.#watchers) if (watcher.key === key) soon(watcher.check);
   }
 
-  /** Returns the keys that match. */
-  invalidate(matches: (key: string, tags: readonly string[]) => boolean): string[] {
-    const found = [...this.#pending].filter(([key, { tags }]) => matches(key, tags));
-    for (const [key, pending] of found) {
-      pending.isInvalid = true;
-      this.#notify(key);
+  /** Invalidates keys in all tabs. `run` does that in the engine, and is not called before the first one has arrived. */
+  async invalidate(target: Target, run: () => Promise<void>): Promise<void> {
+    const log = this.#traits.invalidations;
+    if (this.isActive) {
+      if (!log!.record(this.#locate(target))) await this.#client.ping();
+    } else if (log?.hasEngine === false) {
+      // The next leader may never come. The command still has to follow the writes that are waiting for it.
+      const isRecorded = log.record(this.#locate(target));
+      if (isRecorded && target.pattern === undefined) run().catch(ignore);
+      else await run();
+    } else {
+      log?.announce(this.#locate(target));
+      await run();
     }
-    return found.map(([key]) => key);
   }
 
-  /** Lets `find()` return a value until its write has settled. */
-  remember(key: string, entry: Entry | undefined, tags: readonly string[], writing: Promise<void>): void {
-    const pending = this.#add(key, tags, undefined);
-    pending.value = valueOf(entry);
+  /** Invalidates the values that tabs have loaded without an engine, because the key is being written. */
+  announceWrite(key: string): void {
+    this.#traits.invalidations?.announce(this.#locate({ keys: [this.#keys.entry(key)] }));
+  }
+
+  #locate(target: Target): Invalidation {
+    scopeOf(this.#client)?.throwIfAborted();
+    const database = this.#client[SESSIONS]()?.source.database;
+    if (database === undefined) throw new ClosedError("this client");
+    return { ...target, database };
+  }
+
+  readonly #invalidated = ({ database, keys, pattern, replacesBefore }: Invalidation): void => {
+    if (database !== this.#client[SESSIONS]()?.source.database) return;
+    const names = new Set(keys);
+    for (const [key, pending] of this.#pending) {
+      const own = [this.#keys.entry(key), ...this.#keys.tags(pending.tagging.tags)];
+      if (pattern !== this.#keys.pattern && !own.some((name) => names.has(name))) continue;
+      if (replacesBefore === undefined) {
+        pending.fate = "invalidated";
+        this.#onOutdated(key);
+        this.#notify(key);
+      } else if (pending.isLoad && pending.beganAt < replacesBefore) pending.fate ??= "replaced";
+    }
+  };
+
+  /** Caches a value, and resolves once the engine has it. */
+  async write(key: string, entry: Entry | undefined, tagging: Tagging): Promise<void> {
+    const lease = { key, lock: encode({ kind: "lock", body: WRITE_LOCK_BODY, id: crypto.randomUUID() }) };
+    this.#outdate(key, undefined);
+    const pending = this.#add(lease, tagging, false);
+    this.#onOutdated(key);
     this.#notify(key);
-    void writing.catch(ignore).then(() => this.#remove(key, pending));
+    await this.#finish(pending, this.#store.claim(lease, tagging), entry);
   }
 
   /**
    * Queues the request for a lock. Call the returned function when the load has ended, with its entry if it has one.
-   * Its promise settles when the entry was stored or discarded.
+   * Its promise settles when the entry was stored or discarded. `report` gets the failure of a download.
    */
-  begin(lease: Lease, tagging: Tagging): (entry?: Entry, tagging?: Tagging) => Promise<void> {
+  begin(
+    lease: Lease,
+    tagging: Tagging,
+    report: (error: unknown) => void,
+  ): (entry?: Entry, tagging?: Tagging) => Promise<void> {
     const store = this.#store;
-    const { key } = lease;
-    const beganAt = Date.now();
-    const claim = Promise.all([this.#check(), store.claim(lease, tagging, this.#pending.get(key)?.lock)]);
-    const holding = claim.then(([, { text }]) => (text === lease.lock ? store.hold(lease) : undefined), ignore);
-    const pending = this.#add(key, tagging.tags, lease.lock);
-    const commit = async (finalTagging: Tagging | undefined): Promise<void> => {
-      void holding.then((stop) => stop?.());
-      const [isFirst, { text, stamps }] = await claim;
-      const { value } = pending;
-      const px = value ? value.expiresAt - Date.now() : 0;
-      const entry =
-        isFirst && px > 0
-          ? { text: encode({ ...decode(value!.text), stamps }), px: px === Infinity ? undefined : px }
-          : undefined;
-      if (text !== lease.lock) {
-        const latest = this.#pending.get(key)?.value ?? value;
-        if (!value || pending.isInvalid || latest !== value) return;
-        // Other clients run DEL with each write, so their undated records are old if there was none.
-        return this.#replaceOlder(key, beganAt, isFirst ? text : undefined, entry, finalTagging);
-      }
-      if (!entry) return store.release(lease);
-      await store.commit(lease, entry, finalTagging, false).catch((error: unknown) => {
-        void store.abandon(lease);
-        throw error;
-      });
-    };
+    const pending = this.#add(lease, tagging, true);
+    const claim = store.claim(lease, tagging).catch(async (error: unknown) => {
+      if (!this.isActive) throw error;
+      report(error);
+      await this.#traits.startup!.started;
+      if (!this.#isCurrent(pending)) return undefined;
+      return store.claim(lease, tagging);
+    });
+    const holding = claim.then((found) => (found?.text === lease.lock ? store.hold(lease) : undefined), ignore);
     return (entry, finalTagging) => {
-      pending.value = valueOf(entry);
-      if (entry && this.find(key)) this.#notify(key);
-      const storing = commit(finalTagging);
-      pending.storing = storing.catch(ignore).then(() => this.#remove(key, pending));
-      return storing;
+      void holding.then((stop) => stop?.());
+      return this.#finish(pending, claim, entry, finalTagging);
     };
   }
 
-  /**
-   * Replaces a record from before `time`. Without `entry`, it deletes the record, because a caller has seen a newer
-   * value. It repeats in case another tab has put its own, older result there in between.
-   */
-  async #replaceOlder(
-    key: string,
-    time: number,
-    knownOld: string | undefined,
+  #finish(
+    pending: Pending,
+    claim: Promise<Claim | undefined>,
     entry: Entry | undefined,
-    tagging: Tagging | undefined,
+    finalTagging?: Tagging,
   ): Promise<void> {
-    for (let tried: string | undefined; ;) {
-      const { text, record } = await this.#store.read(key, { tags: tagging?.tags, ignoresAge: true });
-      if (text === null || text === tried || text === entry?.text) return;
-      const createdAt = record && timeOf(record);
-      const isOlder = createdAt ? createdAt < time : text === knownOld;
-      if (!isOlder) return;
-      await this.#store.commit({ key, lock: text }, entry, tagging, false);
-      tried = text;
-    }
+    const { key } = pending.lease;
+    pending.value = entry && { text: entry.text, expiresAt: Date.now() + (entry.px ?? Infinity) };
+    if (entry && this.find(key)) this.#notify(key);
+    const storing = this.#commit(pending, claim, finalTagging);
+    pending.storing = storing.catch(ignore).then(() => this.#remove(pending));
+    return storing;
   }
 
-  /** Keeps a cache's operations in order. The client's queue does that only for those with one round trip. */
-  inOrder<T>(work: () => Promise<T>, hasSeveralSteps = false): Promise<T> {
-    const { isActive } = this;
-    if (isActive) void this.#check();
-    const result = this.#barrier?.then(work) ?? work();
-    if (this.#barrier || (isActive && hasSeveralSteps)) {
-      const end = () => void (this.#barrier === barrier && (this.#barrier = undefined));
-      const barrier: Promise<void> = (this.#barrier = result.then(end, end));
-    }
-    return result;
+  async #commit(pending: Pending, claim: Promise<Claim | undefined>, finalTagging: Tagging | undefined): Promise<void> {
+    const store = this.#store;
+    const { lease, tagging, isLoad, value } = pending;
+    claim.catch(ignore);
+    if (isLoad && value && this.#isCurrent(pending)) this.#outdate(lease.key, pending.beganAt);
+    const found = await claim;
+    if (!found) return;
+    // A tab that has loaded the key since did so only because it could not see this write.
+    if (!isLoad && this.#isCurrent(pending)) this.#outdate(lease.key, Date.now() + 1);
+    let { text } = found;
+    // The key holds an older value, or the lock of a caller that began earlier. A write insists.
+    const mayTakeOver = () => !isLoad || (value !== undefined && text === found.text && !isWriteLock(text));
+    for (
+      let tries = 0;
+      tries < MAX_TAKEOVERS && text !== lease.lock && this.#isCurrent(pending) && mayTakeOver();
+      tries++
+    )
+      ({ text } = await store.claim(lease, tagging, text));
+    if (text !== lease.lock) return;
+    const px = value ? value.expiresAt - Date.now() : 0;
+    const mayBeOutdated = isLoad && this.#traits.invalidations!.mayHaveMissed;
+    if (px <= 0 || mayBeOutdated || !this.#isCurrent(pending)) return store.release(lease);
+    const entry = {
+      text: encode({ ...decode(value!.text), stamps: found.stamps }),
+      px: px === Infinity ? undefined : px,
+    };
+    await store.commit(lease, entry, finalTagging).catch((error: unknown) => {
+      void store.abandon(lease);
+      throw error;
+    });
   }
 
-  /** Returns a promise if the key's loaded value has yet to be stored. */
-  whenStored(key: string): Promise<void> | undefined {
-    return this.#pending.get(key)?.storing;
+  #outdate(key: string, replacesBefore: number | undefined): void {
+    const log = this.#traits.invalidations!;
+    const invalidation = this.#locate({ keys: [this.#keys.entry(key)], replacesBefore });
+    if (this.isActive && !this.isCold) log.record(invalidation);
+    else log.announce(invalidation);
   }
 
-  #add(key: string, tags: readonly string[], lock: string | undefined): Pending {
-    const pending = { tags, lock, clears: this.#traits.clears?.count };
-    this.#pending.set(key, pending);
+  #isCurrent({ fate, clears }: Pending): boolean {
+    return fate === undefined && clears === this.#traits.clears?.count;
+  }
+
+  #add(lease: Lease, tagging: Tagging, isLoad: boolean): Pending {
+    const pending = { lease, tagging, isLoad, beganAt: Date.now(), clears: this.#traits.clears?.count };
+    const previous = this.#pending.get(lease.key);
+    if (previous) previous.fate ??= "replaced";
+    this.#pending.set(lease.key, pending);
+    this.#traits.invalidations!.listeners.add(this.#invalidated);
     return pending;
   }
 
-  #remove(key: string, pending: Pending): void {
-    if (this.#pending.get(key) === pending) this.#pending.delete(key);
-  }
-
-  #check(): Promise<boolean> {
-    const client = this.#client;
-    if (!checks.has(client)) checks.set(client, hasNoDeletions(client));
-    return checks.get(client)!;
-  }
-}
-
-async function hasNoDeletions(client: AsyncClient): Promise<boolean> {
-  // A frozen page can miss a whole leader term, whose counters are gone.
-  let wasFrozen = false;
-  const onFreeze = () => (wasFrozen = true);
-  globalThis.document?.addEventListener("freeze", onFreeze);
-  try {
-    return !DELETIONS.test(String(await client.call("INFO", "commandstats"))) && !wasFrozen;
-  } catch {
-    // The requests for locks have failed too, and report the error.
-    checks.delete(client);
-    return false;
-  } finally {
-    globalThis.document?.removeEventListener("freeze", onFreeze);
+  #remove(pending: Pending): void {
+    if (this.#pending.get(pending.lease.key) === pending) this.#pending.delete(pending.lease.key);
+    if (this.#pending.size === 0) this.#traits.invalidations!.listeners.delete(this.#invalidated);
   }
 }

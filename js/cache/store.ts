@@ -1,13 +1,8 @@
-// The keys of a cache, and the requests that read and write them. record.ts describes their contents.
-//
-//   k:KEY   the value, or the lock of the caller that is loading it. Sharing one key lets a single round trip either
-//           read the value or take the lock, and makes every write or deletion revoke the lock
-//   l:KEY   the lock of the caller that is refreshing a stale value
-//   o:…     created by callers that wait for a load, to receive its outcome if it stores no value
-//   t:TAG   a tag's stamp. Deleting it invalidates every record that carries the stamp
+// The requests that read and write a cache. keys.ts describes its keys, and record.ts their contents.
 import type { AsyncClient } from "../index.js";
 import type { Reply } from "../resp/codec.js";
-import { literally, matching } from "./below.js";
+import { matching } from "./below.js";
+import { type Keys, VERSION_TTL_MS } from "./keys.js";
 import { type CacheRecord, decode, type Stamps } from "./record.js";
 import { checked, type Command, expiry, isErrorReply, Requests, type Step } from "./requests.js";
 
@@ -46,6 +41,12 @@ export interface Lease {
   stale?: string | undefined;
 }
 
+/** The outcome of an attempt to take a lock. `text` is what the key then holds. */
+export interface Claim {
+  text: string;
+  stamps: Stamps;
+}
+
 /** Work that is added to a read. */
 export interface Extras {
   /** Takes the lock if the key holds `expected`, or is missing if that is null. */
@@ -72,49 +73,38 @@ export interface Contents {
 
 export class Store {
   readonly #requests: Requests;
-  readonly #prefix: string;
+  readonly #keys: Keys;
   readonly #lockTtl: number;
 
-  constructor(client: AsyncClient, prefix: string, lockTtlMs: number, timeoutMs: number) {
+  constructor(client: AsyncClient, keys: Keys, lockTtlMs: number, timeoutMs: number) {
     this.#requests = new Requests(client, timeoutMs);
-    this.#prefix = prefix;
+    this.#keys = keys;
     this.#lockTtl = lockTtlMs;
   }
 
-  #entryKey(key: string): string {
-    return `${this.#prefix}k:${key}`;
-  }
-
   #lockKey({ key, stale }: Lease): string {
-    return stale === undefined ? this.#entryKey(key) : `${this.#prefix}l:${key}`;
-  }
-
-  /** In the entry's hash slot where possible, so that a waiter cannot see the lock gone and the outcome missing. */
-  #outcomeKey(key: string): string {
-    const entryKey = this.#entryKey(key);
-    return `${this.#prefix}o:${/[{}]/.test(entryKey) ? key : `{${entryKey}}`}`;
-  }
-
-  #tagKeys(tags: readonly string[]): string[] {
-    return tags.map((tag) => `${this.#prefix}t:${tag}`);
+    return stale === undefined ? this.#keys.entry(key) : this.#keys.refreshLock(key);
   }
 
   /** The keys that decide whether an entry is valid: its own, and those of its tags with the stamps that it expects. */
   keysOf(key: string, stamps: Stamps = {}): { entry: string; tags: Map<string, string> } {
-    const names = this.#tagKeys(Object.keys(stamps));
-    return { entry: this.#entryKey(key), tags: new Map(Object.values(stamps).map((stamp, at) => [names[at]!, stamp])) };
+    const names = this.#keys.tags(Object.keys(stamps));
+    return {
+      entry: this.#keys.entry(key),
+      tags: new Map(Object.values(stamps).map((stamp, at) => [names[at]!, stamp])),
+    };
   }
 
   /** Whether a plain read should be tried before a request that also takes the lock. */
   readsFirst(key: string, { tags }: Hints): boolean {
     const { client, traits } = this.#requests;
     if (traits.reads !== undefined || traits.readCache || refused.has(client)) return true;
-    return !tags?.length && traits.isCached?.(this.#entryKey(key)) === true;
+    return !tags?.length && traits.isCached?.(this.#keys.entry(key)) === true;
   }
 
   async read(key: string, hints: Hints, extras?: Extras): Promise<Contents> {
     const requests = this.#requests;
-    const name = this.#entryKey(key);
+    const name = this.#keys.entry(key);
     // The time to live of a key that never expires.
     const assumedTtl = hints.ignoresAge ? -1 : undefined;
     if (!extras && requests.traits.reads === "in-process") {
@@ -124,7 +114,7 @@ export class Store {
     if (!extras && requests.traits.readCache) return this.#readCached(name, hints);
     const { tags = [] } = hints;
     const { claim, tagging, awaitsOutcome, readsOutcome } = extras ?? {};
-    const outcomeKey = readsOutcome ? this.#outcomeKey(key) : "";
+    const outcomeKey = readsOutcome ? this.#keys.outcome(key) : "";
     const writes: Step[] = tagging ? this.#stampCommands(tagging) : [];
     if (claim?.expected === null) writes.push(["SET", name, claim.lock, "NX", "PX", this.#lockTtl]);
     else if (claim) writes.push({ key: name, expected: claim.expected, value: claim.lock, px: this.#lockTtl });
@@ -136,7 +126,7 @@ export class Store {
     const reads: Command[] = readsTtl ? [["PTTL", name]] : [];
     reads.push(["GET", name]);
     if (readsOutcome) reads.push(["GET", outcomeKey]);
-    if (tags.length > 0) reads.push(["MGET", ...this.#tagKeys(tags)]);
+    if (tags.length > 0) reads.push(["MGET", ...this.#keys.tags(tags)]);
 
     const isCacheable = tags.length === 0 && !readsOutcome && !claim?.expected;
     const replies = await requests.send([...writes, ...reads], { isCacheable });
@@ -162,7 +152,7 @@ export class Store {
       ["PTTL", name],
       ["GET", name],
     ];
-    if (tags.length > 0) reads.push(["MGET", ...this.#tagKeys(tags)]);
+    if (tags.length > 0) reads.push(["MGET", ...this.#keys.tags(tags)]);
     const [pttl, text, found] = checked(await requests.readCached(reads)) as [number, string | null, Reply[]];
     const known = new Map(tags.map((tag, at) => [tag, found[at]!]));
     const stamped = mayRepeat && text !== null ? tagsOf(text) : [];
@@ -188,7 +178,7 @@ export class Store {
     let current = tags.map((tag) => known?.get(tag));
     if (current.includes(undefined) || (stale > 0 && pttl === undefined)) {
       const { client, traits } = this.#requests;
-      const commands: Command[] = tags.length > 0 ? [["MGET", ...this.#tagKeys(tags)]] : [];
+      const commands: Command[] = tags.length > 0 ? [["MGET", ...this.#keys.tags(tags)]] : [];
       if (stale > 0) commands.push(["PTTL", name]);
       const replies = await (traits.reads === "in-process"
         ? Promise.all(commands.map((command) => client.call(...command)))
@@ -199,7 +189,7 @@ export class Store {
     const isInvalid = () => tags.some((tag, at) => stamps![tag] !== current[at]);
     if (this.#requests.traits.readsLag && isInvalid()) {
       // The entry may be newer than this client's view of a tag in another shard.
-      const names = this.#tagKeys(tags);
+      const names = this.#keys.tags(tags);
       const replies = await this.#requests.send([...names.map(emptyWrite), ["MGET", ...names]]);
       current = checked(replies.slice(-1))[0] as Reply[];
     }
@@ -218,13 +208,13 @@ export class Store {
     if (tagging.tags.length === 0) return [];
     const stamp = crypto.randomUUID().slice(0, 13);
     const create = (name: string): Command => ["SET", name, stamp, "NX", "GET", ...expiry(tagging.px)];
-    return [...this.#tagKeys(tagging.tags).map(create), ...this.#extendCommands(tagging)];
+    return [...this.#keys.tags(tagging.tags).map(create), ...this.#extendCommands(tagging)];
   }
 
   #extendCommands(tagging: Tagging | undefined): Command[] {
     if (!tagging) return [];
     const { tags, px } = tagging;
-    return this.#tagKeys(tags).map((name) => (px === undefined ? ["PERSIST", name] : ["PEXPIRE", name, px, "GT"]));
+    return this.#keys.tags(tags).map((name) => (px === undefined ? ["PERSIST", name] : ["PEXPIRE", name, px, "GT"]));
   }
 
   /** Takes the lock for refreshing a stale entry. Returns the stamps, or undefined if no refresh is needed. */
@@ -233,20 +223,16 @@ export class Store {
     const take: Command = ["SET", name, lease.lock, "NX", "PX", this.#lockTtl];
     const [, holder] = checked(await this.#requests.send([take, ["GET", name]]));
     if (holder !== lease.lock) return undefined;
-    const commands = [...this.#stampCommands(tagging), ["GET", this.#entryKey(lease.key)] as const];
+    const commands = [...this.#stampCommands(tagging), ["GET", this.#keys.entry(lease.key)] as const];
     const replies = checked(await this.#requests.send(commands));
     if (replies.at(-1) === lease.stale) return stampsFrom(tagging, commands, replies);
     await this.release(lease);
     return undefined;
   }
 
-  /** Takes the lock if the key is empty or holds this caller's `previous` lock. `text` is what the key then holds. */
-  async claim(
-    { key, lock }: Lease,
-    tagging: Tagging,
-    previous: string | undefined,
-  ): Promise<{ text: string; stamps: Stamps }> {
-    const name = this.#entryKey(key);
+  /** Takes the lock if the key is empty or holds `previous`. */
+  async claim({ key, lock }: Lease, tagging: Tagging, previous?: string): Promise<Claim> {
+    const name = this.#keys.entry(key);
     const steps: Step[] = this.#stampCommands(tagging);
     if (previous) steps.push({ key: name, expected: previous });
     steps.push(["SET", name, lock, "NX", "GET", "PX", this.#lockTtl]);
@@ -269,15 +255,17 @@ export class Store {
     };
   }
 
-  /**
-   * Stores a loaded value unless the key has changed, and releases the lock. Without `entry`, it deletes the key.
-   * Unless it `cleansUp`, the outcome key is left to expire, because a tab that is starting takes DEL for an invalidation.
-   */
-  async commit(lease: Lease, entry: Entry | undefined, tagging: Tagging | undefined, cleansUp = true): Promise<void> {
+  /** Stores a loaded value unless the key has changed, and releases the lock. Without `entry`, it deletes the key. */
+  async commit(lease: Lease, entry: Entry | undefined, tagging: Tagging | undefined): Promise<void> {
     const { key, lock, stale } = lease;
-    const write = { key: this.#entryKey(key), expected: stale ?? lock, value: entry?.text, px: entry?.px };
-    const cleanUp = stale === undefined ? [["DEL", this.#outcomeKey(key)] as const] : this.#releaseSteps(lease);
-    checked(await this.#requests.send([...this.#extendCommands(tagging), write, ...(cleansUp ? cleanUp : [])]));
+    const write = { key: this.#keys.entry(key), expected: stale ?? lock, value: entry?.text, px: entry?.px };
+    const cleanUp = stale === undefined ? [["DEL", this.#keys.outcome(key)] as const] : this.#releaseSteps(lease);
+    checked(await this.#requests.send([...this.#extendCommands(tagging), write, ...cleanUp, ...this.#retire(key)]));
+  }
+
+  /** An entry from before the cache had a version must not stay forever either. */
+  #retire(key: string): Command[] {
+    return this.#keys.isVersioned ? [["PEXPIRE", this.#keys.unversioned(key), VERSION_TTL_MS, "NX"]] : [];
   }
 
   /** Releases a lock without storing a value. `outcome` is written only if a caller is waiting for it. */
@@ -293,26 +281,27 @@ export class Store {
   #releaseSteps(lease: Lease, outcome?: string): Step[] {
     const release = { key: this.#lockKey(lease), expected: lease.lock };
     if (outcome === undefined || lease.stale !== undefined) return [release];
-    return [["SET", this.#outcomeKey(lease.key), outcome, "XX", "KEEPTTL"], release];
+    return [["SET", this.#keys.outcome(lease.key), outcome, "XX", "KEEPTTL"], release];
   }
 
   /** Replaces or deletes an entry unconditionally. */
   async write(key: string, entry: Entry | undefined, tagging?: Tagging): Promise<void> {
-    const name = this.#entryKey(key);
+    const name = this.#keys.entry(key);
     const steps: Command[] = [
       ...this.#extendCommands(tagging),
-      ["DEL", `${this.#prefix}l:${key}`],
+      ["DEL", this.#keys.refreshLock(key)],
       entry ? ["SET", name, entry.text, ...expiry(entry.px)] : ["DEL", name],
+      ...this.#retire(key),
     ];
     checked(await this.#requests.send(steps, { isRequired: true, isOnce: true }));
   }
 
   delete(keys: readonly string[]): Promise<void> {
-    return this.#remove(keys.flatMap((key) => [`${this.#prefix}l:${key}`, this.#entryKey(key)]));
+    return this.#remove(this.#keys.toDelete(keys));
   }
 
   deleteTags(tags: readonly string[]): Promise<void> {
-    return this.#remove(this.#tagKeys(tags));
+    return this.#remove(this.#keys.tags(tags));
   }
 
   async #remove(names: readonly string[]): Promise<void> {
@@ -322,8 +311,7 @@ export class Store {
   }
 
   async clear(): Promise<void> {
-    const match = `${literally(this.#prefix)}[klot]:*`;
-    for await (const names of matching(this.#requests.client, match)) await this.#remove(names);
+    for await (const names of matching(this.#requests.client, this.#keys.pattern)) await this.#remove(names);
   }
 }
 

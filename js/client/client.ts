@@ -12,11 +12,13 @@ import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } 
 import type { Instance } from "../database/instance.js";
 import type { AttachedStore } from "../database/store/attached.js";
 import type { Recovered } from "../engine/recovered.js";
-import { executors, LocalExecutor, AsyncClient } from "./portable.js";
+import { LocalExecutor } from "./local-executor.js";
+import { sessionsOf } from "./local-sessions.js";
+import { executors, AsyncClient } from "./portable.js";
 import type { Reply } from "../resp/codec.js";
 import { scan, scanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type Script, type ScriptOptions } from "./script.js";
-import { type Listener, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
+import { type Listener, type SubscribeOptions, Subscription } from "./subscription.js";
 
 /** Every command that does not wait is a method: see {@link Commands}. */
 export interface Cachelet<B = string> extends Sync<Commands<B>> {}

@@ -4,16 +4,16 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Many } from "../engine/types.js";
 import { isBytes } from "../resp/bytes.js";
-import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
-import type { Connection, Instance, Transport } from "../database/instance.js";
+import { ClosedError, ReplyError } from "../errors/index.js";
+import type { Connection, Transport } from "../database/instance.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { checkOptions, type Size, toBytes } from "../errors/options.js";
 import { FrameReader } from "../resp/frames.js";
 import { isValue } from "./arguments.js";
 import type { Backend, Subscriber } from "./backend.js";
-import { soon, timer } from "../timing/timers.js";
+import { soon } from "../timing/timers.js";
 import { readText } from "../resp/text.js";
-import { type Waiter, waitersOf } from "../database/waiters.js";
+import type { Waiter } from "../database/waiters.js";
 
 /** A message as it was published. */
 export interface Message<B = string> {
@@ -73,55 +73,6 @@ export interface Sessions {
   hasOutput?(connection: Connection): boolean;
   /** What comes for a waiter is given to it by its own {@link attend}, nobody else's. */
   readonly isForRequests?: boolean;
-}
-
-/** Longest time that timers know, in milliseconds. */
-const LONG = 0x7fffffff;
-
-/** The sessions of an engine in this program. */
-export function sessionsOf(instance: Instance): Sessions {
-  return {
-    isForRequests: instance.isForRequests,
-    connect(transport) {
-      const connection = instance.connect(transport, { internal: true });
-      if (instance.isForRequests) instance.door.rarely((engine) => engine.set_asking(connection.id!));
-      return connection;
-    },
-    hasOutput: ({ id }) => !instance.closed && instance.door.output(id!, 1).length > 0,
-    whyEnded() {
-      if (!instance.closed) return new ClosedError("this session");
-      try {
-        instance.door.nextTick();
-      } catch (error) {
-        if (error instanceof EngineLostError) return error;
-      }
-      return undefined;
-    },
-    attend(waiter) {
-      if (waiter && instance.isForRequests) return waitersOf(instance).attend(waiter);
-      let callOff: (() => void) | undefined;
-      let isOver = false;
-      const arm = () => {
-        if (isOver || instance.closed) return;
-        const at = instance.door.nextTick();
-        const pass = () => {
-          if (!instance.closed) instance.tick();
-          arm();
-        };
-        try {
-          // Also without a deadline: Workers cancel a request that waits for nothing of their own.
-          callOff = timer(pass, at < 0 ? LONG : Math.min(Math.max(at - Date.now(), 1), LONG));
-        } catch {
-          // Outside of a request Workers have no timers.
-        }
-      };
-      arm();
-      return () => {
-        isOver = true;
-        callOff?.();
-      };
-    },
-  };
 }
 
 /** Subscribes on a new session of an engine in this thread, which confirms or refuses at once. */

@@ -1,6 +1,7 @@
 // Loads the engine in browsers: from the wasm file, or from a JavaScript module that embeds it if the bundler left the file out.
 import { whenImported } from "../timing/stalls.js";
 import { fetchEmbedded } from "./fetch-embedded.js";
+import { importedUrl } from "./imported-url.js";
 import { explainPolicy } from "./policy.js";
 
 type Global = { CACHELET_INLINE?: boolean };
@@ -19,6 +20,7 @@ const RETRY_STALL_TICKS = 24;
 const TICK_MS = 2_500;
 
 let compiling: Promise<WebAssembly.Module> | undefined;
+let hasFailed = false;
 
 /** The engine, once it has loaded. */
 export let compiled: WebAssembly.Module | undefined;
@@ -34,6 +36,24 @@ export function loadEngine(source?: string | URL): Promise<WebAssembly.Module> {
 /** {@link loadEngine} for functions that open a database asynchronously. */
 export function loadEngineToOpen(): Promise<WebAssembly.Module> {
   return once(() => loadDefault(importEmbedded));
+}
+
+/**
+ * Whether {@link loadEngineToOpen} would download the engine, because the HTTP cache lacks it. False if that is unknown: a
+ * page can ask only about its own origin, and only before the download has begun. Chromium logs a miss in the console.
+ */
+export async function engineNeedsDownload(): Promise<boolean> {
+  let url: URL;
+  try {
+    const isEmbedded = (globalThis as Global).CACHELET_INLINE !== false && prefersEmbedded(importEmbedded);
+    url = (isEmbedded && importedUrl(importEmbedded, import.meta.url)) || fileUrl();
+  } catch {
+    return false;
+  }
+  if (compiling || isInlined(importEmbedded) || url.origin !== globalThis.origin) return false;
+  const cached = await fetch(url, { cache: "only-if-cached", mode: "same-origin" }).catch(() => undefined);
+  cached?.body?.cancel().catch(() => {});
+  return !cached?.ok;
 }
 
 /**
@@ -60,9 +80,12 @@ function importUnlessRollup(): ReturnType<Importer> {
     : import("../wasm/packed.js" + "");
 }
 
-/** Replaces the import that a service worker has refused. Vite's builds and webpack drop this code too. */
-function fetchInServiceWorker(importer: Importer): ReturnType<typeof fetchEmbedded> | undefined {
-  return (import.meta as Meta).webpack || (import.meta as Meta).env?.PROD || !("skipWaiting" in globalThis)
+/**
+ * Replaces an import that a service worker has refused, or whose earlier failure the browser remembers. Vite's builds and webpack
+ * drop this code too.
+ */
+function fetchInsteadOfImport(importer: Importer): ReturnType<typeof fetchEmbedded> | undefined {
+  return (import.meta as Meta).webpack || (import.meta as Meta).env?.PROD || !(hasFailed || "skipWaiting" in globalThis)
     ? undefined
     : fetchEmbedded(String(importer), import.meta.url).catch(() => undefined);
 }
@@ -73,6 +96,7 @@ function once(load: () => Promise<WebAssembly.Module>): Promise<WebAssembly.Modu
     (module) => (compiled = module),
     (error: unknown) => {
       compiling = undefined;
+      hasFailed = true;
       throw explainPolicy(error);
     },
   ));
@@ -83,10 +107,12 @@ function fileUrl(): URL {
   return new URL("../wasm/cachelet.wasm", import.meta.url);
 }
 
+/** Bundlers that do not split code rewrite the import like this. The page then has the engine already. */
+const isInlined = (importer: Importer): boolean => String(importer).includes("Promise.resolve(");
+
 /** Guesses from the bundler's rewrites which engine to try first. A wrong guess costs a request, but still loads the engine. */
 function prefersEmbedded(importer: Importer): boolean {
-  // Bundlers that do not split code rewrite the import like this. The page then has the engine already.
-  if (String(importer).includes("Promise.resolve(")) return true;
+  if (isInlined(importer)) return true;
   // A bundler that rewrote the import but not the URL did not emit the file, and requesting it would log a 404.
   return !ORIGINAL_PATH.test(String(importer)) && ORIGINAL_PATH.test(String(fileUrl));
 }
@@ -97,7 +123,7 @@ async function loadDefault(importer: Importer): Promise<WebAssembly.Module> {
   const tryImport = () => {
     const importing = importer()?.then(
       (module): typeof module | null => module ?? null,
-      () => fetchInServiceWorker(importer),
+      () => fetchInsteadOfImport(importer),
     );
     return importing && whenImported("the embedded engine", importing);
   };

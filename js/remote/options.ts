@@ -1,5 +1,5 @@
 // The options of `connect()`.
-import type { CacheLimitOptions } from "../client/core/reply-cache.js";
+import type { CacheLimitOptions } from "../client/core/cache-limits.js";
 import type { ConnectionOptions } from "../client/core/tcp.js";
 import type { AsyncClient } from "../client/portable.js";
 import type { Dial } from "../database/links.js";

@@ -1,7 +1,8 @@
 // The client for a password or the full token. It is loaded on demand, so that a page with a scoped token does not need it.
 import type { Endpoint } from "../client/core/endpoint.js";
 import { Pool } from "../client/core/pool.js";
-import { cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
+import { cacheLimits } from "../client/core/cache-limits.js";
+import { ReplyCache } from "../client/core/reply-cache.js";
 import { serverEndpoint } from "../client/core/tcp.js";
 import { AsyncClient } from "../client/portable.js";
 import { invalidUrl, parseRedisUrl, parseWebSocketUrl } from "../resp/url.js";

@@ -188,7 +188,9 @@ export class SessionManager<Data> implements Sessions<Data> {
     const clears = clearsOf(this.#db)!;
     const generation = clears.count;
     // If two tabs sign in after the same wipe, only one creates the record. The other starts over.
-    const wasCreated = await this.#untilCleared(this.#client.msetnx(keysAt(Date.now())).catch(ignoreInterruption));
+    const create = ["MSETNX", ...Object.entries(keysAt(Date.now())).flat()];
+    const creating = this.#startup?.runEarly(create) ?? this.#client.call(...create);
+    const wasCreated = await this.#untilCleared(creating.catch(ignoreInterruption));
     if (generation !== clears.count) {
       // A reason from before this sign-in says nothing about that wipe.
       this.#endReason = undefined;

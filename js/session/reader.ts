@@ -1,6 +1,7 @@
 // Reads the session's keys from the leader, or from the store's summary while there is no engine.
 import type { StartupAccess, StringValues } from "../client/core/endpoint.js";
 import type { AsyncClient } from "../index.js";
+import type { Reply } from "../resp/codec.js";
 import { pendingActivity } from "./activity.js";
 import { type Contents, contentsOf, STATE_KEYS } from "./record.js";
 
@@ -19,12 +20,17 @@ function readKeys(db: AsyncClient, startup: StartupAccess | undefined): Promise<
   const fromLeader = () => db.mget(STATE_KEYS).then(contentsOf);
   if (!startup) return fromLeader();
   return new Promise((resolve, reject) => {
+    let early: Promise<void> | undefined;
+    const useReply = (reply: Reply): void => resolve(contentsOf(reply as (string | null)[]));
     const useSummary = (): void => {
       const summary = startup.values;
       if (summary) resolve({ ...contentsOf(STATE_KEYS.map((key) => summary[key])), summary });
+      else early = startup.runEarly(["MGET", ...STATE_KEYS])?.then(useReply, () => {});
     };
-    if (startup.values) return useSummary();
+    useSummary();
+    if (startup.values) return;
     const stop = startup.watch(STATE_KEYS, useSummary);
-    void fromLeader().then(resolve, reject).finally(stop);
+    const fail = async (error: unknown) => (await early, reject(error));
+    void fromLeader().then(resolve, fail).finally(stop);
   });
 }

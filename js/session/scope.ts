@@ -23,12 +23,14 @@ export class Scope implements Clears {
   readonly client: AsyncClient;
   readonly #controller = new AbortController();
   readonly #shared: SessionBackend;
+  readonly #isStarting: EndpointTraits["isStarting"];
   readonly #confirm: () => Promise<void> | undefined;
 
   /** `confirm` returns a promise if the session may have expired, and ends the scope before resolving if it has. */
   constructor(db: AsyncClient, confirm: () => Promise<void> | undefined) {
     this.#shared = db[SESSIONS]()!.source as SessionBackend;
     this.#confirm = confirm;
+    this.#isStarting = (traitsOf(db) as EndpointTraits).isStarting;
     // Importing the class would add the engine's bindings to this entry point.
     const Client = db.constructor as typeof AsyncClient;
     // Only the database's own connection has a read cache, so sessions share it.
@@ -47,13 +49,18 @@ export class Scope implements Clears {
   async guard<T>(send: () => Promise<T>): Promise<T> {
     this.signal.throwIfAborted();
     try {
-      const reply = await send();
+      const reply = await (this.#isStarting?.() ? this.#untilEnd(send()) : send());
       const confirming = this.signal.aborted ? undefined : this.#confirm();
       if (confirming) await confirming;
       return reply;
     } finally {
       this.signal.throwIfAborted();
     }
+  }
+
+  /** A command may wait for the engine for much longer than the session lasts. */
+  #untilEnd<T>(reply: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => void reply.then(resolve, reject).finally(this.onEnd(reject)));
   }
 
   /** Calls `listener` when the scope ends. Returns a function that cancels this. */

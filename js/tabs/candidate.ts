@@ -2,12 +2,13 @@
 import type { Instance } from "../database/instance.js";
 import { StorageTakenError } from "../errors/index.js";
 import { backoff } from "../timing/backoff.js";
+import { atMost } from "../timing/timeouts.js";
 import { unthrottledSleep } from "../timing/unthrottled.js";
 import { isSlim } from "./build.js";
 import { type LeaderOptions, openAsLeader, type Term } from "./leader.js";
 import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
-import { SILENCE } from "./protocol.js";
+import { type Preview, SILENCE } from "./protocol.js";
 import type { Reign } from "./reign.js";
 
 /** A tab that lost the lead while it was opening the store may still take the store, and gives it back at once. */
@@ -15,6 +16,9 @@ const TAKEN_RETRIES = 2;
 
 /** How long a leader may wait for its engine before another tab gets to try. */
 const ENGINE_TIMEOUT_MS = 2_000;
+
+/** The HTTP cache responds late if another tab is downloading the same file. */
+const CACHE_TIMEOUT_MS = 1_000;
 
 /** Commands fail until the next download, so this stays short. Jitter can double it. */
 const MAX_BACKOFF_MS = 8_000;
@@ -34,9 +38,18 @@ export type Opened = { instance: Instance } | Failure;
 /** Ends an attempt to lead, while its download continues. The application never sees it. */
 class SlowEngineError extends Error {}
 
+export interface EngineSource {
+  load(): Promise<Engine>;
+  /** Whether {@link load} would have to download the engine. It must be asked first, and never rejects. */
+  needsDownload(): Promise<boolean>;
+}
+
 export class Candidate {
   readonly loadEngine: () => Promise<Engine>;
+  readonly #source: EngineSource;
   readonly #options: LeaderOptions;
+  #needsDownload = false;
+  #asked: Promise<void> | undefined;
   /** Unknown until the engine has loaded. */
   #outranksSlim: boolean | undefined;
   /** Whether the last failure was left to other tabs, none of which has succeeded since. */
@@ -47,8 +60,9 @@ export class Candidate {
   #engineFailures = 0;
 
   /** `isKnownSlim` saves loading an engine only to find that it is the slim one. */
-  constructor(loadEngine: () => Promise<Engine>, options: LeaderOptions, isKnownSlim: boolean) {
-    this.loadEngine = loadEngine;
+  constructor(source: EngineSource, options: LeaderOptions, isKnownSlim: boolean) {
+    this.loadEngine = source.load;
+    this.#source = source;
     this.#options = options;
     if (isKnownSlim) this.#outranksSlim = false;
   }
@@ -85,24 +99,41 @@ export class Candidate {
     }
   }
 
+  /** With stored data, a cache waits for the engine only if the browser has it already. */
+  async #withDownload(preview: Preview): Promise<Preview> {
+    if (preview.isEmpty) return preview;
+    const ask = async () => void (this.#needsDownload = await this.#source.needsDownload());
+    await (this.#asked ??= atMost(CACHE_TIMEOUT_MS, ask()));
+    return { ...preview, needsDownload: this.#needsDownload };
+  }
+
   async open(reign: Reign, locks: Locks, takeOver: boolean, previewed: Term["previewed"]): Promise<Opened> {
-    const loading = this.loadEngine();
-    const settled = loading.then(
-      () => (this.#engineFailures = 0),
-      () => this.#engineFailures++,
-    );
-    const engine = this.#awaitEngine(loading, reign, locks);
-    engine
-      .then(({ module, code }) => {
-        reign.code = code;
-        reign.isSlim = isSlim(module);
-      })
-      .catch(() => {});
+    let previewing: Promise<void> | undefined;
+    let settled: Promise<unknown> | undefined;
+    let engine: Promise<Engine> | undefined;
+    const startEngine = (): Promise<Engine> => {
+      if (engine) return engine;
+      const loading = this.loadEngine();
+      settled = loading.then(
+        () => (this.#engineFailures = 0),
+        () => this.#engineFailures++,
+      );
+      engine = this.#awaitEngine(loading, reign, locks);
+      engine
+        .then(({ module, code }) => {
+          reign.code = code;
+          reign.isSlim = isSlim(module);
+        })
+        .catch(() => {});
+      return engine;
+    };
+    // Otherwise the engine loads while the store opens.
+    if (!previewed) void startEngine();
     // A tab with another engine or release may be able to open the store if this one cannot.
     let passes: Promise<boolean> | undefined;
     const term: Term = {
       takeOver,
-      previewed,
+      previewed: previewed && ((preview) => void (previewing = this.#withDownload(preview).then(previewed))),
       taken: reign.taken,
       mayPass: () => (passes ??= this.#hasPassed ? Promise.resolve(false) : locks.hasRivals()),
       givesUp: async () => {
@@ -117,11 +148,13 @@ export class Candidate {
     };
     for (let retries = TAKEN_RETRIES; ; retries--) {
       try {
-        const instance = await openAsLeader(engine, this.#options, term);
+        const instance = await openAsLeader(startEngine, this.#options, term);
         this.#hasFailed = this.#hasPassed = false;
         return { instance };
       } catch (error) {
-        if (error instanceof SlowEngineError) return { error, isPassed: true, lacksEngine: false, retry: settled };
+        // A failure that came before the preview would reject openSharedLazy().
+        await previewing;
+        if (error instanceof SlowEngineError) return { error, isPassed: true, lacksEngine: false, retry: settled! };
         if (error instanceof StorageTakenError && !reign.isOver) {
           // The loss of the lock may be reported later than the loss of the store.
           if (!(await locks.hasLead())) reign.lost();

@@ -63,6 +63,15 @@ export class Clearing implements User, Clears {
     return this.#wipe !== undefined;
   }
 
+  /** The ID of the current generation, once a leader has reported it. */
+  get generation(): string | undefined {
+    return this.#known;
+  }
+
+  hasEnded(generation: string): boolean {
+    return this.#past.has(generation);
+  }
+
   /** Takes the generation from a preview. Returns false if that is out of date. */
   adopt(generation: Generation | undefined): boolean {
     if (this.#past.has(generation?.id ?? "")) return false;

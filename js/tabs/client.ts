@@ -1,16 +1,17 @@
 // Assembles the client of a shared database.
-import { Pool } from "../client/core/pool.js";
-import { type CacheLimitOptions, cacheLimits, ReplyCache } from "../client/core/reply-cache.js";
+import { type CacheLimitOptions, cacheLimits } from "../client/core/cache-limits.js";
 import { checkOptions } from "../errors/options.js";
 import { OPEN_OPTIONS } from "../client/open-options.js";
 import { AsyncClient as Client } from "../client/portable.js";
 import { StorageError } from "../errors/index.js";
 import type { AsyncClient, OpenOptions, Storage } from "../index.js";
-import { loadEngineToOpen } from "../platform/browser-engine.js";
+import { engineNeedsDownload, loadEngineToOpen } from "../platform/browser-engine.js";
 import { Candidate } from "./candidate.js";
 import { Clearing } from "./clearing.js";
-import { TabEndpoint } from "./endpoint.js";
-import { TabExecutor } from "./executor.js";
+import { Deferral } from "./deferred-backend.js";
+import type { Code } from "./deferred-code.js";
+import type { Tab, TabExecutor } from "./executor.js";
+import { Invalidations } from "./invalidations.js";
 import type { Engine } from "./leader-code.js";
 import { Lifecycle } from "./lifecycle.js";
 import { Member, requireTabs } from "./member.js";
@@ -48,13 +49,13 @@ export type Shared = AsyncClient & {
   readonly isLeading: boolean;
 };
 
-/** @internal With `isLazy`, it resolves as soon as there is a preview of the store. */
+/** @internal With a function that downloads the code, it resolves as soon as there is a preview of the store. */
 export async function openClient(
   name: string,
   options: SharedOptions,
-  loadCode: () => Promise<Engine["code"]>,
-  isLazy: boolean,
+  code: Code | (() => Promise<Code>),
 ): Promise<Shared> {
+  const isLazy = typeof code === "function";
   const { takeOver: _, ...known } = OPEN_OPTIONS;
   const caller = isLazy ? "openSharedLazy" : "openShared";
   checkOptions(caller, options, { ...known, cacheSize: 1, cacheBytes: 1, earlyReads: 1 });
@@ -64,36 +65,57 @@ export async function openClient(
   requireTabs();
   // A follower measures TTLs by the real clock, which `now` replaces in the engine.
   const { module, cacheSize = options.now ? 0 : undefined, cacheBytes, onCleared, ...rest } = options;
-  const cache = new ReplyCache(cacheLimits(cacheSize, cacheBytes));
+  const limits = cacheLimits(cacheSize, cacheBytes);
+  const loadCode = async (): Promise<Code> => (isLazy ? resume(await code()) : code);
   const loadEngine = async (): Promise<Engine> => {
-    const [compiled, code] = await Promise.all([module ?? loadEngineToOpen(), loadCode()]);
-    return { module: compiled, code };
+    const [compiled, loaded] = await Promise.all([module ?? loadEngineToOpen(), loadCode()]);
+    return { module: compiled, code: loaded };
   };
-  const member = new Member(name, new Candidate(loadEngine, rest, IS_SLIM_ENTRY && !module), isLazy);
+  const source = { load: loadEngine, needsDownload: async () => !module && engineNeedsDownload() };
+  const member = new Member(name, new Candidate(source, rest, IS_SLIM_ENTRY && !module), isLazy);
   const page = new Lifecycle(member);
   const clearing = new Clearing(member, options.storage, onCleared);
   const startup = isLazy ? new Startup(member, clearing, options.storage) : undefined;
+  const invalidations = new Invalidations(name, member, clearing);
+  const isStarting = () => startup!.isStarting;
   const traits = {
     clears: clearing,
-    ...(startup && { startup, isStarting: () => startup.isStarting, isColdStart: () => startup.isCold }),
+    invalidations,
+    ...(startup && { startup, isStarting, isColdStart: () => startup.isCold }),
   };
-  const pool = new Pool(new TabEndpoint(member, traits, page));
-  const executor = new TabExecutor(pool, member, cache, async () => {
+  const close = async (): Promise<void> => {
     await clearing.close();
     if (startup) await startup.close();
     page.close();
     await member.close();
-  });
+  };
+  const tab: Tab = { member, traits, visits: page, limits, close };
+  const deferral = startup && new Deferral({ traits: { ...traits, isStarting }, visits: page, load: loadCode, close });
+  let executor: TabExecutor | undefined;
+  const backend = isLazy ? deferral!.backend : (executor = code.openExecutor(tab));
+
+  function resume(loaded: Code): Code {
+    if (!deferral!.isWaiting) return loaded;
+    executor = loaded.openExecutor(tab);
+    executor.session.connect();
+    deferral!.resume(executor);
+    startup!.codeArrived();
+    return loaded;
+  }
+
+  if (deferral) member.users.add(deferral);
+  // Commands report a failure, and try again.
+  loadCode().catch(() => {});
   try {
     await Promise.all([startup?.opened ?? member.reached(), member.join()]);
   } catch (error) {
-    await executor.close();
+    await backend.close();
     throw error;
   }
-  executor.session.connect();
+  executor?.session.connect();
   if ((isLazy || !module) && !member.isLeader) preload(loadEngine, page.signal);
   const isLeader = { get: () => member.isLeader };
-  return Object.defineProperties(new Client(executor), {
+  return Object.defineProperties(new Client(backend), {
     isLeader,
     isLeading: isLeader,
     wipe: { value: () => clearing.wipe() },

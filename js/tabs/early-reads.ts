@@ -3,7 +3,7 @@
 import { skipTransaction } from "../client/chain.js";
 import type { Args } from "../client/core/endpoint.js";
 import type { OpenOptions } from "../client/open.js";
-import type { LocalExecutor } from "../client/portable.js";
+import type { LocalExecutor } from "../client/local-executor.js";
 import type { Instance } from "../database/instance.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";

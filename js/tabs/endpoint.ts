@@ -11,6 +11,7 @@ import type {
 } from "../client/core/endpoint.js";
 import { isWrite, mayWrite, publishes } from "../client/core/traits.js";
 import { InterruptedError } from "../errors/index.js";
+import type { Invalidations } from "./invalidations.js";
 import type { Member, User } from "./member.js";
 import type { Place, PlaceConnection } from "./place.js";
 import type { Loss } from "./protocol.js";
@@ -23,7 +24,7 @@ export class TabEndpoint implements Endpoint, User {
   /** Only leaders that are lost without a goodbye count, because the request may be what brings them down. */
   readonly maxRetries = 8;
   readonly member: Member;
-  readonly traits: EndpointTraits & { readonly clears: Clears };
+  readonly traits: EndpointTraits & { readonly clears: Clears; readonly invalidations: Invalidations };
   readonly visits: Visits;
   readonly connections = new Set<TabConnection>();
   #place: Place | undefined;
@@ -35,6 +36,12 @@ export class TabEndpoint implements Endpoint, User {
     this.visits = visits;
     this.member = member;
     member.users.add(this);
+    if (member.place) this.moved(member.place);
+  }
+
+  /** The place that takes commands. */
+  get place(): Place | undefined {
+    return this.#place === this.member.place ? this.#place : undefined;
   }
 
   open(events: ConnectionEvents, role: Role): Connection {
@@ -61,6 +68,8 @@ export class TabEndpoint implements Endpoint, User {
   }
 
   moved(place: Place): void {
+    const { running } = this.traits.invalidations;
+    if (running) return void running.then(() => this.member.place === place && this.moved(place));
     this.#place = place;
     for (const connection of Array.from(this.connections)) connection.attach(place);
   }
@@ -96,7 +105,7 @@ class TabConnection implements Connection {
     this.#endpoint = endpoint;
     this.#events = events;
     this.#role = role;
-    const { place } = endpoint.member;
+    const { place } = endpoint;
     if (place) this.#connect(place);
     else this.ready = new Promise((resolve) => (this.#onReady = resolve));
     endpoint.connections.add(this);

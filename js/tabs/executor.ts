@@ -1,13 +1,15 @@
 // The main session of a shared client. In a follower it caches replies, which CLIENT TRACKING and a lease keep current.
 import type { ClientTraits } from "../client/backend.js";
-import type { Args } from "../client/core/endpoint.js";
+import type { Args, Visits } from "../client/core/endpoint.js";
 import { SessionExecutor } from "../client/core/executor.js";
-import type { Pool } from "../client/core/pool.js";
-import { cacheId, type ReplyCache } from "../client/core/reply-cache.js";
+import { Pool } from "../client/core/pool.js";
+import { cacheId, ReplyCache } from "../client/core/reply-cache.js";
+import type { Limits } from "../client/core/reply-store.js";
 import { copyOf } from "../client/core/cacheable.js";
 import { Session } from "../client/core/session.js";
 import { word } from "../client/marks.js";
 import type { Reply } from "../resp/codec.js";
+import { TabEndpoint } from "./endpoint.js";
 import type { Lease } from "./lease.js";
 import type { Member } from "./member.js";
 import { rethrow } from "../client/caller-stack.js";
@@ -21,6 +23,18 @@ interface Tracking {
   /** Set while the leader reports changes on the current connection. */
   lease?: Lease | undefined;
 }
+
+/** The parts of a tab that its client builds on. */
+export interface Tab {
+  readonly member: Member;
+  readonly traits: TabEndpoint["traits"];
+  readonly visits: Visits;
+  readonly limits: Required<Limits>;
+  close(): Promise<void>;
+}
+
+export const openExecutor = ({ member, traits, visits, limits, close }: Tab): TabExecutor =>
+  new TabExecutor(new Pool(new TabEndpoint(member, traits, visits)), member, new ReplyCache(limits), close);
 
 export class TabExecutor extends SessionExecutor {
   protected override readonly closesEndpoint = true;

@@ -3,7 +3,7 @@ import type { Connection, Instance } from "../database/instance.js";
 import { encodeCommand } from "../resp/codec.js";
 import { openChannel } from "./channel.js";
 import type { Gate } from "./gate.js";
-import type { HeldOutputs } from "./held-replies.js";
+import type { HeldOutputs } from "./held-outputs.js";
 import { type Answer, type Ask, type Names, type Outcome, UNANSWERED, WINDOW } from "./protocol.js";
 import type { Taken } from "./taken.js";
 import { afterUnthrottled as after, ifAwake } from "../timing/unthrottled.js";

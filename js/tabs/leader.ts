@@ -33,9 +33,9 @@ export interface Term extends Recorder {
 
 export type LeaderOptions = OpenOptions & { storage: Storage; earlyReads?: boolean };
 
-/** Opens the store while the engine is still loading, and then loads the data. */
+/** Opens the store, and loads the data once the engine is there. `engine` is called after the store's preview. */
 export async function openAsLeader(
-  engine: Promise<Engine>,
+  engine: () => Promise<Engine>,
   { storage, config, earlyReads = true, ...options }: LeaderOptions,
   term: Term,
 ): Promise<Instance> {
@@ -74,9 +74,9 @@ export async function openAsLeader(
       if (wasDeleted) throw deleted();
       isAwaitingEngine = true;
     }
-    const { module, code } = await engine.finally(() => (isAwaitingEngine = false));
+    const { module, code } = await engine().finally(() => (isAwaitingEngine = false));
     if (earlyReads && readable) early = new code.EarlyReads((instance) => readable(instance, early!));
-    const { instance } = await code.openUnchecked(module, {
+    const { instance } = await code.openDatabase(module, {
       ...options,
       ...early?.options,
       prepared(instance) {

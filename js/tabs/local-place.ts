@@ -2,12 +2,13 @@
 import type { ConnectionEvents, Exchange, Role } from "../client/core/endpoint.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import { mayWrite } from "../client/core/traits.js";
-import { LocalExecutor } from "../client/portable.js";
+import { LocalExecutor } from "../client/local-executor.js";
 import type { Instance } from "../database/instance.js";
 import { ClosedError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 import type { EarlyReads, RunBatch } from "./early-reads.js";
-import { type Effects, type HeldOutputs, lastEffect, SessionOutput, useStored } from "./held-replies.js";
+import { type HeldOutputs, lastEffect } from "./held-outputs.js";
+import { type Effects, SessionOutput, useStored } from "./held-replies.js";
 import { type Place, type PlaceConnection, recoverable, sessionEnded, waits } from "./place.js";
 import { type Generation, newId, type Outcome } from "./protocol.js";
 

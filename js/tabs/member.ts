@@ -43,6 +43,8 @@ export interface User {
   erased?(erased: Erased): void;
   /** A leader that is not ready has read the store. Undefined means that this tab may miss changes from now on. */
   previewed?(preview: Preview | undefined): void;
+  /** Another tab has said something to all. */
+  heard?(notice: Notice): void;
 }
 
 type Lead = Extract<Notice, { say: "lead" }>;
@@ -148,7 +150,7 @@ export class Member implements LinkOwner, ReignOwner {
     channel.onmessage = ({ data }: MessageEvent<Notice>) => this.#hear(data);
     this.#early = undefined;
     this.heard();
-    this.#say({ say: "who" });
+    this.say({ say: "who" });
     while (this.#channel === channel) {
       try {
         await this.locks.arrive();
@@ -243,11 +245,12 @@ export class Member implements LinkOwner, ReignOwner {
     }
   }
 
-  #say(notice: Notice): void {
+  say(notice: Notice): void {
     this.#channel?.postMessage(notice);
   }
 
   #hear(notice: Notice): void {
+    if (notice) for (const user of [...this.users]) user.heard?.(notice);
     const reign = this.#reign;
     switch (notice?.say) {
       case "who":
@@ -333,7 +336,7 @@ export class Member implements LinkOwner, ReignOwner {
     if (notice.isSlim && this.#queue && this.#candidate.mayOutrankSlim) return void this.#challenge(notice);
     if (this.#link) return;
     this.#link = new Link(this, term, version);
-    this.#say({ say: "join", term, member: this.id, link: this.#link.id, undecided: this.#undecided() });
+    this.say({ say: "join", term, member: this.id, link: this.#link.id, undecided: this.#undecided(), version: VERSION });
   }
 
   #undecided(): string[] {
@@ -342,9 +345,9 @@ export class Member implements LinkOwner, ReignOwner {
 
   /** Asks a slim leader to step down. This tab's commands wait meanwhile, because that leader may not know them. */
   async #challenge({ term, claim }: Lead): Promise<void> {
-    if (!(await this.#candidate.outranksSlim())) return this.#say({ say: "who" });
+    if (!(await this.#candidate.outranksSlim())) return this.say({ say: "who" });
     // A leader with another set of locks would only hand over to its own queue.
-    if (!claim || !(await this.locks.isForeign(claim.member))) this.#say({ say: "yield", term });
+    if (!claim || !(await this.locks.isForeign(claim.member))) this.say({ say: "yield", term });
     else if (this.#queue && !this.#queue.signal.aborted && !this.#reign) this.#steal();
   }
 
@@ -353,7 +356,7 @@ export class Member implements LinkOwner, ReignOwner {
   }
 
   #announce({ term, host, isSlim, claim, preview }: Reign): void {
-    this.#say({
+    this.say({
       say: "lead",
       term,
       ready: host !== undefined,
@@ -409,7 +412,7 @@ export class Member implements LinkOwner, ReignOwner {
 
   /** Looks for a leader until there is one. */
   #seek(): void {
-    this.#say({ say: "who" });
+    this.say({ say: "who" });
     const search = ++this.#search;
     after(SILENCE, () => {
       if (search !== this.#search || !this.#channel || this.#link || this.#reign) return;
@@ -430,7 +433,7 @@ export class Member implements LinkOwner, ReignOwner {
     this.#isSuspecting = true;
     const act = async () => {
       const asked = performance.now();
-      this.#say({ say: "who" });
+      this.say({ say: "who" });
       await delay(PROBE);
       if (this.#heardAt > asked || this.#reign || !this.#channel) return;
       if (!this.#failure?.lacksEngine) return this.#steal();
@@ -486,7 +489,7 @@ export class Member implements LinkOwner, ReignOwner {
     this.#unlink(undefined, true);
     if (this.#reign !== reign) return;
     const previewed = (preview: Preview): void => {
-      if (this.#reign !== reign) return;
+      if (this.#reign !== reign || reign.instance) return;
       reign.preview = preview;
       this.#announce(reign);
       this.#preview(preview);

@@ -1,6 +1,6 @@
 // Opens a shared database before its engine has arrived.
 import { openClient, type Shared, type SharedOptions } from "./client.js";
-import { importLeaderCode } from "./import-leader.js";
+import { importDeferredCode } from "./import-deferred.js";
 
 /**
  * Like `openShared()`, but resolves without waiting for the engine, which downloads in the background together with the
@@ -11,5 +11,5 @@ import { importLeaderCode } from "./import-leader.js";
  * const sessions = await openSessions(openSharedLazy("app", { storage: indexedDB("app") }));
  */
 export function openSharedLazy(name: string, options: SharedOptions): Promise<Shared> {
-  return openClient(name, options, importLeaderCode, true);
+  return openClient(name, options, importDeferredCode);
 }

@@ -1,6 +1,6 @@
-// Opens a shared database with the leader's code in the same bundle, which also works where import() does not.
+// Opens a shared database with all its code in the same bundle, which also works where import() does not.
 import { openClient, type Shared, type SharedOptions } from "./client.js";
-import { leaderCode } from "./leader-code.js";
+import { deferredCode } from "./deferred-code.js";
 
 /**
  * Opens the keyspace that all tabs and workers of this origin share that open the same `name`. One of them leads: it has the
@@ -32,5 +32,5 @@ import { leaderCode } from "./leader-code.js";
  * It also rejects with a `StorageError` during server rendering.
  */
 export function openShared(name: string, options: SharedOptions): Promise<Shared> {
-  return openClient(name, options, async () => leaderCode, false);
+  return openClient(name, options, deferredCode);
 }

@@ -13,12 +13,14 @@
 //
 // Tabs of different releases meet after every deploy. A tab ignores messages and fields that it does not know, and sends a new
 // kind of request only to a leader whose version has it.
+import type { Invalidation } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
+import type { InvalidationRecord } from "./invalidation-records.js";
 import type { Summary } from "./summary.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
-export const VERSION = 3;
+export const VERSION = 4;
 
 /** The oldest version that can follow a leader of this one. Raise it when a message changes its meaning. */
 export const OLDEST_FOLLOWER = 0;
@@ -38,6 +40,8 @@ export interface Preview {
   readonly isEmpty: boolean;
   /** Present only if it is valid. */
   readonly summary: Summary | undefined;
+  /** Since version 4: the store has data, and the leader's engine is not in the browser's cache. */
+  readonly needsDownload?: boolean;
 }
 
 /** Who took a leader's lock, and when, in milliseconds since 1970. */
@@ -73,13 +77,15 @@ export type Notice =
     }
   /** Since version 3: a tab has replaced the generation `previous` without an engine, so no leader may follow to report it. */
   | { say: "erased"; previous: string; generation: Generation; preview?: Preview | undefined }
+  /** Since version 4: see `invalidations.ts`. There are `records` if the tab has no engine. */
+  | { say: "invalidated"; invalidation: Invalidation; records?: InvalidationRecord[]; isStored?: boolean }
   /** Since version 1: a tab with the full engine asks a slim leader to step down. */
   | { say: "yield"; term: string }
   /**
    * A member asks the leader of a term for a link. Since version 1, each link has an ID, so a member can replace its link.
-   * Since version 2, `undecided` lists its earlier links that have unanswered writes.
+   * Since version 2, `undecided` lists its earlier links that have unanswered writes. Since version 4, it names its version.
    */
-  | { say: "join"; term: string; member: string; link?: string; undecided?: string[] };
+  | { say: "join"; term: string; member: string; link?: string; undecided?: string[]; version?: number };
 
 /** From a member to the leader. Sessions are numbered by the member, commands too, over all its sessions. */
 export type Ask =

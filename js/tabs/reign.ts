@@ -5,7 +5,7 @@ import { ClosedError } from "../errors/index.js";
 import { ifAwake } from "../timing/unthrottled.js";
 import type { EarlyReads } from "./early-reads.js";
 import { Gate } from "./gate.js";
-import { HeldOutputs, lastEffect } from "./held-replies.js";
+import type { HeldOutputs } from "./held-outputs.js";
 import type { Host, StoreAccess } from "./host.js";
 import type { Engine } from "./leader-code.js";
 import type { Locks } from "./locks.js";
@@ -73,6 +73,7 @@ export class Reign implements StoreAccess {
 
   /** Takes note of the engine that is about to load the store. */
   prepare(instance: Instance): void {
+    const { HeldOutputs, lastEffect } = this.code!;
     const outputs = (this.outputs = new HeldOutputs(instance, () => this.host?.announceLossy()));
     this.taken.progress = {
       recovered: () => (instance.closed ? undefined : instance.door.rarely((engine) => engine.recovered_effect())),

@@ -2,15 +2,17 @@
 //
 // The keys of a database that was started without an engine exist only in the summary, as its seed. Every tab that
 // knows the seed sends it to the first engine of that generation, ahead of its other commands.
-import type { StartupAccess, StringValues } from "../client/core/endpoint.js";
+import type { Args, StartupAccess, StringValues } from "../client/core/endpoint.js";
 import { StorageTakenError } from "../errors/index.js";
 import { warnOnce } from "../errors/options.js";
+import type { Reply } from "../resp/codec.js";
 import type { Storage } from "../storage/adapter.js";
 import { unthrottledSleep } from "../timing/unthrottled.js";
 import type { Clearing } from "./clearing.js";
+import { runDirectly } from "./direct.js";
 import { type Erased, eraseShared } from "./eraser.js";
 import type { Member, User } from "./member.js";
-import type { Place, PlaceConnection } from "./place.js";
+import type { Place } from "./place.js";
 import { newId, SILENCE, type Preview } from "./protocol.js";
 import { fits } from "./summary.js";
 
@@ -19,8 +21,11 @@ type Replacing = ReturnType<StartupAccess["replace"]>;
 export class Startup implements User, StartupAccess {
   /** Resolves with the first preview or leader. */
   readonly opened: Promise<unknown>;
-  /** True until the first leader serves this tab. */
+  /** True until this tab has both a leader and the client's code. */
   isStarting = true;
+  #onStarted!: () => void;
+  readonly started = new Promise<void>((resolve) => (this.#onStarted = resolve));
+  #hasCode = false;
   readonly #member: Member;
   readonly #clearing: Clearing;
   readonly #storage: Storage;
@@ -28,7 +33,6 @@ export class Startup implements User, StartupAccess {
   #onPreview!: () => void;
   #preview: Preview | undefined;
   #seed: { generation: string | undefined; values: StringValues } | undefined;
-  #seeding: PlaceConnection | undefined;
   replacing: Replacing | undefined;
 
   /** It must become a user of the member after `clearing`, and before any endpoint. */
@@ -44,6 +48,10 @@ export class Startup implements User, StartupAccess {
     return this.isStarting && this.#preview?.isEmpty === true;
   }
 
+  get needsDownload(): boolean {
+    return this.#preview?.needsDownload === true;
+  }
+
   get values(): StringValues | undefined {
     return this.#preview?.summary?.values;
   }
@@ -52,6 +60,21 @@ export class Startup implements User, StartupAccess {
     this.#member.summaryKeys = keys;
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  runEarly(args: Args): Promise<Reply> | undefined {
+    const { place } = this.#member;
+    return place && !this.#hasCode ? runDirectly(this.#member, place, [args]).then(([reply]) => reply!) : undefined;
+  }
+
+  codeArrived(): void {
+    this.#hasCode = true;
+    if (this.#member.place) this.#start();
+  }
+
+  #start(): void {
+    this.isStarting = false;
+    this.#onStarted();
   }
 
   replace(seed: StringValues): Replacing {
@@ -99,38 +122,34 @@ export class Startup implements User, StartupAccess {
     const lacksSeed = this.#seed && this.#seed.generation === generation?.id && !summary?.isSeed;
     this.#preview = lacksSeed ? { ...preview, summary: undefined } : preview;
     this.#onPreview();
-    if (this.values) for (const listener of Array.from(this.#listeners)) listener();
+    if (this.values) this.#tellListeners();
+  }
+
+  #tellListeners(): void {
+    for (const listener of Array.from(this.#listeners)) listener();
   }
 
   moved(place: Place): void {
-    this.isStarting = false;
+    if (this.#hasCode) this.#start();
     this.#preview = undefined;
-    const seed = this.#seed;
-    const pairs = seed && seed.generation === place.generation?.id ? Object.entries(seed.values).flat() : [];
-    if (pairs.length === 0) return void (this.#seed = undefined);
-    const finish = (outcome: unknown): void => {
-      if (outcome instanceof Error) warnOnce(`the session could not be stored: ${String(outcome)}`);
-      if (this.#seed === seed) this.#seed = undefined;
-      this.lost();
-    };
-    try {
-      this.#seeding = place.connect(
-        { active() {}, push() {}, lost: () => this.lost(), unanswered: () => [] },
-        "exclusive",
-      );
-      const commands = [["MSETNX", ...pairs]];
-      this.#seeding.send([
-        { commands, atomic: false, binary: false, resolve: ([reply]) => finish(reply), reject: finish },
-      ]);
-    } catch (error) {
-      finish(error);
-    }
+    void this.#storeSeed(place);
+    if (!this.#hasCode) this.#tellListeners();
   }
 
-  lost(): void {
-    this.#seeding?.close(false);
-    this.#seeding = undefined;
+  async #storeSeed(place: Place): Promise<void> {
+    const seed = this.#seed;
+    const pairs = seed && seed.generation === place.generation?.id ? Object.entries(seed.values).flat() : [];
+    try {
+      if (pairs.length > 0) await runDirectly(this.#member, place, [["MSETNX", ...pairs]]);
+    } catch (error) {
+      // The next leader gets the seed.
+      if (this.#member.place !== place || (error as Error).name === "InterruptedError") return;
+      warnOnce(`the session could not be stored: ${String(error)}`);
+    }
+    if (this.#seed === seed) this.#seed = undefined;
   }
+
+  lost(): void {}
 
   failed(): void {}
 }

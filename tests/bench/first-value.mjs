@@ -2,7 +2,7 @@
 // docs/benchmarks.md describes the method.
 //
 //   npm run bench -- first-value                            build, then measure
-//   node tests/bench/main.mjs first-value --against DIR     take openShared() from another build
+//   node tests/bench/main.mjs first-value --against DIR     compare with openSharedLazy() of another build
 //
 // CACHELET_BENCH_ROUNDS sets the number of rounds, and CACHELET_BENCH_ROWS selects networks.
 import assert from "node:assert/strict";
@@ -39,7 +39,13 @@ async function visit(context, url, [latency, megabits]) {
   return milliseconds;
 }
 
-async function visitTwice(context, files, network) {
+async function emptyHttpCache(context) {
+  const page = await context.newPage();
+  await (await context.newCDPSession(page)).send("Network.clearBrowserCache");
+  await page.close();
+}
+
+async function visitThrice(context, files, network) {
   const { server, requests, url } = await serve(files);
   // The server stays open, so that no later round gets the same origin with its storage and HTTP cache.
   server.unref();
@@ -47,29 +53,33 @@ async function visitTwice(context, files, network) {
   assert.equal(requests.splice(0).filter((path) => path.startsWith("/api/")).length, 1);
   const repeat = await visit(context, url, network);
   assert.deepEqual(requests, ["/index.html"], "a repeat visit calls no loader");
-  return { first, repeat };
+  await emptyHttpCache(context);
+  return { first, repeat, uncached: await visit(context, url, network) };
 }
 
 /** Visits the pages in turns, and returns the medians of each. */
 async function measure(context, pages, network) {
   const samples = pages.map(() => []);
   for (let round = 0; round < ROUNDS; round++)
-    for (const [index, files] of pages.entries()) samples[index].push(await visitTwice(context, files, network));
+    for (const [index, files] of pages.entries()) samples[index].push(await visitThrice(context, files, network));
   return samples.map((visits) => ({
     first: median(visits.map(({ first }) => first)),
     repeat: median(visits.map(({ repeat }) => repeat)),
+    uncached: median(visits.map(({ uncached }) => uncached)),
   }));
 }
 
 export async function run({ against } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "cachelet-bench-"));
-  const rows = [["", "first visit, ms", "× idb-keyval", "repeat visit, ms"]];
+  const rows = [["", "first visit, ms", "× idb-keyval", "repeat visit, ms", "stored data, empty HTTP cache, ms"]];
   let context;
   try {
     const pages = {
       "idb-keyval": await buildPage(join(folder, "peer"), "idb-keyval.mjs"),
       "openSharedLazy()": await buildPage(join(folder, "lazy"), "lazy.mjs"),
-      [`openShared()${against ? ", other build" : ""}`]: await buildPage(join(folder, "eager"), "eager.mjs", against),
+      ...(against
+        ? { "openSharedLazy(), other build": await buildPage(join(folder, "other"), "lazy.mjs", against) }
+        : { "openShared()": await buildPage(join(folder, "eager"), "eager.mjs") }),
     };
     for (const [name, files] of Object.entries(pages)) {
       const assets = [...files].filter(([path]) => path.startsWith("/assets/"));
@@ -79,8 +89,14 @@ export async function run({ against } = {}) {
     for (const [network, conditions] of Object.entries(NETWORKS).filter(([name]) => SELECTED.test(name))) {
       const medians = await measure(context, Object.values(pages), conditions);
       for (const [index, name] of Object.keys(pages).entries()) {
-        const { first, repeat } = medians[index];
-        rows.push([`${network}: ${name}`, first.toFixed(0), (first / medians[0].first).toFixed(2), repeat.toFixed(0)]);
+        const { first, repeat, uncached } = medians[index];
+        rows.push([
+          `${network}: ${name}`,
+          first.toFixed(0),
+          (first / medians[0].first).toFixed(2),
+          repeat.toFixed(0),
+          uncached.toFixed(0),
+        ]);
       }
     }
   } finally {

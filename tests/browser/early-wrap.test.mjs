@@ -1,7 +1,8 @@
-// wrap() and useWrap() in Chromium, before the engine has arrived.
+// wrap() and useWrap() in a browser, before the engine has arrived.
 // needs: chromium
 /* global cache, db, errors, lib, load, loads, outcome, session, sessions */
 import assert from "node:assert/strict";
+import { name as browser } from "../js/browser.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 import { becomes, readStored, startSite } from "./faulty-site.mjs";
 
@@ -13,13 +14,15 @@ const test = sampledTest(
   /session ends/,
   /goes back.*nothing/,
   /follows its cache/,
+  /cannot see it/,
 );
 
 /** Runs in a page. Its engine downloads once `release()` is called. */
 async function openHeld() {
   const { fetch } = window;
   const released = new Promise((resolve) => (window.release = resolve));
-  window.fetch = (...args) => released.then(() => fetch(...args));
+  window.fetch = (url, init) =>
+    init?.cache === "only-if-cached" ? fetch(url, init) : released.then(() => fetch(url, init));
   window.db = await lib.openShared("app", { storage: lib.indexedDB("app", { durability: "relaxed" }) });
   window.errors = [];
   window.cache = lib.createCache(db, { timeout: "1m", onError: (error) => errors.push(String(error)) });
@@ -41,12 +44,16 @@ function render() {
   createRoot(document.querySelector("main")).render(createElement(StrictMode, null, createElement(Value)));
 }
 
+/** For tests that need to know what the HTTP cache has. */
+const ASKS_CACHE = { skip: browser === "webkit" && "WebKitGTK ignores only-if-cached" };
+
 const shows = (tab, text) => becomes(tab, () => window.shown.at(-1), text);
 const wrap = (tab) => tab.evaluate(() => cache.wrap("key", load, { tags: ["tag"] }));
 const stored = (tab) => tab.evaluate(() => (window.release(), cache.get("key")));
 
 test("wrap() loads without the engine, and a repeat visit gets the hit", async (t) => {
   const site = await startSite(t);
+  site.engine = "cacheable";
   const first = await site.open(openHeld, "/lazy");
   assert.deepEqual([await wrap(first), await wrap(first), await stored(first)], ["load 1", "load 1", "load 1"]);
   await first.evaluate(() => db.close());
@@ -58,8 +65,31 @@ test("wrap() loads without the engine, and a repeat visit gets the hit", async (
   assert.deepEqual([value, await next.evaluate(() => [loads, errors])], ["load 1", [0, []]]);
 });
 
-test("with stored data and a slow engine, wrap() loads after its timeout, or falls back to the store", async (t) => {
+test("a repeat visit does not wait for an engine that is not in the HTTP cache, in any tab", ASKS_CACHE, async (t) => {
   const site = await startSite(t);
+  const first = await site.open(openHeld, "/lazy");
+  await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
+  const tabs = [await site.open(openHeld, "/lazy"), await site.open(openHeld, "/lazy")];
+  for (const tab of tabs)
+    assert.equal(await tab.evaluate(() => lib.createCache(db, { timeout: 0 }).wrap("key", load)), "load 1");
+});
+
+test("if the loader fails on a repeat visit, wrap() waits for the stored value until its timeout", ASKS_CACHE, async (t) => {
+  const site = await startSite(t);
+  const first = await site.open(openHeld, "/lazy");
+  await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
+  const tab = await site.open(openHeld, "/lazy");
+  const results = await tab.evaluate(async () => {
+    const fail = () => Promise.reject(new Error("offline"));
+    const hasty = await outcome(lib.createCache(db, { timeout: "100ms", onError() {} }).wrap("key", fail));
+    return [hasty, await cache.wrap("key", () => (window.release(), fail()))];
+  });
+  assert.deepEqual(results, ["Error: offline", "old"]);
+});
+
+test("with stored data and a slow engine, wrap() loads after its timeout", async (t) => {
+  const site = await startSite(t);
+  site.engine = "cacheable";
   const first = await site.open(openHeld, "/lazy");
   await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
   const results = await (
@@ -68,11 +98,11 @@ test("with stored data and a slow engine, wrap() loads after its timeout, or fal
     const hasty = lib.createCache(db, { timeout: "1s", onError() {} });
     const writing = hasty.set("written", 1);
     const loaded = await hasty.wrap("other", load);
-    const old = await hasty.wrap("key", () => (window.release(), Promise.reject(new Error("offline"))));
+    window.release();
     await writing;
-    return [loaded, old, await cache.wrap("other", load)];
+    return [loaded, await cache.wrap("other", load)];
   });
-  assert.deepEqual(results, ["load 1", "old", "load 1"]);
+  assert.deepEqual(results, ["load 1", "load 1"]);
 });
 
 test("a tab's loads, writes and invalidations take effect in order", async (t) => {
@@ -140,16 +170,14 @@ for (const [name, [operation, expected]] of Object.entries(OPERATIONS)) {
 
 test("a deletion by a leader of 0.2.0 discards an early result", async (t) => {
   const site = await startSite(t);
-  const first = await site.open(openHeld, "/lazy");
+  const tab = await site.open(openHeld, "/lazy");
+  await wrap(tab);
   const old = await site.open(async () => {
     const { fetch } = window;
     const released = new Promise((resolve) => (window.release = resolve));
     window.fetch = (...args) => released.then(() => fetch(...args));
     window.done = window.join(await import("/app/0.2.0.js")).then(() => db.del("cache:t:tag"));
   });
-  const tab = await site.open(openHeld, "/lazy");
-  await wrap(tab);
-  await first.evaluate(() => db.close());
   await old.evaluate(() => (window.release(), window.done));
   assert.equal(await old.evaluate(() => db.isLeader), true);
   assert.equal(await stored(tab), undefined);
@@ -161,7 +189,9 @@ test("an early result is never stored if its session ends", async (t) => {
     window.sessions = await lib.openSessions(db);
     const ada = await sessions.signIn("ada");
     await ada.cache.wrap("key", () => "ada-secret");
+    const waiting = [ada.db.get("key"), ada.cache.set("set", "ada-secret")].map(outcome);
     const running = await outcome(ada.cache.wrap("late", () => ada.signOut().then(() => "ada-secret")));
+    await Promise.all(waiting);
     window.session = await sessions.signIn("bob");
     const early = await session.cache.wrap("key", load);
     window.release();
@@ -199,9 +229,9 @@ test("useWrap() keeps its value if the engine is missing, and onError gets the r
 
 const MEANWHILE = {
   nothing: [() => {}, ["load 1"]],
-  "an unrelated deletion": [() => cache.delete("other"), ["load 1", "load 2"]],
-  "a write": [() => cache.set("key", "newer"), ["load 1", "newer"]],
-  "a write of the same value": [() => cache.set("key", "old"), ["load 1", "old"]],
+  "an unrelated deletion": [() => cache.delete("other"), ["load 1"]],
+  "a write": [() => cache.set("key", "newer"), ["load 1", "load 2", "newer"]],
+  "a write of the same value": [() => cache.set("key", "old"), ["load 1", "load 2", "old"]],
 };
 
 for (const [name, [operation, expected]] of Object.entries(MEANWHILE)) {
@@ -214,13 +244,28 @@ for (const [name, [operation, expected]] of Object.entries(MEANWHILE)) {
     await tab.evaluate(() => void (window.cache = lib.createCache(db, { timeout: "1s" })));
     await tab.evaluate(render);
     await shows(tab, "load 1");
-    await Promise.all([leader.evaluate(operation), leader.evaluate(() => window.release())]);
+    const operating = leader.evaluate(operation);
+    if (expected.includes("load 2")) await shows(tab, "load 2");
+    await Promise.all([operating, leader.evaluate(() => window.release())]);
     await becomes(tab, () => cache.get("key"), expected.at(-1));
     await becomes(tab, () => window.shown.filter((text) => text !== "loading"), expected);
   });
 }
 
-test("an early result replaces an undated entry, and another tab's older result", async (t) => {
+for (const role of ["leader", "follower"]) {
+  test(`set() in the ${role} is not replaced by a later load in a tab that cannot see it`, async (t) => {
+    const site = await startSite(t);
+    const tabs = [await site.open(openHeld, "/lazy"), await site.open(openHeld, "/lazy")];
+    const [writing, loading] = role === "leader" ? tabs : tabs.toReversed();
+    await writing.evaluate(() => void (window.done = cache.set("key", "set")));
+    await wrap(loading);
+    await tabs[0].evaluate(() => window.release());
+    await writing.evaluate(() => window.done);
+    assert.deepEqual([await stored(loading), await stored(writing)], ["set", "set"]);
+  });
+}
+
+test("an early result replaces a stored entry, and another tab's older result", async (t) => {
   const site = await startSite(t);
   const first = await site.open(openHeld, "/lazy");
   await first.evaluate(() => (window.release(), db.set("cache:k:key", '\n"old"').then(() => db.close())));

@@ -7,7 +7,7 @@ import { after } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { brotliDecompressSync } from "node:zlib";
 import { build } from "esbuild";
-import { launch } from "../js/chromium.mjs";
+import { launch } from "../js/browser.mjs";
 import { installed } from "../js/package.mjs";
 import { until } from "../support/wait.mjs";
 
@@ -16,6 +16,7 @@ export { open } from "cachelet/slim";
 export { openShared } from "cachelet/slim/tabs";
 export { indexedDB } from "cachelet/storage/indexeddb";
 export { openSessions } from "cachelet/session";
+export { createCache } from "cachelet/cache";
 export { connect, signOut } from "cachelet/remote";
 export * from "cachelet/live";
 export * from "cachelet/react";
@@ -60,6 +61,9 @@ const files = new Map([
   ...[...outputFiles, ...lazyBundle.outputFiles].map(({ path, contents }) => [path.slice(folder.length), contents]),
   ["/app/0.2.0.js", released("d66b8d7.tabs.js")],
   ["/app/0.2.0-session.js", released("d66b8d7.session.js")],
+  ["/app/0.3.0.js", released("ac7ca0e9.tabs.js")],
+  ["/app/0.3.0-session.js", released("ac7ca0e9.session.js")],
+  ["/wasm/ac7ca0e9.wasm", released("ac7ca0e9.wasm")],
   ["/wasm/d66b8d7.wasm", released("d66b8d7.wasm")],
 ]);
 const isLazy = (url) => url !== "/app/stdin.js" && metafile.outputs[url.slice(1)]?.entryPoint;
@@ -67,7 +71,9 @@ const isLazy = (url) => url !== "/app/stdin.js" && metafile.outputs[url.slice(1)
 const WASM_HEADERS = { "content-type": "application/wasm", "cache-control": "max-age=3600" };
 const ENGINES = {
   healthy: (response) => response.writeHead(200, { ...WASM_HEADERS, "cache-control": "no-store" }).end(wasm),
+  cacheable: (response) => response.writeHead(200, WASM_HEADERS).end(wasm),
   missing: (response) => response.writeHead(404).end(),
+  unavailable: (response) => response.writeHead(503).end(),
   silent() {},
   stalled: (response) => response.writeHead(200, WASM_HEADERS).write(wasm.subarray(0, 50_000)),
 };
@@ -88,8 +94,8 @@ async function setUp() {
     window[name] = (work, ms) => schedule(work, ms > 2_000 ? ms / window.speed : ms);
   }
   const loadLibrary = async () =>
-    location.pathname === "/0.2.0"
-      ? { ...(await import("/app/0.2.0.js")), ...(await import("/app/0.2.0-session.js")) }
+    location.pathname.startsWith("/0.")
+      ? { ...(await import(`/app${location.pathname}.js`)), ...(await import(`/app${location.pathname}-session.js`)) }
       : import(location.pathname === "/lazy" ? "/lazy/stdin.js" : "/app/stdin.js");
   const lib = (window.lib = await loadLibrary());
   window.outcome = (promise) => promise.catch(String);
@@ -126,21 +132,22 @@ export async function becomes(tab, read, expected) {
 }
 
 /**
- * Set `site.engine` to a key of ENGINES, and `site.leaderCode` to "healthy", "missing" or "silent". `site.recover()` also
- * answers the silent requests. An uncaught error in any tab fails the test.
+ * Set `site.engine` to a key of ENGINES, and `site.deferredCode` to "healthy", "missing" or "silent". `site.recover()` also
+ * answers the silent requests. `site.visit()` navigates a tab. An uncaught error in any tab fails the test.
  */
 export async function startSite(t) {
   const site = {
     engine: "healthy",
     hasLazyChunks: true,
-    leaderCode: "healthy",
+    deferredCode: "healthy",
     downloads: 0,
     unanswered: [],
     open,
+    visit,
     recover,
   };
   function recover() {
-    site.engine = site.leaderCode = "healthy";
+    site.engine = site.deferredCode = "healthy";
     for (const answer of site.unanswered.splice(0)) answer();
   }
   const server = createServer((request, response) => {
@@ -152,25 +159,32 @@ export async function startSite(t) {
       site.downloads++;
       ENGINES[site.engine](response);
       if (site.engine === "silent") site.unanswered.push(() => ENGINES.healthy(response));
-    } else if (url.startsWith("/lazy/leader-code") && site.leaderCode !== "healthy") {
-      if (site.leaderCode === "missing") response.writeHead(404).end();
+    } else if (url.startsWith("/lazy/deferred-code") && site.deferredCode !== "healthy") {
+      if (site.deferredCode === "missing") response.writeHead(404).end();
       else site.unanswered.push(() => send("text/javascript", files.get(url)));
     } else if (isLazy(url) && !site.hasLazyChunks) response.writeHead(404).end();
     else if (files.has(url)) send(url.endsWith(".js") ? "text/javascript" : "application/wasm", files.get(url));
     else send("text/html", '<!doctype html><link rel="icon" href="data:,"><main></main>');
   });
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const context = await browser.newContext();
+  // Only Chromium's driver has contexts. In other browsers, the port keeps the sites apart.
+  const context = await browser.newContext?.();
+  const tabs = [];
   const uncaught = [];
-  context.on("weberror", (event) => uncaught.push(String(event.error())));
+  context?.on("weberror", (event) => uncaught.push(String(event.error())));
   t.after(async () => {
-    await context.close();
+    await context?.close();
+    for (const tab of tabs) await tab.close();
     server.closeAllConnections();
     server.close();
     assert.deepEqual(uncaught, []);
   });
   async function open(work, path = "/") {
-    const tab = await context.newPage();
+    const tab = await (context ?? browser).newPage();
+    tabs.push(tab);
+    return visit(tab, work, path);
+  }
+  async function visit(tab, work, path = "/") {
     await tab.goto(`http://127.0.0.1:${server.address().port}${path}`);
     await tab.evaluate(setUp);
     if (work) await tab.evaluate(work);

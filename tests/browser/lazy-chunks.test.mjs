@@ -77,3 +77,13 @@ test("an embedded engine that arrives after the timeout serves the next open()",
   (await requested)();
   assert.equal(await page.evaluate(async () => (await lib.open()).ping()), "PONG");
 });
+
+test("the embedded engine is downloaded again after a failure", async (t) => {
+  let isDown = true;
+  const page = await openPage(t, "slim-packed.js", (response, send) =>
+    isDown ? response.writeHead(503).end() : send(),
+  );
+  await assert.rejects(page.evaluate(() => lib.open()));
+  isDown = false;
+  assert.equal(await page.evaluate(async () => (await lib.open()).ping()), "PONG");
+});

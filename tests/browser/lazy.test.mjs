@@ -1,4 +1,4 @@
-// openSharedLazy() and its sessions in Chromium, before the engine has arrived and beside tabs of 0.2.0.
+// openSharedLazy() and its sessions in a browser, before the engine has arrived and beside tabs of 0.2.0.
 // needs: chromium
 /* global db, join, lib, outcome, session, sessions, start */
 import assert from "node:assert/strict";
@@ -9,6 +9,7 @@ import { becomes, lazyBundle, readStored, startSite } from "./faulty-site.mjs";
 const test = sampledTest(
   /bundle/,
   /first visit/,
+  /follower without/,
   /expired session/,
   /0.2.0 has extended/,
   /0.2.0 leader can/,
@@ -39,18 +40,25 @@ test("the first bundle has the code for signing out, and none that needs the eng
   const modules = [...chunks].flatMap((chunk) => Object.keys(outputs[chunk].inputs));
   const has = (name) => modules.some((path) => path.endsWith(`/${name}.js`));
   assert.ok(["tabs/eraser", "tabs/taken", "database/erase"].every(has));
-  assert.deepEqual(["wasm/glue", "engine/door", "database/instance", "client/client", "tabs/host"].filter(has), []);
-  // Only the download of the leader's own chunk can be retried.
-  const { imports } = Object.values(outputs).find(({ entryPoint }) => entryPoint?.endsWith("/leader-code.js"));
   assert.deepEqual(
-    imports.filter(({ path, kind }) => kind === "import-statement" && !chunks.has(path)),
+    ["wasm/glue", "engine/door", "database/instance", "client/client", "client/core/pool", "tabs/host"].filter(has),
+    [],
+  );
+  // Only the download of the deferred chunk itself can be retried. It shares the client's sessions with cachelet/remote.
+  const laterImports = (name) =>
+    Object.values(outputs)
+      .find(({ entryPoint }) => entryPoint?.endsWith(`/${name}.js`))
+      .imports.filter(({ path, kind }) => kind === "import-statement" && !chunks.has(path))
+      .map(({ path }) => path);
+  assert.deepEqual(
+    laterImports("deferred-code").filter((path) => !laterImports("remote/trusted").includes(path)),
     [],
   );
 });
 
 test("on a first visit, signIn() needs no download, and commands wait in order", async (t) => {
   const site = await startSite(t);
-  site.engine = site.leaderCode = "silent";
+  site.engine = site.deferredCode = "silent";
   const tab = await site.open(() => start(), "/lazy");
   const id = await tab.evaluate(async () => {
     void outcome((await sessions.signIn("bob")).db.set("cart", "bob-cart"));
@@ -99,15 +107,63 @@ for (const engine of ["missing", "silent"]) {
 
   test(`commands reject while the leader's JavaScript is ${engine}, and work once it is back`, async (t) => {
     const site = await visited(t, "healthy");
-    site.leaderCode = engine;
+    site.deferredCode = engine;
     const tab = await site.open(() => ((window.speed = 20), start()), "/lazy");
-    assert.match(await tab.evaluate(() => outcome(session.db.get("cart"))), /leader-code|did not download/);
+    assert.match(await tab.evaluate(() => outcome(session.db.get("cart"))), /cannot load its code/);
     await tab.evaluate(() => session.signOut());
     assert.doesNotMatch(await tab.evaluate(readStored), /ada_/);
     site.recover();
     await becomes(tab, () => outcome(db.get("cart")), null);
   });
 }
+
+for (const leader of ["/lazy", "/0.3.0"]) {
+  test(`a follower without its JavaScript reads, starts and ends sessions under a leader at ${leader}`, async (t) => {
+    const site = await visited(t, "healthy");
+    const first = await site.open(() => start().then(() => db.ping()), leader);
+    site.deferredCode = "silent";
+    const tab = await site.open(() => start(), "/lazy");
+    assert.equal(await tab.evaluate(user), "ada");
+    await tab.evaluate(async () => {
+      window.obsolete = db.set("cart", "ada_late").catch(({ name }) => name);
+      window.count = (await sessions.signIn("bob")).db.incr("n").catch(({ name }) => name);
+    });
+    await becomes(first, user, "bob");
+    await first.evaluate(() => session.signOut());
+    await becomes(tab, user, undefined);
+    site.recover();
+    const results = await tab.evaluate(() => Promise.all([window.obsolete, window.count, db.mget("cart", "n")]));
+    assert.deepEqual(results, ["InterruptedError", "ClosedError", [null, null]]);
+    assert.equal(await first.evaluate(() => db.isLeader), true);
+  });
+}
+
+test("on a first visit, every kind of call waits for the client's JavaScript", async (t) => {
+  const site = await startSite(t);
+  site.deferredCode = "silent";
+  const tab = await site.open(() => join(), "/lazy");
+  await tab.evaluate(() => {
+    const [bytes, other, closed] = [Uint8Array.of(97), db.client(), db.client()];
+    const message = new Promise((resolve) => db.subscribe("news", resolve).then(() => db.publish("news", "hello")));
+    const names = (promise) => promise.catch(({ name }) => name);
+    window.cancelled = [db.blpop("none", 0, { signal: AbortSignal.timeout(1) }), closed.set("closed", 1)].map(names);
+    void closed.close();
+    window.calls = [
+      db.set("bytes", bytes).then(() => db.get("bytes")),
+      other.select(1).then(() => other.exists("bytes")),
+      db.blpop("jobs", 0),
+      db.multi().rpush("jobs", "job").exists("closed").exec(),
+      db.transaction("n", async (_, multi) => multi.incr("n")),
+      db.durable().then(() => "durable"),
+      message.then((received) => received.message),
+    ];
+    bytes[0] = 98;
+  });
+  assert.deepEqual(await tab.evaluate(() => Promise.all(window.cancelled)), ["TimeoutError", "ClosedError"]);
+  site.recover();
+  const expected = ["a", 0, ["jobs", "job"], [1, 0], [1], "durable", "hello"];
+  assert.deepEqual(await tab.evaluate(() => Promise.all(window.calls)), expected);
+});
 
 test("an expired session is erased without the engine before openSessions() resolves", async (t) => {
   const tab = await (await visited(t)).open(() => ((window.clockOffset = 3_600_000), start()), "/lazy");
@@ -274,7 +330,7 @@ for (const engine of ["missing", "silent"]) {
         Promise.all(tabs.map((tab) => tab.evaluate((ms) => (window.clockOffset = ms), minutes * 60_000)));
       for (const minutes of [20, 40, 60]) {
         await setClock(minutes);
-        await tabs[1].mouse.click(5, 5);
+        await tabs[1].evaluate(() => void dispatchEvent(new Event("pointerdown")));
         for (const tab of tabs) await becomes(tab, () => sessions.get().expiresAt - Date.now() > 1_500_000, true);
       }
       tabs.push(await site.open(() => ((window.clockOffset = 3_600_000), start()), "/lazy"));

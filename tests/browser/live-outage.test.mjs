@@ -19,7 +19,7 @@ async function render() {
 
 const text = () => document.querySelector("main").textContent;
 
-for (const file of ["engine", "leaderCode"])
+for (const file of ["engine", "deferredCode"])
   test(`hooks stay mounted while ${file} is missing, and recover`, async (t) => {
     const site = await startSite(t);
     site[file] = "missing";

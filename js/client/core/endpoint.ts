@@ -1,10 +1,15 @@
 // The contract between the client core and a transport. A transport moves commands and replies, and reports when it
 // has lost a connection. The core decides everything else.
+import { ClosedError } from "../../errors/index.js";
+import { isBytes } from "../../resp/bytes.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import type { ClientTraits } from "../backend.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 
 export type Args = readonly Arg[];
+
+/** A request may be sent later or twice, and the caller is free to reuse its buffers. */
+export const snapshot = (args: Args): Args => args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg));
 
 /**
  * What a connection is used for, so that a transport can choose the cheapest kind. `shared` carries a client's ordinary
@@ -85,7 +90,7 @@ export type StringValues = Readonly<Record<string, string>>;
 
 /** Access to a few keys of a shared database while no engine serves this tab. */
 export interface StartupAccess {
-  /** Selects the keys. `listener` is called when {@link values} become known or change. Returns a function that stops it. */
+  /** Selects the keys. `listener` is called when {@link values} or {@link runEarly} have news. Returns a function that stops it. */
   watch(keys: readonly string[], listener: () => void): () => void;
   /** Those of the keys that exist. Undefined if the engine has to be asked. */
   readonly values: StringValues | undefined;
@@ -96,6 +101,35 @@ export interface StartupAccess {
   replace(seed: StringValues): Promise<"replaced" | "changed" | "unavailable">;
   /** Set while {@link replace} runs. */
   readonly replacing: Promise<unknown> | undefined;
+  /** Runs a command once, if there is a leader but the client's own code has yet to arrive. */
+  runEarly(args: Args): Promise<Reply> | undefined;
+  /** Whether the engine has to come over the network. */
+  readonly needsDownload: boolean;
+  /** Resolves when commands can run for the first time. */
+  readonly started: Promise<void>;
+}
+
+/** Keys of a cache whose values are outdated. */
+export interface Invalidation {
+  readonly database: number;
+  readonly keys: readonly string[];
+  /** A glob pattern for further keys. */
+  readonly pattern?: string | undefined;
+  /** If set, only the stored value and the results of loads that began before this time are outdated. */
+  readonly replacesBefore?: number | undefined;
+}
+
+/** The invalidations of the caches in a shared database, from all tabs. */
+export interface InvalidationLog {
+  /** They get each invalidation, also from this tab. They must not throw. */
+  readonly listeners: Set<(invalidation: Invalidation) => void>;
+  /** Whether an engine may have run invalidations that the listeners did not get. */
+  readonly mayHaveMissed: boolean;
+  readonly hasEngine: boolean;
+  /** Reports an invalidation that the caller sends to the engine. */
+  announce(invalidation: Invalidation): void;
+  /** Also makes the next engine run it, before any command. Returns false if that holds only while a tab stays open. */
+  record(invalidation: Invalidation): boolean;
 }
 
 /** The cause of the `InterruptedError` of a write that a clearing has made obsolete. */
@@ -108,9 +142,13 @@ export interface Visits {
   readonly isAway: boolean;
 }
 
+export const pageLeft = (): Error =>
+  new ClosedError("the database", new Error("the page was left before the command was sent"));
+
 export interface EndpointTraits extends ClientTraits {
   readonly clears?: Clears;
   readonly startup?: StartupAccess;
+  readonly invalidations?: InvalidationLog;
   /** Whether the client was opened without an engine, and none has served it yet. */
   readonly isStarting?: () => boolean;
   /** Whether commands are waiting for an engine, and the store has no data. It ignores the writes that are waiting. */

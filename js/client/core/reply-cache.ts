@@ -1,5 +1,4 @@
 // The client-side cache: replies of a server, until it reports that their key has changed.
-import { type Size, toBytes } from "../../errors/options.js";
 import { SWEEPS } from "../../generated/reads.js";
 import type { Reply } from "../../resp/codec.js";
 import { membersOf } from "../names.js";
@@ -8,22 +7,6 @@ import type { Args } from "./endpoint.js";
 import { onlyReply } from "./executor.js";
 import { isText, readsOneKey, sizeOf } from "./cacheable.js";
 import { type Limits, ReplyStore, type StoredEntry } from "./reply-store.js";
-
-/** The limits of a client-side cache. */
-export interface CacheLimitOptions {
-  /** Maximum number of replies in the client-side cache. Default: 10,000. 0 disables the cache. */
-  cacheSize?: number;
-  /** Approximate maximum size of the client-side cache, in bytes or as a string such as `"16mb"`. Default: 64 MiB. */
-  cacheBytes?: Size;
-}
-
-/** Checks the options, and applies their defaults. */
-export function cacheLimits(cacheSize = 10_000, cacheBytes: Size = "64mb"): Required<Limits> {
-  const maxBytes = toBytes("cacheBytes", cacheBytes);
-  if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);
-  if (!(maxBytes >= 0)) throw new RangeError(`cacheBytes must be 0 or more, got ${cacheBytes}`);
-  return { maxEntries: cacheSize, maxBytes };
-}
 
 /** The server would report a key with a lone surrogate under another name. */
 const LONE_SURROGATE = /\p{Surrogate}/u;

@@ -1,13 +1,21 @@
 // One logical connection that outlives the physical ones. It runs requests in order, restores its state after a
 // reconnection, resends what is safe to resend, and rejects the rest.
 import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js";
-import { isBytes } from "../../resp/bytes.js";
 import type { Reply } from "../../resp/codec.js";
 import { timeoutError } from "../../timing/timeouts.js";
 import { Watchdog } from "../../timing/watchdog.js";
 import { isMarked, word } from "../marks.js";
 import { Connector, type Handshake } from "./connector.js";
-import { type Args, clearedCause, type Endpoint, type Exchange, type Loss, type Role } from "./endpoint.js";
+import {
+  type Args,
+  clearedCause,
+  type Endpoint,
+  type Exchange,
+  type Loss,
+  pageLeft,
+  type Role,
+  snapshot,
+} from "./endpoint.js";
 import { batchesOf, Collector } from "./pipelining.js";
 import { changedNothing, isExec, isMulti, isReadOnlyError, MAX_RETRIES, mayResend } from "./retry.js";
 import { SessionState } from "./state.js";
@@ -52,15 +60,10 @@ interface Request {
 /** After a reconnection for READONLY, further such errors are reported for this long: the server may be meant to be a replica. */
 const READ_ONLY_PAUSE_MS = 1_000;
 
-/** A request may be sent later or twice, and the caller is free to reuse its buffers. */
-const snapshot = (args: Args): Args => args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg));
 const hasBytes = (args: Args): boolean => args.some((arg) => typeof arg === "object");
 
 const queuesAfter = (isQueueing: boolean, args: Args): boolean =>
   isQueueing ? !/^(?:exec|discard|reset)$/.test(word(args[0])) : isMulti(args);
-
-const pageLeft = (): Error =>
-  new ClosedError("the database", new Error("the page was left before the command was sent"));
 
 const nameOf = ({ atomic, commands }: Request): string => (atomic ? "EXEC" : word(commands[0]![0]).toUpperCase());
 

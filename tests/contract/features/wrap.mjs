@@ -53,6 +53,29 @@ scenario("wrap", "hits, shared loads and invalidations work for any key", async 
   for (const key of keys) same(await admin.get(key), undefined, "the value after clear()");
 });
 
+scenario("wrap", "versions keep their own values, and share invalidations", async (context) => {
+  const { client, disruptWrite, eventually } = context;
+  const versions = [1, 2].map((version) => createCache(client, { version, timeout: 60_000, lockTtl: 1_000 }));
+  const values = (key) => Promise.all(versions.map((cache) => cache.get(key)));
+  const keys = ["kept", "{deleted}"].map(context.key);
+  for (const key of keys) for (const [at, cache] of versions.entries()) await cache.wrap(key, () => at);
+  await disruptWrite("SET", () =>
+    caches(context)
+      .create()
+      .wrap(keys[0], () => "unversioned"),
+  );
+  await eventually("the circuit has closed", () => isCached(versions[0], keys[0]));
+  await versions[0].delete(keys[1]);
+  same(
+    [await values(keys[0]), await values(keys[1])],
+    [
+      [0, 1],
+      [undefined, undefined],
+    ],
+    "the values of each version",
+  );
+});
+
 scenario("wrap", "a load that spans the event is cached unless its key was changed", async (context) => {
   const { injection, disruptWrite, eventually } = context;
   const { create, errors, admin } = caches(context);

@@ -166,8 +166,63 @@ export default (test) => {
       await cache.wrap("a", () => 1, options);
       clock.now += 1000;
       t.equal(await cache.wrap("a", () => gone, options), 1);
-      await t.until(() => db.exists("cache:k:a", "cache:l:a") === 0);
+      await t.until(() => db.dbsize() === 0);
     }
+  });
+
+  test("each version has its own entries, and an invalidation from any applies to all", async (t) => {
+    const { db } = await made(t);
+    const versions = [undefined, 1, "1:a", "{2}"];
+    const caches = versions.map((version) => createCache(db, version === undefined ? {} : { version }));
+    const values = (key) => Promise.all(caches.map((cache) => cache.get(key)));
+    const none = versions.map(() => undefined);
+    for (const acting of caches) {
+      for (const invalidate of [() => acting.delete("a:b"), () => acting.deleteByTag("tag"), () => acting.clear()]) {
+        for (const [at, cache] of caches.entries()) await cache.wrap("a:b", () => at, { tags: ["tag"] });
+        await acting.set("a:b", "set", { tags: ["tag"] });
+        t.equal(
+          await values("a:b"),
+          caches.map((cache, at) => (cache === acting ? "set" : at)),
+        );
+        t.equal(await values("b"), none);
+        await invalidate();
+        t.equal(await values("a:b"), none);
+      }
+    }
+    t.equal(db.dbsize(), 0);
+  });
+
+  test("a load is not cached if another version deletes its key meanwhile", async (t) => {
+    const { db, cache } = await made(t, { version: 2 });
+    await cache.wrap("a", () =>
+      createCache(db, { version: 1 })
+        .delete("a")
+        .then(() => "old"),
+    );
+    t.equal(await cache.get("a"), undefined);
+  });
+
+  test("versions refresh their stale values independently", async (t) => {
+    const options = { ttl: "1s", stale: "1h" };
+    const { clock, db, cache } = await made(t, options);
+    const caches = [cache, createCache(db, { ...options, version: 1 })];
+    for (const each of caches) await each.wrap("a", () => "old");
+    clock.now += 1000;
+    for (const [at, each] of caches.entries()) t.equal(await each.wrap("a", () => at), "old");
+    await t.until(async () => String(await Promise.all(caches.map((each) => each.get("a")))) === "0,1");
+  });
+
+  test("entries of other versions expire, even without a TTL", async (t) => {
+    const { clock, db, cache } = await made(t, { version: 1, tags: ["tag"] });
+    await createCache(db).set("a", "unversioned");
+    await cache.wrap("a", () => 1);
+    await cache.set("b", 1);
+    clock.now += 29 * 86_400_000;
+    t.equal(await cache.get("a"), 1);
+    clock.now += 2 * 86_400_000;
+    t.equal(db.keys("*"), []);
+    for (const version of ["", null, Number.NaN, {}])
+      t.throws(() => createCache(db, { version }), { message: /version must be/ });
   });
 
   test("a failure to store a value releases the lock, and an unreadable entry is replaced", async (t) => {
