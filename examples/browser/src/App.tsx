@@ -2,10 +2,10 @@ import { useSession } from "cachelet/react";
 import { useTransition } from "react";
 import { Cart } from "./Cart.tsx";
 import { Products } from "./Products.tsx";
-import { signOut, type starting } from "./session.ts";
+import { signOut, type start } from "./session.ts";
 import { SignIn } from "./SignIn.tsx";
 
-export function App({ sessions, db }: Awaited<typeof starting>) {
+export function App({ sessions, db }: Awaited<ReturnType<typeof start>>) {
   const { session, expiresAt, warning, checking, endReason } = useSession(sessions);
   // A transition passes a failure to the error boundary.
   const [, startTransition] = useTransition();

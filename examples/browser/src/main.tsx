@@ -1,7 +1,7 @@
 import { Component, type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App.tsx";
-import { starting } from "./session.ts";
+import { start } from "./session.ts";
 
 function Failure({ error }: { error: Error }) {
   return (
@@ -22,7 +22,7 @@ class ErrorBoundary extends Component<{ children: ReactNode }> {
 }
 
 const root = createRoot(document.getElementById("app")!);
-starting.then(
+start().then(
   (props) =>
     root.render(
       <StrictMode>
