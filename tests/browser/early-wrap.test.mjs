@@ -74,18 +74,22 @@ test("a repeat visit does not wait for an engine that is not in the HTTP cache, 
     assert.equal(await tab.evaluate(() => lib.createCache(db, { timeout: 0 }).wrap("key", load)), "load 1");
 });
 
-test("if the loader fails on a repeat visit, wrap() waits for the stored value until its timeout", ASKS_CACHE, async (t) => {
-  const site = await startSite(t);
-  const first = await site.open(openHeld, "/lazy");
-  await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
-  const tab = await site.open(openHeld, "/lazy");
-  const results = await tab.evaluate(async () => {
-    const fail = () => Promise.reject(new Error("offline"));
-    const hasty = await outcome(lib.createCache(db, { timeout: "100ms", onError() {} }).wrap("key", fail));
-    return [hasty, await cache.wrap("key", () => (window.release(), fail()))];
-  });
-  assert.deepEqual(results, ["Error: offline", "old"]);
-});
+test(
+  "if the loader fails on a repeat visit, wrap() waits for the stored value until its timeout",
+  ASKS_CACHE,
+  async (t) => {
+    const site = await startSite(t);
+    const first = await site.open(openHeld, "/lazy");
+    await first.evaluate(() => (window.release(), cache.set("key", "old").then(() => db.close())));
+    const tab = await site.open(openHeld, "/lazy");
+    const results = await tab.evaluate(async () => {
+      const fail = () => Promise.reject(new Error("offline"));
+      const hasty = await outcome(lib.createCache(db, { timeout: "100ms", onError() {} }).wrap("key", fail));
+      return [hasty, await cache.wrap("key", () => (window.release(), fail()))];
+    });
+    assert.deepEqual(results, ["Error: offline", "old"]);
+  },
+);
 
 test("with stored data and a slow engine, wrap() loads after its timeout", async (t) => {
   const site = await startSite(t);

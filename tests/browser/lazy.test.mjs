@@ -338,7 +338,8 @@ for (const engine of ["missing", "silent"]) {
       if (ending === "the user is idle") {
         await setClock(100);
         for (const tab of tabs) await becomes(tab, () => sessions.get().endReason, "idle");
-        return becomes(tabs[0], () => localStorage.length, 0);
+        // In WebKit, a leader that has the store open marks it with a random ID.
+        return becomes(tabs[0], () => Object.keys(localStorage).filter((name) => name !== "cachelet:app:open"), []);
       }
       site.recover();
       await becomes(tabs[0], () => outcome(session.db.get("cart")), "ada_cart");
