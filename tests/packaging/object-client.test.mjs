@@ -5,8 +5,8 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { installed } from "../js/package.mjs";
 
-/** Kilobytes after gzip. A cluster's client includes the REST and WebSocket server behind `fetch()`. */
-const BUDGETS = { cacheletClient: 30, cluster: 54 };
+/** Kilobytes after gzip. A cluster's client includes the REST and WebSocket server behind `fetch()`, with MONITOR and history. */
+const BUDGETS = { cacheletClient: 30, cluster: 57 };
 
 /**
  * Bundles with the esbuild options of `wrangler deploy --minify`. Wrangler uploads every wasm file that it resolves,
