@@ -35,5 +35,5 @@ export function parse(text) {
 export function readCrate() {
   const text = readFileSync(join(root, "Cargo.toml"), "utf8");
   const value = (name) => new RegExp(`^${name}\\s*=\\s*"([^"]+)"`, "m").exec(text)?.[1];
-  return { name: value("name").replaceAll("-", "_"), rustVersion: value("rust-version") ?? "1.85" };
+  return { name: value("name").replaceAll("-", "_"), rustVersion: value("rust-version") };
 }

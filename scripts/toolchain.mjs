@@ -12,7 +12,7 @@ import { Advice, ask, cacheDir, exclusively, find, findAll, isProgram, noInstall
 
 const target = "wasm32-unknown-unknown";
 const cargoHome = process.env.CARGO_HOME || join(homedir(), ".cargo");
-const CONDA_VERSION = "1.96.0";
+const CONDA_VERSION = readCrate().rustVersion;
 const CONDA_NAME = `rust-${CONDA_VERSION}`;
 
 /**
@@ -20,7 +20,7 @@ const CONDA_NAME = `rust-${CONDA_VERSION}`;
  * @typedef {object} Rust
  * @property {string} rustc
  * @property {string} cargo
- * @property {string} version   such as "1.96.0"
+ * @property {string} version   such as "1.100.1"
  * @property {string} host      this machine's triple
  * @property {number} llvm      major version of its LLVM
  * @property {string} home      where `rustc --print sysroot` points

@@ -1,8 +1,8 @@
 //! Tests the manual memory layout of keyspace entries with random operations on a small keyspace. The allocator checks
 //! the layout of every free and reallocation, poisons new and freed memory, and counts live bytes to detect leaks.
 
-use cachelet::bytes::number::I64_TEXT;
 use cachelet::bytes::Rng;
+use cachelet::bytes::number::I64_TEXT;
 use cachelet::keyspace::{Entry, Expiry, Keyspace, Str, Value, ValueRef};
 use cachelet::structures::list::{End, Fill, List};
 use std::alloc::{GlobalAlloc, Layout, System};

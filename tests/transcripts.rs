@@ -11,7 +11,7 @@ mod frames;
 use cachelet::engine::{Engine, SessionId, Setup};
 use cachelet::memory::Usage;
 use format::{Action, Line, Section, Step};
-use frames::{escape, frame, matches, unescape, Frame};
+use frames::{Frame, escape, frame, matches, unescape};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

@@ -30,7 +30,7 @@ export function removeClosureAdapters(module) {
   const used = new Set(module.exports.map(({ func }) => func));
   for (const { code } of module.functions) for (const { callee } of code) if (callee) used.add(callee);
   for (const func of module.elements.flatMap(({ functions }) => functions)) {
-    if (!/^wasm_bindgen::convert::closures::.*invoke/.test(func.name) || used.has(func)) continue;
+    if (!/^wasm_bindgen\[\w+\]::convert::closures::.*invoke/.test(func.name) || used.has(func)) continue;
     replaceWithTrap(func);
   }
 }

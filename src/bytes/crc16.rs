@@ -38,14 +38,14 @@ pub fn crc16(bytes: &[u8]) -> u16 {
         return crc16_without_tables(bytes);
     }
     let mut crc = 0u16;
-    let mut blocks = bytes.chunks_exact(4);
-    for block in &mut blocks {
+    let (blocks, rest) = bytes.as_chunks::<4>();
+    for block in blocks {
         crc = TABLES[3][(block[0] ^ (crc >> 8) as u8) as usize]
             ^ TABLES[2][(block[1] ^ crc as u8) as usize]
             ^ TABLES[1][block[2] as usize]
             ^ TABLES[0][block[3] as usize];
     }
-    for &byte in blocks.remainder() {
+    for &byte in rest {
         crc = (crc << 8) ^ TABLES[0][((crc >> 8) as u8 ^ byte) as usize];
     }
     crc

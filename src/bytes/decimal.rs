@@ -3,7 +3,7 @@
 //! The standard library gives the same results, but its tables and algorithms add about 20 KB to the gzipped module.
 //! Use these instead of `str::parse::<f64>` and of formatting an `f64`. tests/clients/api/slim.test.mjs checks that both stay out.
 
-use super::big::{round_binary, Big};
+use super::big::{Big, round_binary};
 use super::digits::approximate;
 use std::fmt;
 

@@ -6,7 +6,7 @@
 //! and a moderate exponent use 128-bit integers. Others use a big integer, at a cost that is quadratic in the length of
 //! the text, which [`MAX_TEXT`] bounds.
 
-use super::big::{round_binary, Big};
+use super::big::{Big, round_binary};
 use super::number::push_i64;
 
 /// The longest text that is parsed, in bytes. It follows from the size of Redis' buffer for such numbers.
@@ -61,11 +61,7 @@ impl Extended {
     pub fn rank(&self) -> i128 {
         let scale = self.exponent.min(MAX_EXPONENT + 1) - MIN_EXPONENT;
         let magnitude = if self.mantissa == 0 { 0 } else { (scale as i128) << 64 | self.mantissa as i128 };
-        if self.negative {
-            -magnitude
-        } else {
-            magnitude
-        }
+        if self.negative { -magnitude } else { magnitude }
     }
 
     /// Parses all of `text`: decimal or hexadecimal, with an optional exponent, or `inf` or `infinity`. Returns `None`
@@ -288,7 +284,7 @@ impl<'a> Literal<'a> {
             }
             let shift = value.leading_zeros();
             let value = value << shift;
-            return (Extended::round(false, value / scale, value % scale != 0, power - shift as i64), true);
+            return (Extended::round(false, value / scale, !value.is_multiple_of(scale), power - shift as i64), true);
         }
         let mut value = Big::default();
         digits.for_each(|digit| value.push_digit(digit as u32));

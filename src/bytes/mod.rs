@@ -20,7 +20,7 @@ mod slots;
 pub mod vector;
 pub mod xxh3;
 
-pub use arrays::{append_zeros, as_arrays};
+pub use arrays::append_zeros;
 pub use c_text::c_text;
 pub use crc16::key_slot;
 pub use hash::hash_bytes;

@@ -30,11 +30,7 @@ pub fn parse_i64(text: &[u8]) -> Option<i64> {
         // multiplication.
         value = if at < 19 { value * 10 + digit as u64 } else { value.checked_mul(10)?.checked_add(digit as u64)? };
     }
-    if negative {
-        (value <= 1 << 63).then(|| (value as i64).wrapping_neg())
-    } else {
-        i64::try_from(value).ok()
-    }
+    if negative { (value <= 1 << 63).then(|| (value as i64).wrapping_neg()) } else { i64::try_from(value).ok() }
 }
 
 /// Divides by 10, and returns the quotient and the last digit in ASCII. It multiplies, which a build for size would not

@@ -33,16 +33,20 @@ fn mix(state: &mut [u32; 5], mut block: &[u8]) {
 pub fn sha1(bytes: &[u8]) -> [u8; 20] {
     let mut state = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476, 0xc3d2_e1f0];
     let whole = bytes.len() - bytes.len() % 64;
-    bytes[..whole].chunks_exact(64).for_each(|block| mix(&mut state, block));
+    bytes[..whole].as_chunks::<64>().0.iter().for_each(|block| mix(&mut state, block));
     let rest = &bytes[whole..];
     let mut last = [0u8; 128];
     last[..rest.len()].copy_from_slice(rest);
     last[rest.len()] = 0x80;
     let end = if rest.len() < 56 { 64 } else { 128 };
     last[end - 8..end].copy_from_slice(&(bytes.len() as u64 * 8).to_be_bytes());
-    last[..end].chunks_exact(64).for_each(|block| mix(&mut state, block));
+    last[..end].as_chunks::<64>().0.iter().for_each(|block| mix(&mut state, block));
     let mut hash = [0; 20];
-    hash.chunks_exact_mut(4).zip(state).for_each(|(bytes, word)| bytes.copy_from_slice(&word.to_be_bytes()));
+    hash.as_chunks_mut::<4>()
+        .0
+        .iter_mut()
+        .zip(state)
+        .for_each(|(bytes, word)| bytes.copy_from_slice(&word.to_be_bytes()));
     hash
 }
 

@@ -18,8 +18,8 @@ const START: [u32; 8] =
 
 fn mix(state: &mut [u32; 8], block: &[u8]) {
     let mut words = [0u32; 64];
-    for (word, bytes) in words.iter_mut().zip(block.chunks_exact(4)) {
-        *word = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
+    for (word, &bytes) in words.iter_mut().zip(block.as_chunks().0) {
+        *word = u32::from_be_bytes(bytes);
     }
     for at in 16..64 {
         let (early, late) = (words[at - 15], words[at - 2]);
@@ -46,18 +46,17 @@ fn mix(state: &mut [u32; 8], block: &[u8]) {
 /// The SHA-256 of `bytes`. O(bytes), nothing allocated.
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     let mut state = START;
-    let blocks = bytes.chunks_exact(64);
-    let rest = blocks.remainder();
-    blocks.for_each(|block| mix(&mut state, block));
+    let (blocks, rest) = bytes.as_chunks::<64>();
+    blocks.iter().for_each(|block| mix(&mut state, block));
     // The padding is a one bit, zeros and the length in bits. It completes one or two blocks.
     let mut tail = [0u8; 128];
     tail[..rest.len()].copy_from_slice(rest);
     tail[rest.len()] = 0x80;
     let end = if rest.len() < 56 { 64 } else { 128 };
     tail[end - 8..end].copy_from_slice(&(bytes.len() as u64 * 8).to_be_bytes());
-    tail[..end].chunks_exact(64).for_each(|block| mix(&mut state, block));
+    tail[..end].as_chunks::<64>().0.iter().for_each(|block| mix(&mut state, block));
     let mut hash = [0; 32];
-    for (bytes, word) in hash.chunks_exact_mut(4).zip(state) {
+    for (bytes, word) in hash.as_chunks_mut::<4>().0.iter_mut().zip(state) {
         bytes.copy_from_slice(&word.to_be_bytes());
     }
     hash

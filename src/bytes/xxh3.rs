@@ -3,7 +3,7 @@
 
 mod wide;
 
-use super::vector::{unrolled, Vector};
+use super::vector::{Vector, unrolled};
 pub use wide::xxh3_128;
 
 const PRIME32_1: u64 = 0x9E37_79B1;

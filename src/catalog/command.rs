@@ -5,7 +5,7 @@ use super::tree::{self, Argument};
 use crate::bytes::glob;
 use crate::commands::grammar::{Begin, Find, KeySpec};
 use crate::commands::spec::Spec;
-use crate::commands::{help, Handled, Outcome};
+use crate::commands::{Handled, Outcome, help};
 use crate::engine::{Call, Command, Engine, EngineHandler, Table};
 use crate::resp::{Args, Fault, Reply};
 
@@ -187,10 +187,10 @@ fn keys_of<'a>(table: &Table, args: Args<'a>) -> Result<Vec<(&'a [u8], &'static 
     let unknown = Fault::Text("ERR Invalid command specified");
     let mut command =
         table.find_name(args.at(2)).filter(|command| !is_subcommand(command.spec)).ok_or(unknown.clone())?;
-    if table.subcommands(command.spec).next().is_some() {
-        if let Some(sub) = args.get(3) {
-            command = table.find_sub(command.spec, sub).ok_or(unknown)?;
-        }
+    if table.subcommands(command.spec).next().is_some()
+        && let Some(sub) = args.get(3)
+    {
+        command = table.find_sub(command.spec, sub).ok_or(unknown)?;
     }
     let spec = command.spec;
     if !facts::has_keys(spec) {

@@ -1,7 +1,7 @@
 //! Properties derived from a command's declaration: the key positions, flags and categories that COMMAND INFO shows.
 
 use crate::commands::grammar::{Begin, Find};
-use crate::commands::spec::{flags, Spec, CATEGORIES};
+use crate::commands::spec::{CATEGORIES, Spec, flags};
 use crate::engine::Table;
 use crate::structures::order::sort_by_key;
 
@@ -36,11 +36,11 @@ pub fn arity(table: &Table, spec: &Spec) -> i64 {
 /// Adjacent ranges are merged, and any other specifications are ignored.
 pub fn legacy_range(spec: &Spec) -> (i64, i64, i64) {
     let specs = spec.keys.as_slice();
-    if let [one] = specs {
-        if let (Begin::Index(first), Find::Range { last, step, .. }) = (one.begin, one.find) {
-            let first = first as i64;
-            return (first, if last >= 0 { first + last as i64 } else { last as i64 }, step as i64);
-        }
+    if let [one] = specs
+        && let (Begin::Index(first), Find::Range { last, step, .. }) = (one.begin, one.find)
+    {
+        let first = first as i64;
+        return (first, if last >= 0 { first + last as i64 } else { last as i64 }, step as i64);
     }
     let (mut first_key, mut last_key) = (None, 0i64);
     for one in specs {

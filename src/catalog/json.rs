@@ -14,7 +14,7 @@
 use super::facts;
 use super::tree::{self, Argument};
 use crate::commands::grammar::{Begin, Find, KeySpec};
-use crate::commands::spec::{marks, Declared};
+use crate::commands::spec::{Declared, marks};
 use crate::engine::Table;
 use std::fmt::Write;
 
@@ -44,11 +44,7 @@ impl Object {
 
     /// Adds a member that is `true`, or omits it.
     fn flag(self, name: &str, value: bool) -> Self {
-        if value {
-            self.raw(name, "true")
-        } else {
-            self
-        }
+        if value { self.raw(name, "true") } else { self }
     }
 
     fn strings<'t>(self, name: &str, values: impl IntoIterator<Item = &'t str>) -> Self {

@@ -9,8 +9,9 @@ pub mod tree;
 
 pub use json::json;
 
-use crate::engine::{sentinel_has, Command, CommandList, Table};
+use crate::engine::{Command, CommandList, Table, sentinel_has};
 
+#[allow(clippy::large_const_arrays, reason = "only the compiler reads it")]
 const SERVER: CommandList = {
     let mut list = CommandList::EMPTY;
     list.add_data(crate::commands::FAMILIES);
@@ -20,6 +21,7 @@ const SERVER: CommandList = {
 };
 
 /// A Sentinel has its own commands, and a few of the regular ones.
+#[allow(clippy::large_const_arrays, reason = "only the compiler reads it")]
 const SENTINEL: CommandList = {
     let mut list = CommandList::EMPTY;
     list.add_engine_commands(crate::engine::FAMILIES);

@@ -89,11 +89,7 @@ impl Argument {
             ArgumentKind::OneOf => {
                 let all: Vec<String> = self.arguments.iter().map(Argument::syntax).collect();
                 // An optional choice gets square brackets below, and needs no angle brackets.
-                if self.optional && self.token.is_none() {
-                    all.join(" | ")
-                } else {
-                    format!("<{}>", all.join(" | "))
-                }
+                if self.optional && self.token.is_none() { all.join(" | ") } else { format!("<{}>", all.join(" | ")) }
             }
             ArgumentKind::Block => syntax(&self.arguments),
             _ => self.name.clone(),
@@ -124,11 +120,7 @@ pub fn syntax(arguments: &[Argument]) -> String {
 pub fn parse(grammar: &'static str) -> Vec<Argument> {
     let mut parser = Parser { rest: grammar, key_specs: 0, unknown: None };
     let mut alternatives = parser.alternatives();
-    if alternatives.len() == 1 {
-        alternatives.remove(0)
-    } else {
-        vec![one_of("", alternatives)]
-    }
+    if alternatives.len() == 1 { alternatives.remove(0) } else { vec![one_of("", alternatives)] }
 }
 
 /// The kind of a grammar element, which decides whether a preceding keyword belongs to it.

@@ -5,10 +5,10 @@
 //! They do not see the keyspace, so the caller passes in facts such as whether a slot still has keys.
 
 use super::message::Kind;
-use super::node::{flag, random_id, NodeId};
+use super::node::{NodeId, flag, random_id};
 use super::{Action, Cluster, Key, ME, NOBODY};
-use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
+use crate::bytes::crc16::SLOTS;
 use crate::resp::Fault;
 
 /// How long gossip cannot add a forgotten node again, in milliseconds.

@@ -22,7 +22,7 @@ impl Cluster {
         let timeout = self.settings.timeout;
         self.banned.retain(|(_, until)| *until > now);
         let keys: Vec<Key> = self.nodes.iter().skip(1).map(|node| node.key).collect();
-        if self.rounds % 10 == 0 {
+        if self.rounds.is_multiple_of(10) {
             self.ping_oldest(&keys);
         }
         for &key in &keys {

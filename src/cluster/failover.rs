@@ -5,7 +5,7 @@
 //! manual:    ask the master ─> it pauses writes and sends its offset ─> replica catches up ─> election without delay
 //! ```
 
-use super::message::{mark, Header, Kind};
+use super::message::{Header, Kind, mark};
 use super::node::flag;
 use super::{Action, Cluster, Key, Link, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
@@ -242,7 +242,7 @@ impl Cluster {
     /// own.
     fn tick_migration(&mut self) {
         let now = self.facts.now;
-        if self.rounds % 10 != 0 || !self.settings.migrates || !self.is_ok {
+        if !self.rounds.is_multiple_of(10) || !self.settings.migrates || !self.is_ok {
             return;
         }
         let counts: Vec<(Key, usize)> = (self.nodes.iter())

@@ -5,8 +5,8 @@
 //! vars currentEpoch n lastVoteEpoch n
 //! ```
 
-use super::node::{flag, NO_ID};
-use super::{Cluster, Key, Node, NodeId, ME, NOBODY};
+use super::node::{NO_ID, flag};
+use super::{Cluster, Key, ME, NOBODY, Node, NodeId};
 use crate::bytes::crc16::SLOTS;
 use std::fmt::Write;
 
@@ -119,7 +119,7 @@ impl Cluster {
     fn load_node(&mut self, line: &str) -> Option<Key> {
         let words: Vec<&str> = line.split(' ').collect();
         if words[0] == "vars" {
-            for pair in words[1..].chunks_exact(2) {
+            for pair in words[1..].as_chunks::<2>().0 {
                 match pair[0] {
                     "currentEpoch" => self.epoch = pair[1].parse().ok()?,
                     "lastVoteEpoch" => self.voted = pair[1].parse().ok()?,

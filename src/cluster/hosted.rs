@@ -2,10 +2,10 @@
 //! cluster bus, and so no gossip, failure detection or election. It is used for Durable Objects, which the platform
 //! locates by name. Each map has an epoch, and a map older than the installed one is rejected.
 
-use super::node::{flag, NodeId};
+use super::node::{NodeId, flag};
 use super::{Cluster, Key, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
-use crate::bytes::{sha1_hex, SlotSet};
+use crate::bytes::{SlotSet, sha1_hex};
 use crate::resp::Fault;
 
 /// The assignment of slots to nodes.
@@ -62,7 +62,7 @@ impl Cluster {
             let key = match self.find(id).map(|node| node.key) {
                 Some(key) => key,
                 None if self.is_full() => {
-                    return Err(Fault::Text("ERR The cluster has reached the maximum number of nodes"))
+                    return Err(Fault::Text("ERR The cluster has reached the maximum number of nodes"));
                 }
                 None => self.add(*id, flag::MASTER),
             };

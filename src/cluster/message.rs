@@ -7,9 +7,9 @@
 //! 2256 body: gossip entries and extensions; or a node id; or a Pub/Sub message; or epoch, id and slots
 //! ```
 
-use super::node::{flag, is_address, is_hostname, is_id, Node, NodeId, NO_ID};
 use super::Cluster;
-use crate::bytes::{c_text, SlotSet};
+use super::node::{NO_ID, Node, NodeId, flag, is_address, is_hostname, is_id};
+use crate::bytes::{SlotSet, c_text};
 
 /// The size of a message header in bytes.
 pub const HEADER: usize = 2256;
@@ -191,8 +191,8 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
 
 impl Header {
     /// The gossip entries of a body. Skips entries with an invalid id or address.
-    pub(super) fn gossip<'a>(&self, body: &'a [u8]) -> impl Iterator<Item = Gossip> + 'a {
-        let entries = body.chunks_exact(ENTRY).take(self.count).map(|entry| {
+    pub(super) fn gossip<'a>(&self, body: &'a [u8]) -> impl Iterator<Item = Gossip> + use<'a> {
+        let entries = body.as_chunks::<ENTRY>().0.iter().take(self.count).map(|entry| {
             let mut entry = Reader(entry);
             let id = entry.id();
             let _ping = entry.number(4);
@@ -297,20 +297,12 @@ impl Cluster {
 
     /// The client port that is announced to other nodes.
     pub fn announced_port(&self) -> u16 {
-        if self.settings.port > 0 {
-            self.settings.port
-        } else {
-            self.me().port
-        }
+        if self.settings.port > 0 { self.settings.port } else { self.me().port }
     }
 
     /// The bus port that is announced to other nodes.
     pub fn announced_bus(&self) -> u16 {
-        if self.settings.bus > 0 {
-            self.settings.bus
-        } else {
-            self.me().bus
-        }
+        if self.settings.bus > 0 { self.settings.bus } else { self.me().bus }
     }
 
     /// Builds a vote request. With `forced`, masters vote even if this node's master has not failed.

@@ -19,9 +19,9 @@ mod commands;
 mod receive;
 
 pub use commands::Move;
-pub use file::{ranges, BadFile};
+pub use file::{BadFile, ranges};
 pub use hosted::SlotMap;
-pub use node::{flag, is_address, is_hostname, Node, NodeId, NO_ID};
+pub use node::{NO_ID, Node, NodeId, flag, is_address, is_hostname};
 pub use receive::Ends;
 
 use crate::bytes::crc16::SLOTS;

@@ -4,11 +4,11 @@
 //! A master's claim to a slot wins if the slot is unassigned or its owner has a lower config epoch. A sender whose
 //! claim is outdated gets an UPDATE message that names the newer owner.
 
-use super::message::{self, mark, Header, Kind};
-use super::node::{flag, NodeId, NO_ID};
+use super::message::{self, Header, Kind, mark};
+use super::node::{NO_ID, NodeId, flag};
 use super::{Action, Cluster, Key, Link, ME, NOBODY};
-use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
+use crate::bytes::crc16::SLOTS;
 
 /// How long a master pauses writes for a manual failover, in milliseconds. The replica times out before the pause ends.
 const PAUSE_MS: i64 = 10_000;

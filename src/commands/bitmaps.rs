@@ -12,7 +12,7 @@ mod tests;
 
 use super::strings::grow;
 use super::{Context, DataHandler, Handled, Outcome};
-use crate::bytes::number::{parse_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, parse_i64};
 use crate::bytes::vector::pad_with_zeros;
 use crate::commands::Room;
 use crate::keyspace::{Class, Keys, Str, Value};

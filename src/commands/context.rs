@@ -2,7 +2,7 @@
 
 use super::size::Size;
 use crate::keyspace::Keys;
-use crate::memory::{note_shortage, Need};
+use crate::memory::{Need, note_shortage};
 use crate::resp::{Args, Fault, Reply};
 
 /// Everything that a data command can access while it runs.

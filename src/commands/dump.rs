@@ -1,11 +1,11 @@
 //! DUMP and RESTORE. Payloads use Redis' serialization format ([`crate::rdb`]), so keys can move between Cachelet and
 //! Redis in both directions.
 
-use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
+use super::{Context, DataHandler, Handled, Options, Outcome, Room, Size, int};
 use crate::keyspace::{Class, Value, ValueRef};
-use crate::memory::{grow_buffer, note_progress, note_shortage, room_for, Need, RESERVE, UNCHECKED};
+use crate::memory::{Need, RESERVE, UNCHECKED, grow_buffer, note_progress, note_shortage, room_for};
 use crate::rdb;
-use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
+use crate::resp::{Args, Fault, is_lost, lost, lost_bytes};
 
 crate::commands! {
     /// The commands that turn values into bytes and back.

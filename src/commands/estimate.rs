@@ -1,8 +1,8 @@
 //! Estimates the memory for storing and logging a command's arguments, which the engine reserves before the handler
 //! runs. A command that differs from these defaults declares its own estimate with `stores` or `logs`.
 
-use super::spec::{flags, marks, Spec};
 use super::Size;
+use super::spec::{Spec, flags, marks};
 use crate::memory::Need;
 use crate::resp::Args;
 

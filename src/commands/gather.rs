@@ -4,7 +4,7 @@
 //! allocation reports the memory that the whole command needs, including its reply or stored value.
 
 use super::Size;
-use crate::memory::{note_list, note_shortage, room_for, sparing, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, note_list, note_shortage, room_for, sparing};
 use crate::resp::Fault;
 use crate::structures::order::sort_part;
 use hashbrown::HashTable;

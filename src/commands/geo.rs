@@ -6,8 +6,8 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use super::sorted_sets::{change_members, score_in, update_member, Edit};
-use super::{double, Context, DataHandler, Handled, Outcome};
+use super::sorted_sets::{Edit, change_members, score_in, update_member};
+use super::{Context, DataHandler, Handled, Outcome, double};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::geohash::{self, Point};
@@ -176,7 +176,7 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
         at += 1;
     }
     let words = args.len() - at;
-    if words == 0 || words % 3 != 0 || (nx && xx) {
+    if words == 0 || !words.is_multiple_of(3) || (nx && xx) {
         return Err(Fault::Syntax);
     }
     // Every position is checked before anything changes.

@@ -203,11 +203,7 @@ pub const fn arity(name: &str, grammar: &str) -> i8 {
     let whole = alternatives(grammar.as_bytes(), 0);
     assert!(whole.end >= grammar.len(), "a grammar closes a bracket that it did not open");
     let min_args = (whole.min_args + name_words(name)) as i8;
-    if whole.is_variadic {
-        -min_args
-    } else {
-        min_args
-    }
+    if whole.is_variadic { -min_args } else { min_args }
 }
 
 const fn slice(text: &'static str, from: usize, to: usize) -> &'static str {

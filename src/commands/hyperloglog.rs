@@ -7,7 +7,7 @@ use super::{Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Class, Keys, Str, StrRef, Value};
 use crate::resp::{Args, Fault};
-use crate::structures::hyperloglog::{self as hll, sparse::Run, Corrupted, Registers, REGISTERS};
+use crate::structures::hyperloglog::{self as hll, Corrupted, REGISTERS, Registers, sparse::Run};
 
 crate::commands! {
     /// The HyperLogLog commands.

@@ -8,7 +8,7 @@ mod walk;
 
 pub use walk::page_of_scan;
 
-use super::{database, Context, DataHandler, Handled, Outcome};
+use super::{Context, DataHandler, Handled, Outcome, database};
 use crate::bytes::number::parse_i64;
 use crate::keyspace::{Class, Entry, Keys};
 use crate::resp::{Args, Fault};

@@ -108,8 +108,8 @@ mod testing;
 mod validation_tests;
 
 pub use context::{
-    database, deadline, double, int, int_in, Context, DataHandler, Handled, Options, Outcome, Pass, PlainRoom, Room,
-    TimeoutReply, Wait,
+    Context, DataHandler, Handled, Options, Outcome, Pass, PlainRoom, Room, TimeoutReply, Wait, database, deadline,
+    double, int, int_in,
 };
 pub use size::Size;
 

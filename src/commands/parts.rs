@@ -10,11 +10,11 @@
 //!          4 | run                          all the members that are left in a sorted set
 //! ```
 
-use super::{lists, sorted_sets, Context, DataHandler, Handled, Outcome, Room, Size};
+use super::{Context, DataHandler, Handled, Outcome, Room, Size, lists, sorted_sets};
 use crate::keyspace::{Unfolded, Value, ValueRef};
-use crate::memory::{promise, promised, Need, RESERVE};
+use crate::memory::{Need, RESERVE, promise, promised};
 use crate::resp::{Args, Fault};
-use crate::structures::parts::{replay_splice, ForKey, Read, Splice};
+use crate::structures::parts::{ForKey, Read, Splice, replay_splice};
 use crate::structures::sorted_set::{SortedSet, Span};
 
 /// The name of the effect, and the first bytes of its records.

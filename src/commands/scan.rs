@@ -1,6 +1,6 @@
 //! Cursors, options and replies shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
-use super::{int, Handled, Options, Outcome};
+use super::{Handled, Options, Outcome, int};
 use crate::bytes::number::parse_i64;
 use crate::bytes::{c_text, glob};
 use crate::resp::{Args, Fault, Mark, Reply};

@@ -6,11 +6,11 @@ mod tests;
 
 use super::estimate::set_members;
 use super::gather::{gather, reply_need};
-use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
-use super::{int, Context, DataHandler, Handled, Outcome, Room, Size};
+use super::scan::{ScanOptions, Scanned, cursor, finish_reply};
+use super::{Context, DataHandler, Handled, Outcome, Room, Size, int};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Class, Entry, Keys, Value, ValueRef};
-use crate::memory::{note_shortage, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, note_shortage};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::set::{Limits, Set};

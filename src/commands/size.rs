@@ -1,7 +1,7 @@
 //! Measures a result before it is stored, so that a command can check for the memory first.
 
 use crate::memory::Need;
-use crate::resp::{bulk_size, Args};
+use crate::resp::{Args, bulk_size};
 
 /// The overhead of a member in a hash table, in bytes, including the allocator's overhead and the table's growth.
 const SET_MEMBER: usize = 32;

@@ -4,14 +4,14 @@
 //! Elements and values are borrowed, not copied. Only the elements within or near LIMIT are held while sorting, so
 //! memory use is proportional to the result. The total size of the values that GET returns is bounded.
 
-use super::gather::{argument_list, reply_need, sortable, Top};
+use super::gather::{Top, argument_list, reply_need, sortable};
 use super::parts::{copy_spans, whole_copy};
 use super::sort_offset::skip;
-use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
-use crate::bytes::number::{parse_f64, I64_TEXT};
+use super::{Context, DataHandler, Handled, Options, Outcome, Room, Size, int};
+use crate::bytes::number::{I64_TEXT, parse_f64};
 use crate::keyspace::{Class, Event, Keys, StrRef, Value, ValueRef};
-use crate::memory::{allocated, list_growth, missed, note_shortage, sparing, Need, UNCHECKED};
-use crate::resp::{is_lost, Args, Fault, Reply};
+use crate::memory::{Need, UNCHECKED, allocated, list_growth, missed, note_shortage, sparing};
+use crate::resp::{Args, Fault, Reply, is_lost};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
 use crate::structures::sorted_set::Span;
@@ -387,11 +387,7 @@ fn try_to_choose<'e>(
         let length = |element: Item| if copies > 0 { element.len() } else { 0 };
         let mut size: Size = elements(value, range.start, false).take(range.len()).map(length).collect();
         size.bytes = size.bytes.saturating_mul(copies).min(usize::MAX / 4).max(size.bytes);
-        if plan.store.is_some() {
-            size.as_list()
-        } else {
-            reply_need(size, 0)
-        }
+        if plan.store.is_some() { size.as_list() } else { reply_need(size, 0) }
     };
     if plan.unsorted {
         let mut chosen = sortable(range.len(), &result)?;

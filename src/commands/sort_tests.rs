@@ -7,7 +7,7 @@ use crate::commands::testing::Bench;
 fn elements(reply: &str) -> Vec<String> {
     let lines: Vec<&str> = reply.split("\r\n").collect();
     assert!(lines[0].starts_with('*'), "{reply}");
-    lines[1..].chunks_exact(2).map(|pair| pair[1].to_owned()).collect()
+    lines[1..].as_chunks::<2>().0.iter().map(|pair| pair[1].to_owned()).collect()
 }
 
 #[test]

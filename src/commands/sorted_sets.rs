@@ -11,16 +11,16 @@ mod ranges;
 #[cfg(test)]
 mod tests;
 
-use super::{double, Context, DataHandler, Handled, Outcome, Pass};
+use super::{Context, DataHandler, Handled, Outcome, Pass, double};
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::Limits;
 use crate::structures::listpack::Item;
 use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{Change, SortedSet, Span};
-use crate::structures::Limits;
-pub(super) use combine::{need_to_store, record_stored, SCORE_TEXT};
+pub(super) use combine::{SCORE_TEXT, need_to_store, record_stored};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
-pub(super) use edits::{change_members, estimate, replay as replay_edits, Edit};
+pub(super) use edits::{Edit, change_members, estimate, replay as replay_edits};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{
     zcount, zlexcount, zrange, zrangebylex, zrangebyscore, zrangestore, zremrangebylex, zremrangebyrank,
@@ -410,7 +410,7 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
         at += 1;
     }
     let words = args.len() - at;
-    if words == 0 || words % 2 != 0 {
+    if words == 0 || !words.is_multiple_of(2) {
         return Err(Fault::Syntax);
     }
     let AddOptions { nx, xx, gt, lt, ch, incr } = options;

@@ -258,11 +258,7 @@ impl Spec {
     /// Whether the arity allows this many arguments, including the name.
     #[inline]
     pub fn takes(&self, arguments: usize) -> bool {
-        if self.arity >= 0 {
-            arguments == self.arity as usize
-        } else {
-            arguments >= self.arity.unsigned_abs() as usize
-        }
+        if self.arity >= 0 { arguments == self.arity as usize } else { arguments >= self.arity.unsigned_abs() as usize }
     }
 
     /// Whether the command only groups subcommands, and has no handler of its own.

@@ -21,7 +21,7 @@ mod references;
 #[cfg(test)]
 mod tests;
 
-use super::{help, int, Context, DataHandler, Handled, Outcome};
+use super::{Context, DataHandler, Handled, Outcome, help, int};
 use crate::bytes::c_text;
 use crate::commands::gather::list_arguments;
 use crate::keyspace::{Class, ValueRef};

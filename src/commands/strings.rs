@@ -21,8 +21,8 @@ use increx::increx;
 use lcs::lcs;
 pub(super) use ranges::grow;
 use ranges::{append, getrange, setrange, strlen};
+pub use values::{OldValue, reads_old_value, use_of_old_value};
 use values::{get, getdel, getex, getset, mget, mset, msetex, msetnx, psetex, set, setex, setnx};
-pub use values::{reads_old_value, use_of_old_value, OldValue};
 
 crate::commands! {
     /// The string commands.

@@ -1,8 +1,8 @@
 //! A test harness that runs data commands directly on a keyspace, without a session or admission checks.
 
-use super::{Context, Outcome, Pass, FAMILIES};
+use super::{Context, FAMILIES, Outcome, Pass};
 use crate::keyspace::{Changes, Keyspace};
-use crate::memory::{note_shortage, Need};
+use crate::memory::{Need, note_shortage};
 use crate::resp::{Args, Fault, Reply, Span};
 
 /// Refuses every need, as the engine does in a dry run.

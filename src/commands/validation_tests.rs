@@ -2,7 +2,7 @@
 
 use super::spec::marks;
 use super::testing::Bench;
-use super::{Pass, FAMILIES};
+use super::{FAMILIES, Pass};
 use crate::memory::{missed, take_validated};
 
 /// Creates a key of each type. Every call is tried on each of them, and on a missing key.

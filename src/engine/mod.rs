@@ -49,7 +49,7 @@ mod storage;
 
 pub use acl::scope::scope_includes;
 pub use acl::{Acl, Entropy};
-pub use admin::config::{read_directives, Config, Directive};
+pub use admin::config::{Config, Directive, read_directives};
 pub use admin::hot_keys::HotKeys;
 pub use admin::metrics::{CommandStats, Metrics, Stats, Stopwatch};
 pub use admin::shutdown::Shutdown;
@@ -66,7 +66,7 @@ pub use memory::Memory;
 pub use replication::Replication;
 pub use residency::Residency;
 pub use scripts::Scripts;
-pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
+pub use sentinel::{TABLE as SENTINEL, has as sentinel_has};
 pub use storage::effects::{EffectSink, EffectStream, Unit};
 pub use storage::loading::Loading;
 pub use storage::shared::Shared;

@@ -10,9 +10,9 @@
 //! The eviction policy selects the layout. As in Redis, entries are not rewritten when the policy changes, so a key's
 //! access data is misread until the key is used again.
 
-use super::auto::{self, Auto};
-use super::entry::{Entry, ACCESS_MASK};
 use super::Keys;
+use super::auto::{self, Auto};
+use super::entry::{ACCESS_MASK, Entry};
 use crate::bytes::Rng;
 
 /// The initial LFU counter. It is high enough that a new key is not evicted before it can be used.

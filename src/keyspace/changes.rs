@@ -5,7 +5,7 @@
 //! Each list is filled only while it has a consumer, so a plain SET otherwise costs one counter increment.
 
 use super::Expiry;
-use crate::bytes::number::{format_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64};
 use crate::resp::Args;
 
 /// The classes of keyspace events, which correspond to the letters of `notify-keyspace-events`.

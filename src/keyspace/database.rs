@@ -6,7 +6,7 @@ use super::local_expiry::Schedule;
 use super::segment_set::SegmentSet;
 use super::{KeyCopier, Summary};
 use crate::bytes::{hash_bytes, key_slot};
-use crate::structures::dict::{Dict, CURSOR_BITS};
+use crate::structures::dict::{CURSOR_BITS, Dict};
 use std::cell::Cell;
 
 /// The number of segments in a database.
@@ -146,11 +146,7 @@ impl Database {
 
     /// [`Database::FIRST_KEY_BYTES`] if that list is not allocated yet, and otherwise 0.
     pub fn unallocated_bytes(&self) -> usize {
-        if self.segments.is_empty() {
-            Self::FIRST_KEY_BYTES
-        } else {
-            0
-        }
+        if self.segments.is_empty() { Self::FIRST_KEY_BYTES } else { 0 }
     }
 
     /// The size of its hash tables in bytes, without the entries' blocks. O(segments).

@@ -13,7 +13,7 @@ use super::access::Access;
 use super::database::{Database, Place, Segment};
 use super::entry::{Entry, NEVER};
 use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS, STORES_VALUES};
-use crate::bytes::{hash_bytes, Rng};
+use crate::bytes::{Rng, hash_bytes};
 use crate::memory::room_for;
 use crate::structures::order::sort_indices;
 
@@ -519,11 +519,7 @@ const MAX_DRAWS: usize = 32;
 impl Segment {
     /// The number of its keys, or of its volatile keys.
     pub(super) fn weight(&self, volatile: bool) -> usize {
-        if volatile {
-            self.volatile
-        } else {
-            self.entries.len()
-        }
+        if volatile { self.volatile } else { self.entries.len() }
     }
 
     /// Whether so few of its keys are volatile that finding one at random takes about as long as a full scan.
@@ -535,11 +531,7 @@ impl Segment {
 impl Database {
     /// The number of its loaded keys, or of the volatile ones among them.
     pub(super) fn weight(&self, volatile: bool) -> usize {
-        if volatile {
-            self.volatile
-        } else {
-            self.len
-        }
+        if volatile { self.volatile } else { self.len }
     }
 
     /// A uniformly random entry. Expected O(1) if keys are spread over the segments, and otherwise O(segments).

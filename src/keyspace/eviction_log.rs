@@ -1,8 +1,8 @@
 //! A record of the latest evictions and their candidates, for DEBUG EVICTIONS. It never affects which keys are evicted.
 
+use super::Order;
 use super::access::Access;
 use super::entry::Entry;
-use super::Order;
 
 /// Longer keys are truncated.
 const MAX_KEY: usize = 64;

@@ -10,11 +10,11 @@
 //! A key is sent with the value that it has at that time. So it is recorded once however often it is written, and a
 //! write never copies a value.
 
-use super::entry::{Body, Entry, Scratch, NEVER};
+use super::entry::{Body, Entry, NEVER, Scratch};
 use super::key_copies::try_copy;
 use super::{Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
-use crate::bytes::{key_slot, SlotSet};
-use crate::memory::{allocated, is_room_for, promised, Mover, Relocate, RESERVE};
+use crate::bytes::{SlotSet, key_slot};
+use crate::memory::{Mover, RESERVE, Relocate, allocated, is_room_for, promised};
 use crate::structures::dict::Dict;
 
 /// The number of keys that one step of the scan visits.

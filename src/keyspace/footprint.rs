@@ -1,9 +1,9 @@
 //! The memory usage of a key and its value. Sizes come from the data structures and include the allocator's overhead.
 //! They are those of the target, so a pointer counts as four bytes in WebAssembly.
 
-use super::entry::Entry;
 use super::ValueRef;
-use crate::memory::{allocated, Need, RESERVE};
+use super::entry::Entry;
+use crate::memory::{Need, RESERVE, allocated};
 use crate::structures::list::NodeRef;
 use crate::structures::listpack::Item;
 use crate::structures::set::Set;

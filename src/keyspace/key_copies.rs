@@ -6,7 +6,7 @@
 //! command names before it runs the command. [`KeyCopier`] checks all others, such as expired and evicted keys.
 
 use super::Changes;
-use crate::memory::{room_for, Need};
+use crate::memory::{Need, room_for};
 
 /// Copies of a key up to this length are not checked.
 const SHORT_KEY: usize = 4 << 10;
@@ -81,11 +81,7 @@ impl Changes {
 
     /// The count is reset when records are passed on, so it means nothing while there are none.
     pub(super) fn batch_bytes(&self) -> usize {
-        if self.record_count() > 0 {
-            self.removed_bytes
-        } else {
-            0
-        }
+        if self.record_count() > 0 { self.removed_bytes } else { 0 }
     }
 
     /// Counts a key whose removal has just been recorded, if anything was.

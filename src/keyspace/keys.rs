@@ -6,8 +6,8 @@
 //! host's read cache is invalidated. The handler then reports the change with [`Keys::modified`], for WATCH, blocked
 //! clients and notifications.
 
-use super::database::{place, Place};
-use super::entry::{Body, Entry, Scratch, LAST, NEVER};
+use super::database::{Place, place};
+use super::entry::{Body, Entry, LAST, NEVER, Scratch};
 use super::{Class, Keyspace, StringMut, Used, Value, ValueRef};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
@@ -109,10 +109,10 @@ impl Keys<'_> {
     fn hide_expired(&mut self, place: Place, key: &[u8]) -> bool {
         let (now, holds, limits) = (self.space.now, self.space.suspends_expiry, self.space.limits.hash);
         let Some(entry) = self.space.databases[self.db].find_mut(place, key) else { return false };
-        if entry.value().soonest() <= now {
-            if let Some(hash) = entry.get_mut::<Hash>() {
-                hash.hide((!holds).then_some(now), limits);
-            }
+        if entry.value().soonest() <= now
+            && let Some(hash) = entry.get_mut::<Hash>()
+        {
+            hash.hide((!holds).then_some(now), limits);
         }
         !holds && entry.deadline() <= now
     }

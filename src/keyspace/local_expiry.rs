@@ -6,8 +6,8 @@
 use super::database::Place;
 use super::entry::NEVER;
 use super::{KeyCopier, Keys, Keyspace};
-use crate::structures::sorted_set::SortedSet;
 use crate::structures::Limits;
+use crate::structures::sorted_set::SortedSet;
 
 const HAS_REPLICAS: bool = cfg!(feature = "replication");
 

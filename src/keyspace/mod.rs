@@ -41,25 +41,25 @@ pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;
 pub use keys::{Expiry, Keys};
-pub use pages::{order_of, Blob, CopyInfo, Counts, Moves, PageTable, TableError, Traits, ORDER_END, SLOT_SHIFT};
+pub use pages::{Blob, CopyInfo, Counts, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits, order_of};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
-pub use readings::{note_unreadable, Part, PartEncoder, ReadCursor, ReadError, Readings};
+pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings, note_unreadable};
 pub use stored::{
-    Disk, Handle, Ledger, Reference, StoredValues, SweepReader, ValueStore, IS_BUILT as STORES_VALUES, MIN_STORED,
-    REFERENCE_BYTES,
+    Disk, Handle, IS_BUILT as STORES_VALUES, Ledger, MIN_STORED, REFERENCE_BYTES, Reference, StoredValues, SweepReader,
+    ValueStore,
 };
 pub use tracker::{Cut, Lost, Tracker};
-pub use unloaded::{position_of, Change, Summary};
+pub use unloaded::{Change, Summary, position_of};
 pub use value::{Str, StrRef, Value, ValueRef};
 pub use versions::Versions;
 
 use crate::bytes::Rng;
-use crate::memory::{allocated, CompactableHeap, Mover, Need, Relocate, Stretch};
+use crate::memory::{CompactableHeap, Mover, Need, Relocate, Stretch, allocated};
+use crate::structures::Limits;
 use crate::structures::dict::Dict;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::{NodeLimits, Retention};
-use crate::structures::Limits;
 use std::rc::Rc;
 
 /// How long active expiry waits for memory. An expired key cannot be read meanwhile.

@@ -66,7 +66,7 @@ impl OldEntries {
     }
 
     /// Removes all items, in order.
-    pub fn take_all(&mut self) -> impl Iterator<Item = (u64, Copies)> {
+    pub fn take_all(&mut self) -> impl Iterator<Item = (u64, Copies)> + use<> {
         std::mem::take(self).runs.into_iter().flatten()
     }
 

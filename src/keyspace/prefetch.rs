@@ -4,7 +4,7 @@
 //! Doing each step for a whole batch of keys lets the misses overlap. WebAssembly has no prefetch instruction, so the
 //! steps are ordinary loads.
 
-use super::database::{place, Place};
+use super::database::{Place, place};
 use super::{CachedPlace, Entry, Keyspace};
 use std::hint::black_box;
 

@@ -10,11 +10,11 @@
 
 use super::database::place;
 use super::stored::LoadValue;
-use super::{position_of, Disk, Entry, Keyspace, Value, ValueRef, SEGMENTS, STORES_VALUES};
+use super::{Disk, Entry, Keyspace, SEGMENTS, STORES_VALUES, Value, ValueRef, position_of};
 use crate::bytes::hash_bytes;
-use crate::memory::{can_reserve, copy_sparing, largest_element, promised, room_for, UNCHECKED};
+use crate::memory::{UNCHECKED, can_reserve, copy_sparing, largest_element, promised, room_for};
 use crate::structures::dict::CURSOR_BITS;
-use crate::structures::parts::{describe_unreadable, Hold, PartStore, StoredError};
+use crate::structures::parts::{Hold, PartStore, StoredError, describe_unreadable};
 use std::collections::VecDeque;
 use std::rc::Rc;
 

@@ -2,8 +2,8 @@
 //! free enough before any key is evicted, and protects chosen keys, such as the command's own, from eviction. It also
 //! releases the unused capacity of strings and sorted sets, which frees memory without losing data.
 
-use super::entry::{Entry, NEVER};
 use super::Keyspace;
+use super::entry::{Entry, NEVER};
 use crate::bytes::hash_bytes;
 use crate::structures::order::sort_by_key;
 use crate::structures::sorted_set::SortedSet;

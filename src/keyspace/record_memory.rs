@@ -6,7 +6,7 @@
 
 use super::key_copies::PREFIX;
 use super::{Changes, Class, Effect, Entry, Event};
-use crate::memory::{list_growth, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, list_growth};
 
 /// Bytes that an allocation of a name takes beyond the name.
 const BLOCK: usize = 16;

@@ -16,7 +16,7 @@ use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
 use crate::memory::{
-    allocated, can_allocate_block, can_reserve, largest_element, promised, Mover, Probe, Relocate, UNCHECKED,
+    Mover, Probe, Relocate, UNCHECKED, allocated, can_allocate_block, can_reserve, largest_element, promised,
 };
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;

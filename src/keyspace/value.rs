@@ -1,9 +1,9 @@
 //! The types that a key can hold: an owned [`Value`] outside any entry, and a [`ValueRef`] that borrows an entry's
 //! value.
 
-use super::entry::NEVER;
 use super::Reference;
-use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
+use super::entry::NEVER;
+use crate::bytes::number::{I64_TEXT, format_i64, parse_i64};
 use crate::structures::hash::Hash;
 #[cfg(feature = "json")]
 use crate::structures::json::Document;

@@ -2,8 +2,8 @@
 //! any change to one of its keys. A cached value is valid as long as its group's counter is unchanged. A write costs
 //! one addition, and a cache hit does not call the engine.
 
-use super::database::Place;
 use super::Keyspace;
+use super::database::Place;
 use std::cell::Cell;
 
 /// The number of groups. A write invalidates the cached values of one group.

@@ -1,6 +1,6 @@
 //! Storage for Lua objects of one type, addressed by index, with a mark for the collector.
 
-use super::budget::{try_reserve, LARGE};
+use super::budget::{LARGE, try_reserve};
 use super::heap::Fault;
 use crate::memory;
 

@@ -4,8 +4,8 @@
 
 use super::heap::Fault;
 use super::libraries::{self, Task};
-use super::machine::{Failure, Machine, Outcome, MARGIN, WINDOW};
-use super::table::{take_deferred_steps, NONE};
+use super::machine::{Failure, MARGIN, Machine, Outcome, WINDOW};
+use super::table::{NONE, take_deferred_steps};
 use super::thread::{Entry, Frame, Status, Thread};
 use super::value::Value;
 
@@ -94,7 +94,7 @@ impl Machine {
                     return match self.host_call.take() {
                         Some(number) => Outcome::Call(number),
                         None => Outcome::OutOfSteps,
-                    }
+                    };
                 }
             }
         }

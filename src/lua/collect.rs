@@ -3,7 +3,7 @@
 use super::arena::Mark;
 use super::function::Proto;
 use super::heap::{Fault, OVERHEAD, SHORT};
-use super::machine::{Machine, MAIN};
+use super::machine::{MAIN, Machine};
 use super::operations::Event;
 use super::table::NONE;
 use super::thread::Thread;
@@ -95,8 +95,8 @@ impl Machine {
     /// Marks a thread's references. Clears the stack above `used`, where stale values may refer to objects about to be
     /// freed.
     fn mark_thread(&mut self, thread: &mut Thread, used: usize, open: &mut WorkList) {
-        for at in 0..used.min(thread.stack.len()) {
-            self.mark(thread.stack[at], open);
+        for &value in thread.stack.iter().take(used) {
+            self.mark(value, open);
         }
         for value in thread.stack.iter_mut().skip(used) {
             *value = Value::NIL;

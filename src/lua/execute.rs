@@ -5,11 +5,11 @@
 //! hold, so indexing needs no bounds check. The stack always extends that far.
 
 use super::call::{Arguments, Next};
-use super::function::{unpack_size, Code, Op, Proto, Upvalue, CONSTANT, LIST_CHUNK};
+use super::function::{CONSTANT, Code, LIST_CHUNK, Op, Proto, Upvalue, unpack_size};
 use super::heap::Fault;
-use super::machine::{Machine, MARGIN, WINDOW};
+use super::machine::{MARGIN, Machine, WINDOW};
 use super::number;
-use super::table::{take_deferred_steps, NONE};
+use super::table::{NONE, take_deferred_steps};
 use super::thread::Entry;
 use super::value::Value;
 use std::rc::Rc;
@@ -60,11 +60,7 @@ impl Machine {
             macro_rules! operand {
                 ($operand:expr) => {{
                     let operand = $operand as usize;
-                    if operand < CONSTANT as usize {
-                        r!(operand)
-                    } else {
-                        constants[operand - CONSTANT as usize]
-                    }
+                    if operand < CONSTANT as usize { r!(operand) } else { constants[operand - CONSTANT as usize] }
                 }};
             }
             // Errors and metamethods need the current program counter.
@@ -232,11 +228,12 @@ impl Machine {
                         check_long!(key);
                         if object.is_table() {
                             let table = &mut self.heap.tables.slots[object.place() as usize];
-                            if table.meta == NONE && !table.readonly {
-                                if let Some(place) = table.place(&self.heap.strings, key) {
-                                    *place = value;
-                                    continue;
-                                }
+                            if table.meta == NONE
+                                && !table.readonly
+                                && let Some(place) = table.place(&self.heap.strings, key)
+                            {
+                                *place = value;
+                                continue;
                             }
                         }
                         save!();

@@ -106,21 +106,13 @@ pub(crate) fn pack_size(mut size: u32) -> u32 {
         size = size.div_ceil(2);
         exponent += 1;
     }
-    if size < 8 {
-        size
-    } else {
-        (exponent + 1) << 3 | (size - 8)
-    }
+    if size < 8 { size } else { (exponent + 1) << 3 | (size - 8) }
 }
 
 /// The inverse of [`pack_size`].
 pub(crate) fn unpack_size(packed: u32) -> usize {
     let exponent = packed >> 3 & 31;
-    if exponent == 0 {
-        packed as usize
-    } else {
-        ((packed as usize & 7) + 8) << (exponent - 1)
-    }
+    if exponent == 0 { packed as usize } else { ((packed as usize & 7) + 8) << (exponent - 1) }
 }
 
 /// A local variable's name and the range of instructions in which it is in scope.

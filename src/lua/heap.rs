@@ -8,7 +8,7 @@ use super::budget::try_reserve;
 use super::function::{Closure, Proto, Upvalue};
 use super::libraries::Native;
 use super::spare::SpareArrays;
-use super::table::{charge_deferred, ProbeCounter, Table, NONE};
+use super::table::{NONE, ProbeCounter, Table, charge_deferred};
 use super::thread::Thread;
 use super::value::Value;
 use crate::bytes::{copy_bytes, same};

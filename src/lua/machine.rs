@@ -6,7 +6,7 @@ use super::clock::Clock;
 use super::compiler;
 use super::heap::{Fault, Heap};
 use super::libraries::{self, Native, Task};
-use super::table::{take_deferred_steps, NONE};
+use super::table::{NONE, take_deferred_steps};
 use super::thread::{Frame, Status, Thread};
 use super::value::{Kind, Value};
 
@@ -347,11 +347,7 @@ impl Machine {
 
     /// The bytes of a string; empty for anything else.
     pub fn bytes(&self, value: Value) -> &[u8] {
-        if value.is_string() {
-            self.heap.strings.bytes_at(value.place() as usize)
-        } else {
-            b""
-        }
+        if value.is_string() { self.heap.strings.bytes_at(value.place() as usize) } else { b"" }
     }
 
     /// Converts any value to a string as `tostring` does, but without metamethods.
@@ -363,11 +359,7 @@ impl Machine {
 
     /// Reads `table[key]` without metamethods. Returns `nil` if `table` is not a table.
     pub fn get(&self, table: Value, key: Value) -> Value {
-        if table.is_table() {
-            self.heap.get(table, key)
-        } else {
-            Value::NIL
-        }
+        if table.is_table() { self.heap.get(table, key) } else { Value::NIL }
     }
 
     /// Reads `table[name]` without metamethods and without allocating a string.
@@ -386,11 +378,11 @@ impl Machine {
 
     /// Like [`Machine::set`] for the integer key `index`.
     pub fn set_item(&mut self, table: Value, index: usize, value: Value) {
-        if table.is_table() {
-            if let Some(item) = self.heap.table_mut(table).array.get_mut(index.wrapping_sub(1)) {
-                *item = value;
-                return;
-            }
+        if table.is_table()
+            && let Some(item) = self.heap.table_mut(table).array.get_mut(index.wrapping_sub(1))
+        {
+            *item = value;
+            return;
         }
         self.set(table, Value::calculated(index as f64), value);
     }

@@ -1,7 +1,7 @@
 //! Source locations and variable names for error messages.
 
 use super::budget::excerpt;
-use super::function::{Op, Proto, CONSTANT};
+use super::function::{CONSTANT, Op, Proto};
 use super::machine::Machine;
 use super::table::charge_deferred;
 use super::value::Value;

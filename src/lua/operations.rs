@@ -2,11 +2,11 @@
 //! result arrives later through [`Machine::finish_operation`].
 
 use super::function::Op;
-use super::heap::{compare_bytes, Fault, SHORT};
+use super::heap::{Fault, SHORT, compare_bytes};
 use super::libraries::Task;
-use super::machine::{Machine, MARGIN, WINDOW};
+use super::machine::{MARGIN, Machine, WINDOW};
 use super::number;
-use super::table::{charge_deferred, NONE};
+use super::table::{NONE, charge_deferred};
 use super::thread::{Entry, Frame};
 use super::value::Value;
 use std::cmp::Ordering;

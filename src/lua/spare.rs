@@ -31,11 +31,12 @@ impl SpareArrays {
         self.0 = Default::default();
         for index in 0..tables.marks.len().min(MAX_SLOTS) {
             let array = &mut tables.slots[index].array;
-            if tables.marks[index] == Mark::Unreached && array.capacity() == array.len() {
-                if let Some(group) = self.0.get_mut(array.len().wrapping_sub(1)) {
-                    // If memory is short, the array is freed instead.
-                    let _ = push_sparing(group, std::mem::take(array));
-                }
+            if tables.marks[index] == Mark::Unreached
+                && array.capacity() == array.len()
+                && let Some(group) = self.0.get_mut(array.len().wrapping_sub(1))
+            {
+                // If memory is short, the array is freed instead.
+                let _ = push_sparing(group, std::mem::take(array));
             }
         }
     }

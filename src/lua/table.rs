@@ -82,11 +82,7 @@ fn index(number: f64) -> Option<u32> {
 
 /// The exponent of the least power of two that is not below `number`.
 pub(crate) fn ceil_log2(number: u32) -> u32 {
-    if number <= 1 {
-        0
-    } else {
-        32 - (number - 1).leading_zeros()
-    }
+    if number <= 1 { 0 } else { 32 - (number - 1).leading_zeros() }
 }
 
 impl Table {
@@ -221,12 +217,11 @@ impl Table {
     /// The value slot of an existing key, even if the value is `nil`.
     #[inline]
     pub fn place(&mut self, strings: &Strings, key: Value) -> Option<&mut Value> {
-        if let Some(number) = key.as_number() {
-            if let Some(at) = index(number) {
-                if at as usize <= self.array.len() {
-                    return self.array.get_mut(at as usize - 1);
-                }
-            }
+        if let Some(number) = key.as_number()
+            && let Some(at) = index(number)
+            && at as usize <= self.array.len()
+        {
+            return self.array.get_mut(at as usize - 1);
         }
         let at = self.find(strings, key)?;
         Some(&mut self.nodes[at].value)
@@ -405,10 +400,10 @@ impl Table {
         if key.is_nil() {
             return Some(0);
         }
-        if let Some(at) = key.as_number().and_then(index) {
-            if at as usize <= self.array.len() {
-                return Some(at as usize);
-            }
+        if let Some(at) = key.as_number().and_then(index)
+            && at as usize <= self.array.len()
+        {
+            return Some(at as usize);
         }
         self.find(strings, key).map(|at| self.array.len() + at + 1)
     }

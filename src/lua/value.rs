@@ -74,11 +74,7 @@ impl Value {
 
     /// Wraps any `f64`. NaNs are normalized so that they cannot be mistaken for tagged values.
     pub fn number(number: f64) -> Value {
-        if number.is_nan() {
-            Value(f64::NAN.to_bits())
-        } else {
-            Value(number.to_bits())
-        }
+        if number.is_nan() { Value(f64::NAN.to_bits()) } else { Value(number.to_bits()) }
     }
 
     /// Wraps the result of arithmetic, which needs no NaN normalization.

@@ -5,7 +5,7 @@
 //! `Room::reserve` count. Any other allocation may exceed the ceiling only by the [`RESERVE`]. The audit covers the
 //! handler and the logging of its effects. It compares totals, and knows nothing of fragmentation.
 
-use super::{promised, Usage, RESERVE};
+use super::{RESERVE, Usage, promised};
 use std::cell::Cell;
 
 /// Whether this build is audited. The estimates are those of WebAssembly, so they assume pointers of four bytes.

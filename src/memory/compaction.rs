@@ -8,7 +8,7 @@
 
 use super::{can_allocate_block, hide_provenance, push_sparing, room_for, sparing};
 use hashbrown::HashTable;
-use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
+use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
 use std::ops::Range;
@@ -92,11 +92,7 @@ unsafe fn chunk(at: usize) -> Chunk {
 pub(super) unsafe fn free_after(block: *const u8) -> usize {
     // SAFETY: a block follows its chunk's header, and that chunk is not the last one.
     let next = unsafe { chunk(chunk(block as usize - WORD).range.end) };
-    if next.is_used {
-        0
-    } else {
-        next.range.len()
-    }
+    if next.is_used { 0 } else { next.range.len() }
 }
 
 /// The free chunk before `block`, which is empty if there is none.
@@ -118,7 +114,7 @@ const READ_AHEAD: usize = 1024;
 
 /// All chunks from the header at `at` on. Do not allocate or free while iterating: that can merge chunks and leave the
 /// iterator inside a block.
-fn chunks(ground: &dyn CompactableHeap, mut at: usize) -> impl Iterator<Item = Chunk> {
+fn chunks(ground: &dyn CompactableHeap, mut at: usize) -> impl Iterator<Item = Chunk> + use<> {
     let end = ground.extent().end;
     std::iter::from_fn(move || {
         // SAFETY: `CompactableHeap` guarantees that each chunk leads to the next, and nothing is read past the end of the heap.
@@ -549,7 +545,12 @@ impl<'m> Mover<'m> {
     fn size_to_move(&mut self, block: usize, bytes: usize) -> Option<usize> {
         let at = block.wrapping_sub(WORD);
         let overlaps = at < self.window.end && at + bytes + 16 * WORD > self.window.start;
-        if !overlaps || self.stuck.is_some() || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
+        if !overlaps
+            || self.stuck.is_some()
+            || bytes == 0
+            || !at.is_multiple_of(WORD)
+            || !self.ground.extent().contains(&at)
+        {
             return None;
         }
         // SAFETY: this is an aligned word in the heap. If it is not a chunk's header, the size check below rejects it.

@@ -3,7 +3,7 @@
 //! Each owner has its own pointer to such a value. The first owner that is visited copies the value and records the
 //! copy here. The others are then pointed to the same copy, so the value stays shared and its old allocation is freed.
 
-use super::{sparing, Mover};
+use super::{Mover, sparing};
 use std::rc::Rc;
 
 /// The bytes that an `Rc` allocates before its value, for its two counts.

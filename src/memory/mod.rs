@@ -24,8 +24,8 @@ pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
 pub use large_blocks::bytes_in_blocks_from;
 pub use largest::{
-    largest_element, largest_stored, longest_name, lower_largest_stored, note_element, note_name, note_stored,
-    reset_largest_element, NAME_COPIES,
+    NAME_COPIES, largest_element, largest_stored, longest_name, lower_largest_stored, note_element, note_name,
+    note_stored, reset_largest_element,
 };
 pub use need::{Need, UNCHECKED};
 pub use probe::Probe;
@@ -34,7 +34,7 @@ pub(crate) use recent_log::RecentLog;
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::ops::Range;
-use std::ptr::{null_mut, NonNull};
+use std::ptr::{NonNull, null_mut};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
 /// Memory statistics, in bytes.

@@ -1,6 +1,6 @@
 //! Describes the memory that an operation needs.
 
-use super::{certainly_fits, Probe, RESERVE};
+use super::{Probe, RESERVE, certainly_fits};
 
 /// Many small blocks are probed as pieces of at least this size, because smaller holes may not suit them.
 const CHUNK: usize = 48 << 10;

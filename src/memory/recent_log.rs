@@ -1,6 +1,6 @@
 //! The entries of a diagnostic log, such as SLOWLOG, with their total size.
 
-use super::{can_reserve, sparing, Mover, RESERVE};
+use super::{Mover, RESERVE, can_reserve, sparing};
 use std::collections::VecDeque;
 
 /// The log keeps this many entries however short memory is.

@@ -107,7 +107,7 @@ pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(u8, &[u8]), FrameError> 
 /// Appends a value in postcard encoding.
 #[inline]
 pub(super) fn put<T: Serialize>(out: &mut Vec<u8>, value: &T) {
-    *out = postcard::to_extend(value, std::mem::take(out)).expect("a Vec takes everything");
+    postcard::to_extend(value, out).expect("a Vec takes everything");
 }
 
 /// Reads a value in postcard off the front of `bytes`.

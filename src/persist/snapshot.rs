@@ -189,7 +189,8 @@ impl Plan {
                 if piece == Piece::Last {
                     space.has_read(Cut::SNAPSHOT, self.at);
                     self.at += 1;
-                    let ends_database = self.at % SEGMENTS == 0 && (self.chunk.bytes() > 0 || self.splits_databases);
+                    let ends_database =
+                        self.at.is_multiple_of(SEGMENTS) && (self.chunk.bytes() > 0 || self.splits_databases);
                     if ends_database || self.chunk.bytes() >= self.target as u64 {
                         self.finish(done);
                     }

@@ -22,12 +22,12 @@ thread_local! {
 #[cold]
 fn compute_tables() -> Box<Tables> {
     let mut tables = Box::new([[0; 256]; 8]);
-    for byte in 0..256 {
+    for (byte, entry) in tables[0].iter_mut().enumerate() {
         let mut crc = byte as u64;
         for _ in 0..8 {
             crc = if crc & 1 != 0 { crc >> 1 ^ POLYNOMIAL } else { crc >> 1 };
         }
-        tables[0][byte] = crc;
+        *entry = crc;
     }
     for lane in 1..8 {
         for byte in 0..256 {

@@ -4,16 +4,16 @@
 //! the reader is rewound to the start of that step, and decoding can resume there.
 
 use super::damage::{Damage, Kind};
-use super::read::{module_name, Read, Reader};
+use super::read::{Read, Reader, module_name};
 #[cfg(feature = "on-demand")]
 use super::sorted_parts::SortedParts;
 use super::stream::StreamDecoder;
 use super::text::{Length, Text};
 use super::write::{PACKED, PART, PLAIN};
-use super::{lzf, old, types, versions, UNIT};
-use crate::bytes::number::{parse_i64, I64_TEXT};
+use super::{UNIT, lzf, old, types, versions};
+use crate::bytes::number::{I64_TEXT, parse_i64};
 use crate::keyspace::{EncodingLimits, Str, Value};
-use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
+use crate::memory::{Mover, Relocate, UNCHECKED, room_for};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
@@ -238,7 +238,7 @@ impl Decoder {
         let at = reader.position();
         (self.left, self.partial) = match self.kind {
             kind if reader.is_valkey() && kind > types::VALKEY_HASH_2 => {
-                return reader.damage(versions::unknown(reader.version, kind))
+                return reader.damage(versions::unknown(reader.version, kind));
             }
             types::ARRAY => return reader.damage(Kind::Array),
             types::STRING => match large_string(reader)? {
@@ -374,11 +374,7 @@ fn small_string(reader: &mut Reader) -> Read<Value> {
 }
 
 pub(super) fn score(kind: u8, reader: &mut Reader) -> Read<f64> {
-    if kind == types::ZSET {
-        reader.double_text()
-    } else {
-        reader.double()
-    }
+    if kind == types::ZSET { reader.double_text() } else { reader.double() }
 }
 
 /// Reads the TTL before a hash field: zero for none, else the milliseconds since `base` plus one.

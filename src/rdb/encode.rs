@@ -5,17 +5,17 @@
 //! size. [`Progress`] records only logical positions, so encoding can resume on a clone of the value, or after the
 //! value has moved in memory. The value must not change.
 
-use super::write::{Writer, PACKED, PART, PLAIN};
+use super::write::{PACKED, PART, PLAIN, Writer};
 use crate::keyspace::{StrRef, ValueRef};
-use crate::memory::{can_reserve, promised, UNCHECKED};
-use crate::structures::dict::{Dict, Keyed, CURSOR_BITS};
+use crate::memory::{UNCHECKED, can_reserve, promised};
+use crate::structures::dict::{CURSOR_BITS, Dict, Keyed};
 use crate::structures::hash::Hash;
 use crate::structures::intset::Intset;
 use crate::structures::list::{List, NodeRef};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by;
 use crate::structures::pair::Pair;
-use crate::structures::parts::{Kind, Piece, PieceRef, Read, IS_BUILT};
+use crate::structures::parts::{IS_BUILT, Kind, Piece, PieceRef, Read};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::{SortedSet, Span};
 use crate::structures::stream::StreamId;
@@ -160,11 +160,7 @@ pub(super) struct Encoder<'e> {
 
 impl Encoder<'_> {
     fn check_limit(&self) -> Encoded {
-        if self.writer.out.len() < self.limit {
-            Ok(())
-        } else {
-            Err(Paused)
-        }
+        if self.writer.out.len() < self.limit { Ok(()) } else { Err(Paused) }
     }
 
     fn writes_at_once(&self, size: usize) -> bool {

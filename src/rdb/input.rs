@@ -3,9 +3,9 @@
 //! parsing a large element again for every piece. Running out of memory is an error, after which the call can be
 //! repeated.
 
-use super::decode::MAX_PREALLOCATION_RATIO;
 use super::UNIT;
-use crate::memory::{copy_sparing, room_for, sparing, Mover, Relocate};
+use super::decode::MAX_PREALLOCATION_RATIO;
+use crate::memory::{Mover, Relocate, copy_sparing, room_for, sparing};
 
 /// The incomplete element at the end of the previous piece, followed by the pieces since.
 #[derive(Default)]

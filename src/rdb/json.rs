@@ -9,11 +9,11 @@
 use super::damage::{Damage, Kind};
 use super::read::{Read, Reader};
 use super::text::Length;
-use super::{lzf, Progress, Writer, UNIT};
+use super::{Progress, UNIT, Writer, lzf};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{EncodingLimits, Value};
 use crate::memory::missed;
-use crate::structures::json::{grow, parse, Document, Error, Node, Printer, Splitter, MAX_TEXT};
+use crate::structures::json::{Document, Error, MAX_TEXT, Node, Printer, Splitter, grow, parse};
 
 /// The name `ReJSON-RL` as nine letters of six bits, followed by ten bits for the version.
 const MODULE_ID: u64 = 0x45E2_5238_DF91_2C00;

@@ -1,7 +1,7 @@
 //! Function libraries in RDB files and in the payload of FUNCTION DUMP. Each is an opcode followed by its source code.
 
 use super::file::ops;
-use super::{seal_as, Reader, Writer, WRITTEN};
+use super::{Reader, WRITTEN, Writer, seal_as};
 use crate::bytes::number::I64_TEXT;
 use std::rc::Rc;
 

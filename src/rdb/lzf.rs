@@ -11,7 +11,7 @@
 
 use super::Kind;
 use crate::bytes::{append_array, append_inlined};
-use crate::memory::{can_allocate_block, room_for, RESERVE};
+use crate::memory::{RESERVE, can_allocate_block, room_for};
 
 const HASH_BITS: u32 = 16;
 /// The maximum distance of a back-reference.

@@ -54,7 +54,7 @@ pub use parts::{dump_within, estimated_size, part_encoder, try_dump, type_and_ve
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};
 pub use stored::{
-    describe_unreadable, load_value, restore_reference, store_value, StoredError, ValueLoader, VALUES_TOO_LARGE,
+    StoredError, VALUES_TOO_LARGE, ValueLoader, describe_unreadable, load_value, restore_reference, store_value,
 };
 pub use text::{Length, Text};
 pub use versions::NEWEST;
@@ -128,11 +128,7 @@ thread_local! {
 
 /// The memory that DUMP keeps for its compressor.
 pub fn compressor_bytes() -> usize {
-    if cfg!(feature = "dump") {
-        DUMPS.with_borrow(Writer::heap_bytes)
-    } else {
-        0
-    }
+    if cfg!(feature = "dump") { DUMPS.with_borrow(Writer::heap_bytes) } else { 0 }
 }
 
 /// Allocates the table of DUMP's compressor. Returns false if there is no memory for it.

@@ -2,8 +2,8 @@
 //! runs out. So the memory for the copies of a long name is allocated before the value can take it, and is freed just
 //! before the key is inserted.
 
-use super::read::{Read, Reader};
 use super::UNIT;
+use super::read::{Read, Reader};
 use crate::memory::room_for;
 
 /// Copies of a name up to this length fit in the memory that the reader checks for anyway.

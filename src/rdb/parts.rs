@@ -5,8 +5,8 @@
 //! evict keys for it.
 
 use super::stored::StoredBytes;
-use super::{seal, version_for, Progress, StoredError, Writer, FOOTER, UNIT};
-use crate::keyspace::{note_unreadable, Entry, Keyspace, Part, PartEncoder, ValueRef, STORES_VALUES};
+use super::{FOOTER, Progress, StoredError, UNIT, Writer, seal, version_for};
+use crate::keyspace::{Entry, Keyspace, Part, PartEncoder, STORES_VALUES, ValueRef, note_unreadable};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
 use crate::resp::MAX_QUOTED_BYTES;
 

@@ -4,7 +4,7 @@ use super::tests::shown;
 use super::*;
 use crate::bytes::Rng;
 use crate::engine::tests::engine;
-use crate::engine::tests::large_values::{fill, KEYS};
+use crate::engine::tests::large_values::{KEYS, fill};
 
 fn encode_in_pieces(value: &Value, rng: &mut Rng) -> Vec<u8> {
     let (mut writer, mut progress, mut all) = (Writer::new(), Progress::default(), Vec::new());

@@ -6,10 +6,10 @@
 
 use super::damage::{Damage, Kind};
 use super::text::{Length, Text};
-use super::{lzf, versions, Decoder};
-use crate::bytes::number::{parse_f64, I64_TEXT};
+use super::{Decoder, lzf, versions};
+use crate::bytes::number::{I64_TEXT, parse_f64};
 use crate::keyspace::{EncodingLimits, Value};
-use crate::memory::{can_allocate_block, RESERVE};
+use crate::memory::{RESERVE, can_allocate_block};
 use crate::structures::listpack::Listpack;
 
 pub(super) type Read<T> = Result<T, Damage>;

@@ -5,8 +5,8 @@
 //! size, and [`SegmentCursor`] can resume between keys or inside a value, after other commands have run.
 
 use super::stored::StoredBytes;
-use super::{load_value, Progress, StoredError, Writer, UNIT};
-use crate::keyspace::{note_unreadable, Cut, Entry, Keyspace, Reference, Value, STORES_VALUES};
+use super::{Progress, StoredError, UNIT, Writer, load_value};
+use crate::keyspace::{Cut, Entry, Keyspace, Reference, STORES_VALUES, Value, note_unreadable};
 use crate::memory::{certainly_fits, reserve_urgently};
 use crate::structures::dict::CURSOR_BITS;
 use crate::structures::order::sort_by;

@@ -11,7 +11,7 @@
 use super::damage::Kind;
 #[cfg(feature = "dump")]
 use super::layout::Layout;
-use super::read::{module_name, Read, Reader};
+use super::read::{Read, Reader, module_name};
 use super::text::Length;
 use super::types;
 

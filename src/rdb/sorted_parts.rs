@@ -6,9 +6,9 @@ use super::decode::{read_part, refuse_for_store, score};
 use super::read::{Read, Reader};
 use crate::bytes::number::I64_TEXT;
 use crate::memory::{Mover, Relocate};
+use crate::structures::Limits;
 use crate::structures::parts::{self, PartStore, Sizes};
 use crate::structures::sorted_set::{Change, SortedSet};
-use crate::structures::Limits;
 
 pub(super) struct SortedParts {
     pub(super) set: SortedSet,

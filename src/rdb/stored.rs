@@ -9,13 +9,13 @@
 //! exception: it refers to its parts, and zeros pad it to a length that its reference can hold.
 
 use super::parts::reserve_piece;
-use super::{crc64, types, Decoder, Input, Kind, Progress, Reader, Writer, UNIT};
+use super::{Decoder, Input, Kind, Progress, Reader, UNIT, Writer, crc64, types};
 use crate::bytes::append_zeros;
 use crate::keyspace::{Disk, EncodingLimits, Entry, Keyspace, Reference, Str, StrRef, Value, ValueRef};
 use crate::memory::room_for;
-use crate::structures::parts::PartStore;
-pub use crate::structures::parts::{describe_unreadable, StoredError};
 use crate::structures::Limits;
+use crate::structures::parts::PartStore;
+pub use crate::structures::parts::{StoredError, describe_unreadable};
 
 const CHECKSUM: usize = 8;
 

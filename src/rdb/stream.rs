@@ -27,7 +27,7 @@ use crate::keyspace::Value;
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::parts::{self, Node, PartStore, PieceRef};
 use crate::structures::stream::{
-    ConsumerId, Group, Idempotency, Log, Order, Record, Retention, Stream, StreamId, HUGE_NODE,
+    ConsumerId, Group, HUGE_NODE, Idempotency, Log, Order, Record, Retention, Stream, StreamId,
 };
 
 /// The stages of encoding. Those from `GROUP` to `RELEASED` repeat for each consumer group.
@@ -259,11 +259,7 @@ impl StreamDecoder {
                 };
             }
         };
-        if is_valid {
-            Ok(None)
-        } else {
-            Err(Damage::new(self.start, Kind::Nested("stream")))
-        }
+        if is_valid { Ok(None) } else { Err(Damage::new(self.start, Kind::Nested("stream"))) }
     }
 
     /// Reads an item of the idempotency state. After the last one, decoding continues as for v3.

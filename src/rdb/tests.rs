@@ -1,8 +1,8 @@
 //! Tests of DUMP payloads: in every encoding that Redis has used, from this encoder, and corrupted.
 
 use super::*;
-use crate::bytes::number::I64_TEXT;
 use crate::bytes::Rng;
+use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Keyspace;
 use crate::structures::hash::Hash;
 use crate::structures::list::{End, Fill, List};

@@ -1,6 +1,6 @@
 //! Decoded RDB strings and lengths. A plain string borrows from the input.
 
-use crate::bytes::number::{format_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64};
 use crate::structures::listpack::Item;
 
 /// A length, or the marker of a special string encoding in its place.

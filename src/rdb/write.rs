@@ -9,7 +9,7 @@
 
 use super::lzf::Compressor;
 use super::types;
-use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64, parse_i64};
 use crate::keyspace::ValueRef;
 use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
@@ -109,10 +109,10 @@ impl Writer {
 
     /// Writes a string: as an integer if it spells a 32-bit one, compressed if that is shorter, and otherwise plain.
     pub fn string(&mut self, bytes: &[u8]) {
-        if bytes.len() <= MAX_INTEGER_TEXT {
-            if let Some(number) = parse_i64(bytes).and_then(|number| i32::try_from(number).ok()) {
-                return self.small(number);
-            }
+        if bytes.len() <= MAX_INTEGER_TEXT
+            && let Some(number) = parse_i64(bytes).and_then(|number| i32::try_from(number).ok())
+        {
+            return self.small(number);
         }
         if bytes.len() > MAX_UNCOMPRESSED && !self.is_uncompressed && self.compressed(bytes) {
             return;

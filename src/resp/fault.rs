@@ -138,7 +138,7 @@ impl Fault {
                 return Cow::Owned(format!("ERR wrong number of arguments for '{name}' command").into_bytes());
             }
             Fault::BadExpire(name) => {
-                return Cow::Owned(format!("ERR invalid expire time in '{name}' command").into_bytes())
+                return Cow::Owned(format!("ERR invalid expire time in '{name}' command").into_bytes());
             }
             Fault::Text(text) => text,
             Fault::Made(text) => return Cow::Borrowed(text),

@@ -8,9 +8,9 @@ mod lookahead;
 mod reply;
 mod request;
 
-pub use answer::{own_piece, piece, InvalidReply, Piece, ReplyScanner};
-pub use fault::{quoted, Fault, MAX_QUOTED_BYTES};
+pub use answer::{InvalidReply, Piece, ReplyScanner, own_piece, piece};
+pub use fault::{Fault, MAX_QUOTED_BYTES, quoted};
 #[cfg(feature = "fast-paths")]
 pub use lookahead::upcoming_keys;
-pub use reply::{bulk_size, is_lost, join, lost, lost_bytes, Mark, Reply, ReplyBounds, CODE_SIZE, REPLY_SLACK};
-pub use request::{split_inline, Args, Parsed, Parser, ProtocolFault, Span};
+pub use reply::{CODE_SIZE, Mark, REPLY_SLACK, Reply, ReplyBounds, bulk_size, is_lost, join, lost, lost_bytes};
+pub use request::{Args, Parsed, Parser, ProtocolFault, Span, split_inline};

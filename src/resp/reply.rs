@@ -6,9 +6,9 @@
 //! need no checks, except that a write must call [`Reply::check`] or [`Reply::reserve`] before it changes data.
 
 use super::Fault;
-use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64, integral, push_f64, push_i64};
 use crate::bytes::{append, append_array, append_inlined};
-use crate::memory::{leaving, Probe, UNCHECKED};
+use crate::memory::{Probe, UNCHECKED, leaving};
 use std::cell::Cell;
 
 thread_local! {
@@ -224,11 +224,7 @@ impl<'a> Reply<'a> {
 
     /// The bytes that must stay free if the output grows to this length.
     fn spared_at(&self, length: usize) -> usize {
-        if length > self.long_from && self.spared > UNCHECKED {
-            self.spared
-        } else {
-            0
-        }
+        if length > self.long_from && self.spared > UNCHECKED { self.spared } else { 0 }
     }
 
     /// Reserves `more` bytes, of which about `exact` will be written. After a failure, it only counts them.

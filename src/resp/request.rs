@@ -65,7 +65,10 @@ impl<'a> Args<'a> {
     }
 
     /// All arguments from `from` on.
-    pub fn iter_from(&self, from: usize) -> impl DoubleEndedIterator<Item = &'a [u8]> + ExactSizeIterator + Clone + 'a {
+    pub fn iter_from(
+        &self,
+        from: usize,
+    ) -> impl DoubleEndedIterator<Item = &'a [u8]> + ExactSizeIterator + Clone + use<'a> {
         let args = *self;
         (from.min(args.len())..args.len()).map(move |index| args.at(index))
     }
@@ -173,12 +176,12 @@ impl Parser {
         let mut at = self.at;
         while missing > 0 {
             #[cfg(feature = "fast-paths")]
-            if let Some(span) = short_argument(input, at).filter(|span| span.len as usize <= max_bulk) {
-                if self.spans.len() < self.spans.capacity() {
-                    self.spans.push(span);
-                    (at, missing, self.searched) = ((span.start + span.len) as usize + 2, missing - 1, 0);
-                    continue;
-                }
+            if let Some(span) = short_argument(input, at).filter(|span| span.len as usize <= max_bulk)
+                && self.spans.len() < self.spans.capacity()
+            {
+                self.spans.push(span);
+                (at, missing, self.searched) = ((span.start + span.len) as usize + 2, missing - 1, 0);
+                continue;
             }
             let line = match input.get(at) {
                 None => None,
@@ -448,12 +451,12 @@ pub fn split_inline(line: &[u8], bytes: &mut Vec<u8>, spans: &mut Vec<Span>) -> 
                 at += 2;
             } else if byte == b'\\' && quote == b'"' && at + 1 < line.len() {
                 let hex = |index: usize| line.get(index).and_then(|&digit| (digit as char).to_digit(16));
-                if line[at + 1] == b'x' {
-                    if let (Some(high), Some(low)) = (hex(at + 2), hex(at + 3)) {
-                        bytes.push((high * 16 + low) as u8);
-                        at += 4;
-                        continue;
-                    }
+                if line[at + 1] == b'x'
+                    && let (Some(high), Some(low)) = (hex(at + 2), hex(at + 3))
+                {
+                    bytes.push((high * 16 + low) as u8);
+                    at += 4;
+                    continue;
                 }
                 bytes.push(match line[at + 1] {
                     b'n' => b'\n',

@@ -59,10 +59,9 @@ fn protocol_errors_match_redis() {
 fn only_small_requests_are_allowed_before_auth() {
     let mut parser = Parser::default();
     assert!(parser.next(b"*11\r\n", MAX, false).unwrap_err().contains("unauthenticated multibulk length"));
-    assert!(Parser::default()
-        .next(b"*1\r\n$16385\r\n", MAX, false)
-        .unwrap_err()
-        .contains("unauthenticated bulk length"));
+    assert!(
+        Parser::default().next(b"*1\r\n$16385\r\n", MAX, false).unwrap_err().contains("unauthenticated bulk length")
+    );
 }
 
 #[test]

@@ -38,10 +38,6 @@ impl Address {
 
     /// The host to announce: the hostname with `announce-hostnames`, and the IP address otherwise.
     pub fn shown(&self, settings: &Settings) -> &str {
-        if settings.announces_names {
-            &self.host
-        } else {
-            &self.ip
-        }
+        if settings.announces_names { &self.host } else { &self.ip }
     }
 }

@@ -2,7 +2,7 @@
 //! vote per epoch, and gives it to the first candidate that asks.
 
 use super::node::Expected;
-use super::{time, Core, Instance, Master, Sentinel, Stage, WARNING};
+use super::{Core, Instance, Master, Sentinel, Stage, WARNING, time};
 
 impl Master {
     /// Asks the other sentinels whether they also consider the master down. During a failover, also requests their

@@ -7,7 +7,7 @@
 //! ```
 
 use super::node::{Expected, ReconfigState};
-use super::{time, Address, Core, Instance, Kind, Master, Node, Request, Stage, NOTICE, WARNING};
+use super::{Address, Core, Instance, Kind, Master, NOTICE, Node, Request, Stage, WARNING, time};
 
 impl Master {
     /// Starts a failover if the master is objectively down and none was attempted recently. Returns whether it did.

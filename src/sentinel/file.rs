@@ -1,8 +1,8 @@
 //! The `sentinel` directives of the configuration file. They are read at startup, and rewritten whenever persistent
 //! state changes.
 
-use super::changes::{Refusal, GLOBAL};
-use super::{time, Address, Kind, Node, Request, Sentinel};
+use super::changes::{GLOBAL, Refusal};
+use super::{Address, Kind, Node, Request, Sentinel, time};
 
 const NO_MASTER: &str = "No such master with specified name.";
 const BAD: &str = "Unrecognized sentinel configuration statement.";
@@ -32,7 +32,7 @@ impl Sentinel {
                     return self.set_global(option, value, true).map_err(|why| match why {
                         Refusal::Unknown => BAD,
                         _ => "Invalid value. Expected yes, no or a port, depending on the option.",
-                    })
+                    });
                 }
             }
             return Ok(());

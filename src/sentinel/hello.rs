@@ -5,7 +5,7 @@
 //! `ip,port,runid,current_epoch,master_name,master_ip,master_port,master_config_epoch`
 
 use super::node::Expected;
-use super::{time, Address, Core, Instance, Kind, Master, Node, Sentinel, HELLO, NOTICE, WARNING};
+use super::{Address, Core, HELLO, Instance, Kind, Master, NOTICE, Node, Sentinel, WARNING, time};
 
 impl Master {
     /// Publishes a hello with this sentinel's address and its current configuration of the master.

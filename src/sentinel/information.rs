@@ -1,7 +1,7 @@
 //! Processes INFO replies: discovers replicas, tracks roles, and reconfigures instances that have the wrong master.
 
 use super::node::ReconfigState;
-use super::{time, Address, Core, Instance, Kind, Master, Stage, NOTICE, WARNING};
+use super::{Address, Core, Instance, Kind, Master, NOTICE, Stage, WARNING, time};
 
 /// The maximum size in bytes of an INFO reply that is cached.
 const MAX_INFO_BYTES: usize = 64 << 10;

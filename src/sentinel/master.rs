@@ -5,7 +5,7 @@
 //! second link, which subscribes to the hello messages of other sentinels.
 
 use super::node::Expected;
-use super::{time, Address, Core, Kind, Node, Request, HELLO, WARNING};
+use super::{Address, Core, HELLO, Kind, Node, Request, WARNING, time};
 
 /// Identifies one of a master's instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,7 +142,7 @@ impl Master {
     }
 
     /// The master, then its replicas, then the other sentinels.
-    pub fn all(&self) -> impl Iterator<Item = Instance> {
+    pub fn all(&self) -> impl Iterator<Item = Instance> + use<> {
         let (replicas, sentinels) = (0..self.replicas.len(), 0..self.sentinels.len());
         std::iter::once(Instance::Master)
             .chain(replicas.map(Instance::Replica))

@@ -24,7 +24,7 @@ mod node;
 mod watch;
 
 pub use address::Address;
-pub use changes::{Refusal, GLOBAL};
+pub use changes::{GLOBAL, Refusal};
 pub use master::{Instance, Master, Stage};
 pub use node::{Kind, Node, ReconfigState};
 
@@ -338,11 +338,11 @@ impl Sentinel {
                 // SUBSCRIBE was refused, usually because of a wrong password, so no hello would ever arrive.
                 (node.channel, node.is_disconnected) = (None, true);
                 self.core.requests.push(Request::HangUp(link));
-            } else if let [kind, _, text] = &parts[..] {
-                if kind == "message" {
-                    let text = text.clone();
-                    self.hear(&text);
-                }
+            } else if let [kind, _, text] = &parts[..]
+                && kind == "message"
+            {
+                let text = text.clone();
+                self.hear(&text);
             }
             return;
         }

@@ -1,9 +1,9 @@
 //! Sentinel state machines and mock Redis servers on the simulated network, with crashes, stalls, partitions and clock
 //! jumps. No epoch may have two leaders, and once the faults end, all must agree on one master.
 
-use super::{Request, Sentinel, Stage, HELLO};
+use super::{HELLO, Request, Sentinel, Stage};
 use crate::bytes::Rng;
-use crate::engine::tests::simulation::{seeds, Network, Options, Server};
+use crate::engine::tests::simulation::{Network, Options, Server, seeds};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -343,7 +343,7 @@ impl World {
 
 /// Simulates one seed, and returns the number of failovers.
 fn run(seed: u64) -> usize {
-    let mut world = World::new(seed, if seed % 4 == 0 { 5 } else { 3 });
+    let mut world = World::new(seed, if seed.is_multiple_of(4) { 5 } else { 3 });
     // Sentinels cannot count a majority until they have discovered each other.
     world.pass(8000);
     for _ in 0..15 {

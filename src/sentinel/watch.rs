@@ -5,7 +5,7 @@
 //! master is objectively down (ODOWN) once a quorum of sentinels agrees, and only that starts an automatic failover.
 
 use super::node::Expected;
-use super::{time, Core, Instance, Kind, Master, Stage, WARNING};
+use super::{Core, Instance, Kind, Master, Stage, WARNING, time};
 
 /// The number of pending commands on a link at which no further periodic commands are sent.
 const MAX_PENDING_COMMANDS: usize = 100;

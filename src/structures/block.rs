@@ -5,7 +5,7 @@
 //! hold millions of them.
 
 use crate::memory::{Mover, Relocate};
-use std::alloc::{handle_alloc_error, Layout};
+use std::alloc::{Layout, handle_alloc_error};
 use std::ops::{Deref, DerefMut};
 use std::ptr::NonNull;
 

@@ -19,7 +19,7 @@ mod directory;
 mod tests;
 
 use super::cursor::{self, TAG_BITS};
-use crate::bytes::{hash_bytes, same, same_inlined, Rng};
+use crate::bytes::{Rng, hash_bytes, same, same_inlined};
 use crate::memory::{Mover, Relocate};
 use directory::Directory;
 use hashbrown::HashTable;
@@ -77,11 +77,7 @@ fn item_hash<T: Keyed>(seed: u64, item: &T) -> u64 {
 
 /// The maximum number of items in a table of `buckets` buckets, by hashbrown's load factor.
 fn full_capacity(buckets: usize) -> usize {
-    if buckets < 8 {
-        buckets - 1
-    } else {
-        buckets / 8 * 7
-    }
+    if buckets < 8 { buckets - 1 } else { buckets / 8 * 7 }
 }
 
 /// How to make space in a full table.

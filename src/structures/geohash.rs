@@ -166,17 +166,9 @@ pub fn point(score: f64) -> Point {
 fn bits_of(score: f64) -> u64 {
     const HALF: f64 = (1u64 << 63) as f64;
     let signed = |number: f64| {
-        if (-HALF..HALF).contains(&number) {
-            number as i64 as u64
-        } else {
-            1 << 63
-        }
+        if (-HALF..HALF).contains(&number) { number as i64 as u64 } else { 1 << 63 }
     };
-    if score < HALF {
-        signed(score)
-    } else {
-        signed(score - HALF) ^ 1 << 63
-    }
+    if score < HALF { signed(score) } else { signed(score - HALF) ^ 1 << 63 }
 }
 
 /// A standard geohash string of 11 characters. 52 bits do not fill the last character, so it is always `0`.

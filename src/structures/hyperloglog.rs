@@ -24,8 +24,8 @@ pub mod sparse;
 #[cfg(test)]
 mod tests;
 
-use crate::bytes::vector::{run_length, Vector};
 use crate::bytes::Rng;
+use crate::bytes::vector::{Vector, run_length};
 use estimate::Histogram;
 use hash::murmur64a;
 
@@ -142,8 +142,8 @@ fn raise(dense: &mut [u8], index: usize, value: u8) -> bool {
 }
 
 /// Unpacks four registers from three bytes.
-fn four(bytes: &[u8]) -> [u8; 4] {
-    let all = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]);
+fn four(&[low, middle, high]: &[u8; 3]) -> [u8; 4] {
+    let all = u32::from_le_bytes([low, middle, high, 0]);
     [0, 6, 12, 18].map(|shift| (all >> shift) as u8 & 63)
 }
 
@@ -254,7 +254,7 @@ pub fn densify(bytes: &mut Vec<u8>) -> Result<bool, Corrupted> {
 
 /// The registers of a valid dense value, in order. O(registers).
 pub fn dense_registers(bytes: &[u8]) -> impl Iterator<Item = u8> + '_ {
-    bytes[HEADER..].chunks_exact(3).flat_map(four)
+    bytes[HEADER..].as_chunks().0.iter().flat_map(four)
 }
 
 /// Implements `PFSELFTEST`: compares packed with unpacked registers, sparse with dense values, and estimates with the

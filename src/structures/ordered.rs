@@ -7,7 +7,7 @@
 //! Lookups are O(log n). Insertions and removals are O(n), but only copy memory: a few microseconds at ten thousand
 //! entries. For larger registries use [`super::paged_map`], and for user data [`super::dict`].
 
-use crate::memory::{allocated, list_growth, Mover};
+use crate::memory::{Mover, allocated, list_growth};
 use std::borrow::Borrow;
 
 /// A map that is sorted by key.
@@ -167,7 +167,10 @@ impl<K: Ord, V> OrderedMap<K, V> {
     }
 
     /// The entries from `key` on.
-    pub fn iter_from<Q: Ord + ?Sized>(&self, key: &Q) -> impl DoubleEndedIterator<Item = (&K, &V)> + ExactSizeIterator
+    pub fn iter_from<Q: Ord + ?Sized>(
+        &self,
+        key: &Q,
+    ) -> impl DoubleEndedIterator<Item = (&K, &V)> + ExactSizeIterator + use<'_, Q, K, V>
     where
         K: Borrow<Q>,
     {
@@ -176,7 +179,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
     }
 
     /// The keys after `key`, or all keys. This continues a walk during which the map changes.
-    pub fn keys_after(&self, key: Option<&K>) -> impl Iterator<Item = &K> {
+    pub fn keys_after(&self, key: Option<&K>) -> impl Iterator<Item = &K> + use<'_, K, V> {
         let at = key.map_or(0, |key| self.position(key).map_or_else(|at| at, |at| at + 1));
         self.entries[at..].iter().map(|(key, _)| key)
     }

@@ -4,7 +4,7 @@
 //! consist of short `OrderedMap`s, the *pages*. They take more code, so the slim engine uses plain ones instead.
 
 use super::ordered::OrderedMap;
-use crate::memory::{list_growth, Mover, Relocate};
+use crate::memory::{Mover, Relocate, list_growth};
 use std::borrow::Borrow;
 
 /// The number of entries at which a page is split.
@@ -143,7 +143,7 @@ impl<K: Ord, V> PagedMap<K, V> {
         self.iter().map(|(key, _)| key)
     }
 
-    pub(crate) fn keys_after(&self, key: Option<&K>) -> impl Iterator<Item = &K> {
+    pub(crate) fn keys_after(&self, key: Option<&K>) -> impl Iterator<Item = &K> + use<'_, K, V> {
         let number = key.map_or(0, |key| self.locate(key));
         self.page(number).keys_after(key).chain(self.later()[number..].iter().flat_map(OrderedMap::keys))
     }

@@ -16,7 +16,7 @@
 
 use super::block::{allocate, block_size, release, relocate};
 use super::dict::Keyed;
-use crate::memory::{note_element, Mover, Relocate};
+use crate::memory::{Mover, Relocate, note_element};
 use std::ptr::NonNull;
 
 /// The latest expiration time of a field, in Unix milliseconds. Redis has the same limit.
@@ -135,11 +135,7 @@ impl Pair {
     /// Decodes a length from its four bits `short` and, if needed, the bytes at `at`, which it advances.
     #[inline(always)]
     fn length(&self, short: usize, at: &mut usize) -> usize {
-        if short < LONG {
-            short
-        } else {
-            self.long(at)
-        }
+        if short < LONG { short } else { self.long(at) }
     }
 
     #[inline(never)]

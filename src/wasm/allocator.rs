@@ -3,7 +3,7 @@
 //! Measuring blocks and walking the heap for compaction both depend on dlmalloc's internal layout.
 
 use crate::memory::{
-    is_reserve_deferred, Chunked, CompactableHeap, Counted, Heap, Usage, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE,
+    Chunked, CompactableHeap, Counted, Heap, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE, Usage, is_reserve_deferred,
 };
 use core::arch::wasm32::{memory_grow, memory_size};
 use dlmalloc::Dlmalloc;
@@ -40,7 +40,7 @@ static START: AtomicUsize = AtomicUsize::new(0);
 /// The memory limit, in pages.
 static CEILING: AtomicUsize = AtomicUsize::new(PAGES);
 
-extern "C" {
+unsafe extern "C" {
     /// The end of the static data, set by the linker.
     static __heap_base: u8;
 }

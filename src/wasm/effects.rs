@@ -2,8 +2,8 @@
 //! arrays, one for each unit (atomic group, such as a transaction), until the host takes them. They are used by a host
 //! that keeps one log for several engines (`js/deno`), and by lessons that show what is written to a log.
 
-use super::shapes::{to_js, Bytes, Effect};
 use super::Door;
+use super::shapes::{Bytes, Effect, to_js};
 use crate::engine::EffectSink;
 use crate::keyspace::Words;
 use js_sys::Array;

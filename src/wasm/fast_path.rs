@@ -14,7 +14,7 @@
 
 #[cfg(feature = "fast-paths")]
 use super::text::is_ascii;
-use super::{allocator, enter, Inner};
+use super::{Inner, allocator, enter};
 use crate::catalog::numbers::{code, word};
 use crate::engine::{Engine, SessionId};
 use crate::resp::{Args, Span};
@@ -173,7 +173,7 @@ impl Inner {
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_words(door: *mut u8) -> *const u32 {
     let inner = unsafe { super::at(door) };
     inner.fast_path.shared.epoch = inner.engine.sessions.epoch() as *const u32 as u32;
@@ -185,7 +185,7 @@ pub unsafe extern "C" fn door_words(door: *mut u8) -> *const u32 {
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_run(door: *mut u8, session: SessionId, index: usize, count: usize, now: f64) -> i32 {
     unsafe { enter(door, now) }.run(session, index, count)
 }
@@ -195,7 +195,7 @@ pub unsafe extern "C" fn door_run(door: *mut u8, session: SessionId, index: usiz
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_read(door: *mut u8, session: SessionId, index: usize, count: usize, now: f64) -> i32 {
     let inner = unsafe { enter(door, now) };
     let code = inner.run(session, index, count);

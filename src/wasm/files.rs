@@ -2,11 +2,11 @@
 //! engine's memory. One exported function, [`door_file`], performs every step, such as beginning an import, feeding it
 //! a piece or producing the next piece of an export. The host selects the step by number.
 
-use super::{enter, scratch, Inner};
+use super::{Inner, enter, scratch};
 use crate::catalog::numbers::file as step;
 use crate::engine::SessionId;
-use crate::rdb::file::{ExportError, LiveWriter};
 use crate::rdb::UNIT;
+use crate::rdb::file::{ExportError, LiveWriter};
 use crate::resp::Reply;
 
 /// Performs one [`step`], and returns the length of its reply. That is RESP3, except for the raw pieces of an export.
@@ -21,7 +21,7 @@ use crate::resp::Reply;
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_file(door: *mut u8, number: u32, count: usize, now: f64) -> usize {
     let inner = unsafe { enter(door, now) };
     match inner.file(number, count) {
@@ -48,7 +48,7 @@ impl Inner {
         let mut reply = Reply::new(&mut self.reply, true);
         match number {
             step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all_chunks().is_err() => {
-                return Err(ExportError::NoMemory)
+                return Err(ExportError::NoMemory);
             }
             step::BEGIN | step::REPLACE => engine.loading.begin_import(
                 &mut engine.keyspace,

@@ -1,7 +1,7 @@
 //! Lets a Durable Object store the collection of HOTKEYS, and pass it to another shard.
 
-use super::host::call_fallible;
 use super::Door;
+use super::host::call_fallible;
 use crate::bytes::SlotSet;
 use js_sys::{Function, Uint8Array};
 use std::cell::RefCell;

@@ -41,7 +41,7 @@ use crate::resp::{Args, Span};
 use fast_path::FastPath;
 pub use fast_path::{door_read, door_run, door_words};
 use js_sys::{Array, Uint8Array};
-use shapes::{to_js, Figures};
+use shapes::{Figures, to_js};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
@@ -410,7 +410,7 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
 ///
 /// # Safety
 /// As for all plain exports, `door` must come from [`Door::address`] of a `Door` that has not been freed.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let inner = unsafe { at(door) };
     let head = inner.fast_path.head();
@@ -459,7 +459,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
     let inner = unsafe { at(door) };
     let held = inner.spans.len();
@@ -481,7 +481,7 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_call(door: *mut u8, session: SessionId, count: usize, now: f64) -> usize {
     let inner = unsafe { enter(door, now) };
     let spans = &inner.spans[..count.min(inner.spans.len())];
@@ -495,7 +495,7 @@ pub unsafe extern "C" fn door_call(door: *mut u8, session: SessionId, count: usi
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_reply(door: *mut u8) -> *const u8 {
     unsafe { at(door) }.reply.as_ptr()
 }
@@ -504,7 +504,7 @@ pub unsafe extern "C" fn door_reply(door: *mut u8) -> *const u8 {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_receive(door: *mut u8, session: SessionId, length: usize, now: f64) {
     let inner = unsafe { enter(door, now) };
     inner.engine.receive(session, scratch(&inner.request, &inner.fast_path, length));
@@ -515,7 +515,7 @@ pub unsafe extern "C" fn door_receive(door: *mut u8, session: SessionId, length:
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_open(door: *mut u8, internal: bool, now: f64) -> SessionId {
     unsafe { enter(door, now) }.engine.try_open(internal).unwrap_or(SessionId::MAX)
 }
@@ -524,7 +524,7 @@ pub unsafe extern "C" fn door_open(door: *mut u8, internal: bool, now: f64) -> S
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_close(door: *mut u8, session: SessionId) {
     let inner = unsafe { at(door) };
     inner.take_counts();
@@ -535,7 +535,7 @@ pub unsafe extern "C" fn door_close(door: *mut u8, session: SessionId) {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_next(door: *mut u8) -> i32 {
     unsafe { at(door) }.engine.next_listed().map_or(-1, |id| id as i32)
 }
@@ -544,7 +544,7 @@ pub unsafe extern "C" fn door_next(door: *mut u8) -> i32 {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_output(door: *mut u8, session: SessionId) -> usize {
     unsafe { at(door) }.engine.sessions.output(session).len()
 }
@@ -553,7 +553,7 @@ pub unsafe extern "C" fn door_output(door: *mut u8, session: SessionId) -> usize
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_output_at(door: *mut u8, session: SessionId) -> *const u8 {
     unsafe { at(door) }.engine.sessions.output(session).as_ptr()
 }
@@ -562,7 +562,7 @@ pub unsafe extern "C" fn door_output_at(door: *mut u8, session: SessionId) -> *c
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_sent(door: *mut u8, session: SessionId, count: usize) -> bool {
     let inner = unsafe { at(door) };
     inner.take_counts();
@@ -573,7 +573,7 @@ pub unsafe extern "C" fn door_sent(door: *mut u8, session: SessionId, count: usi
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_is_to_close(door: *mut u8, session: SessionId) -> bool {
     unsafe { at(door) }.engine.sessions.is_to_close(session)
 }
@@ -582,7 +582,7 @@ pub unsafe extern "C" fn door_is_to_close(door: *mut u8, session: SessionId) -> 
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_tick(door: *mut u8, now: f64) -> f64 {
     let inner = unsafe { enter(door, now) };
     let next = inner.engine.tick();
@@ -594,7 +594,7 @@ pub unsafe extern "C" fn door_tick(door: *mut u8, now: f64) -> f64 {
 ///
 /// # Safety
 /// See [`door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_next_tick(door: *mut u8) -> f64 {
     let engine = &unsafe { at(door) }.engine;
     wanted(engine, engine.next_tick())

@@ -2,9 +2,9 @@
 //! uses them at startup and for Sentinel. A Durable Object can lose its engine while its WebSockets stay open, so it
 //! saves and restores the state of sessions and of replication through them.
 
-use super::shapes::{to_js, Bytes, Directive};
-use super::slots::to_js_error;
 use super::Door;
+use super::shapes::{Bytes, Directive, to_js};
+use super::slots::to_js_error;
 use crate::engine::SessionId;
 use crate::rdb::file::END_POSITION;
 use js_sys::{Array, Uint8Array};

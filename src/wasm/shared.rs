@@ -3,7 +3,7 @@
 //! rolls the draft back, applies that engine's effects and retries. `src/engine/storage/shared.rs` describes the protocol.
 
 use super::slots::to_js_error;
-use super::{micros, Door};
+use super::{Door, micros};
 use crate::engine::{Engine, SessionId};
 use js_sys::Uint8Array;
 use wasm_bindgen::prelude::*;

@@ -4,8 +4,8 @@
 //! `end_recovery`. From then on it takes one request at a time from `next_request`, performs it, and reports the
 //! result. The other calls cover loading on demand, waiting for durability, and shutdown.
 
-use super::shapes::{cache_field_names, to_js, Recovered};
-use super::{allocator, at, micros, Door};
+use super::shapes::{Recovered, cache_field_names, to_js};
+use super::{Door, allocator, at, micros};
 use crate::catalog::numbers::{action, erase, operation, replies, store as flag};
 use crate::engine::SessionId;
 use crate::persist::{
@@ -415,7 +415,7 @@ impl super::Inner {
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_store_status(door: *mut u8) -> *const Status {
     &raw const unsafe { at(door) }.store_status
 }
@@ -424,7 +424,7 @@ pub unsafe extern "C" fn door_store_status(door: *mut u8) -> *const Status {
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_replies(door: *mut u8) -> u32 {
     unsafe { at(door) }.update_replies()
 }
@@ -433,7 +433,7 @@ pub unsafe extern "C" fn door_replies(door: *mut u8) -> u32 {
 ///
 /// # Safety
 /// See [`super::door_request`].
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn door_store_action(door: *mut u8, is_replying: u32) -> u32 {
     unsafe { at(door) }.store_action(is_replying != 0)
 }

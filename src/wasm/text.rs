@@ -4,7 +4,7 @@
 //! `js/engine/node-text.ts` therefore copies strings in those encodings, and calls these exports on the engine's buffers.
 
 use core::arch::wasm32::{
-    i8x16_narrow_i16x8, u16x8_extend_high_u8x16, u16x8_extend_low_u8x16, u16x8_shr, u8x16_bitmask, u8x16_narrow_i16x8,
+    i8x16_narrow_i16x8, u8x16_bitmask, u8x16_narrow_i16x8, u16x8_extend_high_u8x16, u16x8_extend_low_u8x16, u16x8_shr,
     v128, v128_any_true, v128_load, v128_or, v128_store,
 };
 use std::mem::MaybeUninit;
@@ -44,7 +44,7 @@ pub(super) fn is_ascii(bytes: &[u8]) -> bool {
 ///
 /// # Safety
 /// The bytes must be inside one of the engine's buffers.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn text_is_ascii(start: *const u8, length: usize) -> bool {
     is_ascii(unsafe { std::slice::from_raw_parts(start, length) })
 }
@@ -55,7 +55,7 @@ pub unsafe extern "C" fn text_is_ascii(start: *const u8, length: usize) -> bool 
 /// # Safety
 /// `to` must have room for three bytes per unit. The input may lie in that room if it starts at least `units - 1` bytes
 /// after `to`: the output then never reaches a unit that has not been read.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn text_to_utf8(mut from: *const u16, units: usize, mut to: *mut u8) -> *mut u8 {
     // SAFETY: reads stay before `end`. A vector is stored only while 16 units remain, which have 48 bytes of room. At least
     // 15 bytes then separate the output from the input, so the vector can overlap only the ASCII unit that it consumes.
@@ -186,7 +186,7 @@ unsafe fn encode_latin1(mut from: *const u8, length: usize, mut to: *mut u8) -> 
 ///
 /// # Safety
 /// A block after the input must be readable. `to` must have room for as many bytes in all, and must not overlap the input.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn text_to_latin1(mut from: *const u8, length: usize, mut to: *mut u8) -> *mut u8 {
     // SAFETY: each copy starts inside the input or at its end, and the output is never longer than the input.
     unsafe {
@@ -225,7 +225,7 @@ pub unsafe extern "C" fn text_to_latin1(mut from: *const u8, length: usize, mut 
 ///
 /// # Safety
 /// `to` must have room for one unit per byte, and must not overlap the input.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn text_to_utf16(mut from: *const u8, length: usize, mut to: *mut u16) -> *mut u16 {
     // SAFETY: each read is preceded by a check of the bytes that are left, and no step writes more units than there are bytes left.
     unsafe {

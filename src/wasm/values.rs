@@ -3,7 +3,7 @@
 
 use super::Door;
 use crate::catalog::numbers::value_operation as operation;
-use crate::keyspace::{ValueStore, STORES_VALUES};
+use crate::keyspace::{STORES_VALUES, ValueStore};
 use js_sys::{Function, Uint8Array};
 use wasm_bindgen::prelude::*;
 

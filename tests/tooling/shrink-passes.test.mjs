@@ -280,8 +280,8 @@ test("clear-alignment-hints changes no offset, lane or other immediate", () => {
 });
 
 test("remove-closure-adapters removes only adapters that are neither exported nor called", () => {
-  const adapter = (hash) => `wasm_bindgen::convert::closures::_::invoke::h${hash}`;
-  const [unused, exported, wrapped] = [1, 2, 3].map(adapter);
+  const adapter = (bits) => `wasm_bindgen[723c559dfa61ad11]::convert::closures::_::invoke::<u${bits}>`;
+  const [unused, exported, wrapped] = [8, 16, 32].map(adapter);
   const sum = (value) => ({ code: [get(0), constant(value), ADD] });
   const functions = {
     [unused]: { code: [get(0), get(1), call("onlyForUnused")] },
@@ -291,10 +291,16 @@ test("remove-closure-adapters removes only adapters that are neither exported no
     // wasm-bindgen exports a shim instead of the function if it has to convert references.
     shim: { code: [get(0), get(1), call(wrapped)] },
     "cachelet::closures::invoke": sum(4),
-    "wasm_bindgen::convert::closures::destroy": sum(5),
+    "wasm_bindgen[723c559dfa61ad11]::convert::closures::destroy": sum(5),
     indirect: { code: [get(0), get(1), get(0), constant(1), AND, CALL_INDIRECT] },
   };
-  const table = ["cachelet::closures::invoke", "wasm_bindgen::convert::closures::destroy", unused, exported, wrapped];
+  const table = [
+    "cachelet::closures::invoke",
+    "wasm_bindgen[723c559dfa61ad11]::convert::closures::destroy",
+    unused,
+    exported,
+    wrapped,
+  ];
   const result = check(
     assemble({ functions, exports: [exported, "shim", "indirect"], table }),
     "remove-closure-adapters",

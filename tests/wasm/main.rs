@@ -2,8 +2,8 @@
 #![cfg(target_arch = "wasm32")]
 
 use cachelet::wasm::{
-    door_call, door_close, door_is_to_close, door_next, door_open, door_output, door_output_at, door_read,
-    door_receive, door_reply, door_request, door_run, door_sent, door_spans, door_tick, door_words, Door,
+    Door, door_call, door_close, door_is_to_close, door_next, door_open, door_output, door_output_at, door_read,
+    door_receive, door_reply, door_request, door_run, door_sent, door_spans, door_tick, door_words,
 };
 use wasm_bindgen_test::wasm_bindgen_test;
 

@@ -1,7 +1,7 @@
 //! The 128-bit variant of XXH3, from which Redis derives the idempotency IDs of XADD IDMPAUTO.
 
-use super::{avalanche, lanes, merge, mix, read4, read8, SECRET, STRIPE};
-use super::{PRIME32_2, PRIME64_1, PRIME64_2, PRIME64_4, PRIME_MX2};
+use super::{PRIME_MX2, PRIME32_2, PRIME64_1, PRIME64_2, PRIME64_4};
+use super::{SECRET, STRIPE, avalanche, lanes, merge, mix, read4, read8};
 
 fn multiply(a: u64, b: u64) -> [u64; 2] {
     let product = u128::from(a) * u128::from(b);

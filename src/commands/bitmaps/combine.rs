@@ -2,10 +2,10 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
-use crate::bytes::vector::{combine, pad_with_zeros, Vector};
+use crate::bytes::vector::{Vector, combine, pad_with_zeros};
 use crate::commands::Size;
 use crate::keyspace::{Class, Str, StrRef, Value, ValueRef};
-use crate::memory::{room_for, Need};
+use crate::memory::{Need, room_for};
 use crate::resp::{Args, Fault};
 
 /// Which bits are set in the result.

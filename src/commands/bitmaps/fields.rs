@@ -1,9 +1,9 @@
 //! BITFIELD and BITFIELD_RO: big-endian integers of 1 to 64 bits at any bit offset of a string.
 
-use super::{checked_offset, with_padded_string, BAD_OFFSET};
-use crate::bytes::number::{parse_i64, I64_TEXT};
+use super::{BAD_OFFSET, checked_offset, with_padded_string};
+use crate::bytes::number::{I64_TEXT, parse_i64};
 use crate::commands::gather::argument_list;
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, int};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 
@@ -64,11 +64,7 @@ impl Field {
         let (window, below) = self.window(bytes);
         let unused = 64 - self.bits;
         let value = ((window >> below) as u64) << unused;
-        if self.signed {
-            (value as i64 >> unused) as u64
-        } else {
-            value >> unused
-        }
+        if self.signed { (value as i64 >> unused) as u64 } else { value >> unused }
     }
 
     /// Writes the low bits of `value`. The field must lie within `bytes`.

@@ -2,7 +2,7 @@
 
 use super::scan;
 use crate::bytes::number::I64_TEXT;
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, int};
 use crate::resp::{Args, Fault};
 
 /// An inclusive range from the arguments. Negative positions count from the end.

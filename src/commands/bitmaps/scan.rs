@@ -4,9 +4,9 @@ use crate::bytes::vector::run_length;
 
 /// Counts the set bits. O(n).
 pub(super) fn count(bytes: &[u8]) -> u64 {
-    let mut words = bytes.chunks_exact(8);
-    let whole: u64 = words.by_ref().map(|word| u64::from_le_bytes(eight(word)).count_ones() as u64).sum();
-    whole + words.remainder().iter().map(|byte| byte.count_ones() as u64).sum::<u64>()
+    let (words, rest) = bytes.as_chunks();
+    let whole: u64 = words.iter().map(|&word| u64::from_le_bytes(word).count_ones() as u64).sum();
+    whole + rest.iter().map(|byte| byte.count_ones() as u64).sum::<u64>()
 }
 
 /// Counts the set bits from `first` to `last`, inclusive.
@@ -42,8 +42,4 @@ fn from(position: u64) -> u8 {
 /// A mask for the bit at `position` and all earlier bits of its byte.
 fn upto(position: u64) -> u8 {
     !(0x7f >> (position & 7))
-}
-
-fn eight(word: &[u8]) -> [u8; 8] {
-    word.try_into().expect("chunks of eight")
 }

@@ -5,9 +5,9 @@ mod parts;
 
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
-use crate::commands::gather::{gather, reply_need, Destination, Top};
-use crate::commands::sorted_sets::{need_to_store, record_stored, SCORE_TEXT};
-use crate::commands::{int, int_in, Context, Handled, Outcome, Size};
+use crate::commands::gather::{Destination, Top, gather, reply_need};
+use crate::commands::sorted_sets::{SCORE_TEXT, need_to_store, record_stored};
+use crate::commands::{Context, Handled, Outcome, Size, int, int_in};
 use crate::keyspace::{Class, Value};
 use crate::memory::{missed, room_for};
 use crate::resp::{Args, Fault, Reply};
@@ -361,11 +361,7 @@ fn candidate_count(set: &SortedSet, cells: &[Cell]) -> usize {
 
 /// Converts a score to an integer as a C cast does on x86-64.
 fn score_as_integer(score: f64) -> i64 {
-    if score.abs() < i64::MAX as f64 {
-        score as i64
-    } else {
-        i64::MIN
-    }
+    if score.abs() < i64::MAX as f64 { score as i64 } else { i64::MIN }
 }
 
 /// Up to this many matches are sorted before they are stored, because appending to a listpack needs no search.

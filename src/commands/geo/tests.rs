@@ -1,8 +1,8 @@
 //! Tests the effects of the geo commands, and compares searches with a brute-force search.
 
 use crate::bytes::Rng;
-use crate::commands::testing::{sorted, Bench};
-use crate::structures::geohash::{distance, point, score, Point};
+use crate::commands::testing::{Bench, sorted};
+use crate::structures::geohash::{Point, distance, point, score};
 
 const SICILY: &str = "GEOADD s 13.361389 38.115556 Palermo 15.087269 37.502669 Catania";
 

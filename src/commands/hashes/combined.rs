@@ -1,12 +1,12 @@
 //! HGETDEL, HGETEX and HSETEX, which read or set fields and delete them or change their TTL in one command.
 
-use super::expiry::{fields, record_deadline, reserve_copy, Changed};
-use super::options::{flag, FieldOptions, Syntax};
-use super::{limits, Context, Handled, Outcome};
+use super::expiry::{Changed, fields, record_deadline, reserve_copy};
+use super::options::{FieldOptions, Syntax, flag};
+use super::{Context, Handled, Outcome, limits};
 use crate::bytes::number::I64_TEXT;
 use crate::commands::Size;
 use crate::keyspace::Class;
-use crate::resp::{bulk_size, Args, Fault, Reply};
+use crate::resp::{Args, Fault, Reply, bulk_size};
 use crate::structures::hash::Hash;
 
 /// Writes the value of a field to the reply, or null. Returns whether the field exists.

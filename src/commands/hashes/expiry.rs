@@ -1,13 +1,13 @@
 //! The commands that set, read and remove the TTL of hash fields: the HEXPIRE and HTTL families, and HPERSIST.
 
-use super::options::{deadline, flag, FieldOptions, Syntax};
+use super::options::{FieldOptions, Syntax, deadline, flag};
 use super::{Context, Handled, Outcome};
-use crate::bytes::number::{format_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64};
 use crate::commands::int_in;
 use crate::keyspace::Class;
 use crate::keyspace::ValueRef;
 use crate::memory::Need;
-use crate::resp::{Args, Fault, CODE_SIZE};
+use crate::resp::{Args, CODE_SIZE, Fault};
 
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
 const FEW_FIELDS: Fault = Fault::Text("ERR The `numfields` parameter must match the number of arguments");

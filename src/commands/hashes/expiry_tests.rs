@@ -265,7 +265,7 @@ fn random_commands_against_a_model_and_their_effects_on_a_replica() {
             let fields = model.entry(key.clone()).or_default();
             let present = fields.get(&name).cloned();
             let flag = |yes: bool| format!(":{}\r\n", yes as u8);
-            let deadline = Some(now + after).filter(|_| after > 0);
+            let deadline = (after > 0).then_some(now + after);
             let text = |value: &Option<(String, Option<i64>)>| match value {
                 Some((value, _)) => format!("${}\r\n{value}\r\n", value.len()),
                 None => "$-1\r\n".to_owned(),

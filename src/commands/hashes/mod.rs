@@ -8,17 +8,17 @@ mod options;
 #[cfg(test)]
 mod tests;
 
-use super::estimate::{add_elements, ELEMENT, LISTED};
-use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
-use super::{int, Context, DataHandler, Handled, Outcome};
+use super::estimate::{ELEMENT, LISTED, add_elements};
+use super::scan::{ScanOptions, Scanned, cursor, finish_reply};
+use super::{Context, DataHandler, Handled, Outcome, int};
 use crate::bytes::extended::Extended;
 use crate::bytes::number::format_i64;
 use crate::keyspace::Class;
 use crate::memory::Need;
 use crate::resp::{Args, Fault};
+use crate::structures::Limits;
 use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
-use crate::structures::Limits;
 use combined::{hgetdel, hgetex, hsetex};
 use expiry::{hexpire, hexpireat, hexpiretime, hpersist, hpexpire, hpexpireat, hpexpiretime, hpttl, httl};
 

@@ -4,7 +4,7 @@
 //! Clients get Redis' errors for these, but a master's command or an imported log is always applied.
 
 use super::Context;
-use crate::commands::{int, int_in, Options};
+use crate::commands::{Options, int, int_in};
 use crate::resp::{Args, Fault};
 use crate::structures::hash::LATEST;
 
@@ -129,7 +129,7 @@ impl<'a> FieldOptions<'a> {
     }
 
     /// The fields, in HSETEX each followed by its value.
-    pub(super) fn words(&self) -> impl Iterator<Item = &'a [u8]> + Clone {
+    pub(super) fn words(&self) -> impl Iterator<Item = &'a [u8]> + Clone + use<'a> {
         self.args.iter_from(self.first).take(self.end - self.first)
     }
 
@@ -139,7 +139,7 @@ impl<'a> FieldOptions<'a> {
     }
 
     /// The names of the fields.
-    pub(super) fn fields(&self) -> impl Iterator<Item = &'a [u8]> + Clone {
+    pub(super) fn fields(&self) -> impl Iterator<Item = &'a [u8]> + Clone + use<'a> {
         self.words().step_by(self.width)
     }
 

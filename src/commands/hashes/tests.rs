@@ -1,7 +1,7 @@
 //! Tests of the hash commands that `tests/transcripts` cannot express: effects, encodings, change counts and limits.
 
 use crate::engine::{Engine, SessionId, Setup};
-use crate::resp::{split_inline, Args};
+use crate::resp::{Args, split_inline};
 
 fn engine() -> (Engine, SessionId) {
     let setup = Setup { seed: 1, now_us: 1_000_000, databases: 16 };

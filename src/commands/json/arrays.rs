@@ -3,11 +3,11 @@
 use super::read::Query;
 use super::scalars::write_text;
 use super::update::{reply_results, supply, update, write_number};
-use super::{parse_index, parse_value, parse_with, seed, write_document, wrong_value, PathArg, NO_FORMAT};
+use super::{NO_FORMAT, PathArg, parse_index, parse_value, parse_with, seed, write_document, wrong_value};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
-use crate::resp::{bulk_size, Args, Fault};
-use crate::structures::json::{grow, Node, Parser};
+use crate::resp::{Args, Fault, bulk_size};
+use crate::structures::json::{Node, Parser, grow};
 
 const NOT_AN_ARRAY: &str = " or not an array";
 

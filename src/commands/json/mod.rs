@@ -14,7 +14,7 @@ use crate::bytes::number::parse_i64;
 use crate::keyspace::Keys;
 use crate::memory::note_progress;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::json::{path, Document, Error, Node, Parser, Printer, Style};
+use crate::structures::json::{Document, Error, Node, Parser, Printer, Style, path};
 
 crate::commands! {
     /// The commands of JSON documents.
@@ -295,11 +295,7 @@ impl<'a> PathArg<'a> {
 }
 
 fn matches_to_read(is_legacy: bool) -> usize {
-    if is_legacy {
-        1
-    } else {
-        usize::MAX
-    }
+    if is_legacy { 1 } else { usize::MAX }
 }
 
 fn read_document<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k Document>, Fault> {

@@ -1,10 +1,10 @@
 //! The JSON commands that read documents.
 
-use super::{matches_to_read, read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
+use super::{NO_FORMAT, NO_KEY, PathArg, matches_to_read, read_document, reply_text, wrong_value};
 use crate::commands::{Context, Handled, Options, Outcome};
-use crate::resp::{lost_bytes, Args, Fault, Reply};
-use crate::structures::json::path::{follow, Selection};
-use crate::structures::json::{push, Document, Node, Number, Printer, Style};
+use crate::resp::{Args, Fault, Reply, lost_bytes};
+use crate::structures::json::path::{Selection, follow};
+use crate::structures::json::{Document, Node, Number, Printer, Style, push};
 use crate::structures::order::sort_indices;
 
 /// A reply that does not fit is still measured, for the next attempt. Repeated matches could make that take very long.

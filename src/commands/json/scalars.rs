@@ -1,7 +1,7 @@
 //! The JSON commands that change booleans, numbers and strings.
 
 use super::update::{reply_results, update, write_number};
-use super::{parse_value, reply_text, seed, wrong_value, PathArg};
+use super::{PathArg, parse_value, reply_text, seed, wrong_value};
 use crate::commands::{Context, Handled, Outcome};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::json::{Node, Number, Style};

@@ -1,13 +1,13 @@
 //! JSON.SET, JSON.MSET and JSON.MERGE, which can create keys and members.
 
 use super::update::{at_match, check_growth, edit, supply};
-use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
+use super::{NO_FORMAT, PathArg, parse_value, seed, write_document};
 use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, Effect};
-use crate::memory::{can_allocate_block, missed, note_shortage, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, can_allocate_block, missed, note_shortage};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
-use crate::structures::json::{grow, push, Document, Editor, Error, Journal, Node, Parser, Printer, Style};
+use crate::structures::json::{Document, Editor, Error, Journal, Node, Parser, Printer, Style, grow, push};
 
 const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
 

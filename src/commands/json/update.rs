@@ -1,12 +1,12 @@
 //! Runs a change on every match of a path, all or nothing. Also the commands that delete and clear values.
 
-use super::{seed, write_document, PathArg, NO_KEY};
+use super::{NO_KEY, PathArg, seed, write_document};
 use crate::commands::{Context, Handled, Outcome, Room};
 use crate::keyspace::Class;
-use crate::memory::{note_progress, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, note_progress};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::json::path::Targets;
-use crate::structures::json::{grow, Editor, Journal, Node};
+use crate::structures::json::{Editor, Journal, Node, grow};
 
 /// The most bytes that a number takes in a reply.
 const RESULT_TEXT: usize = 32;

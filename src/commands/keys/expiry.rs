@@ -1,7 +1,7 @@
 //! The commands that set, read and remove the TTL of a key: the EXPIRE and TTL families, and PERSIST.
 
-use crate::bytes::number::{format_i64, I64_TEXT};
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::bytes::number::{I64_TEXT, format_i64};
+use crate::commands::{Context, Handled, Outcome, int};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 

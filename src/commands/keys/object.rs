@@ -1,6 +1,6 @@
 //! The OBJECT subcommands, which report a key's encoding and access statistics.
 
-use crate::commands::{help, Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, help};
 use crate::keyspace::{Entry, StrRef, ValueRef};
 use crate::resp::{Args, Fault};
 

@@ -1,6 +1,6 @@
 //! Tests of the commands on keys of any type.
 
-use crate::commands::testing::{sorted, Bench};
+use crate::commands::testing::{Bench, sorted};
 
 fn bench(lines: &[&str]) -> Bench {
     let mut bench = Bench::new(5);

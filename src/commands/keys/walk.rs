@@ -1,7 +1,7 @@
 //! KEYS, SCAN and RANDOMKEY.
 
 use crate::bytes::glob;
-use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
+use crate::commands::scan::{ScanOptions, Scanned, cursor, finish_reply};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::{Entry, Keys};
 use crate::rdb::pages::{self, to_fault};

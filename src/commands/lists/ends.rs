@@ -1,10 +1,10 @@
 //! The commands that push, pop and move elements at the ends of lists, and their blocking variants.
 
 use super::{end, fill, removed, unfold, write_elements, written};
-use crate::commands::{deadline, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
+use crate::commands::{Context, Handled, Options, Outcome, TimeoutReply, Wait, deadline, int_in};
 use crate::keyspace::Class;
 use crate::memory::Need;
-use crate::resp::{bulk_size, Args, Fault, Reply};
+use crate::resp::{Args, Fault, Reply, bulk_size};
 use crate::structures::list::{End, List};
 
 const NOT_POSITIVE: Fault = Fault::Text("ERR value is out of range, must be positive");

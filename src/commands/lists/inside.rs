@@ -1,7 +1,7 @@
 //! The commands that access lists by index or range, search them, and insert or remove elements in the middle.
 
 use super::{fill, index_in, positions, removed, span, unfold, write_elements, written};
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
+use crate::commands::{Context, Handled, Options, Outcome, int, int_in};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::list::End;

@@ -267,9 +267,5 @@ fn span(length: usize, start: i64, stop: i64) -> (usize, usize) {
     let length = length as i64;
     let from_front = |index: i64| if index < 0 { index + length } else { index };
     let (start, stop) = (from_front(start).max(0), from_front(stop).min(length - 1));
-    if start > stop {
-        (0, 0)
-    } else {
-        (start as usize, (stop - start + 1) as usize)
-    }
+    if start > stop { (0, 0) } else { (start as usize, (stop - start + 1) as usize) }
 }

@@ -2,14 +2,14 @@
 //! the command. `commands::parts` has the records.
 
 use super::{fill, removed, unfold};
-use crate::commands::parts::{log_resolved, reserve_record, reserve_whole, INSERT, REMOVE};
 use crate::commands::Context;
+use crate::commands::parts::{INSERT, REMOVE, log_resolved, reserve_record, reserve_whole};
 use crate::keyspace::{Class, ValueRef};
-use crate::memory::{grow_buffer, Need};
+use crate::memory::{Need, grow_buffer};
 use crate::resp::Fault;
 use crate::structures::list::{End, List};
 use crate::structures::listpack::Needle;
-use crate::structures::parts::{put_number, take_number, Read};
+use crate::structures::parts::{Read, put_number, take_number};
 use crate::structures::stream::StreamId;
 
 /// The most bytes of an encoded number.

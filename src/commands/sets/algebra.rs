@@ -3,8 +3,8 @@
 use super::{bulk, limits};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::I64_TEXT;
-use crate::commands::gather::{gather, gather_distinct, reply_need, Destination, Distinct};
-use crate::commands::{int_in, Context, Handled, Options, Outcome, Size};
+use crate::commands::gather::{Destination, Distinct, gather, gather_distinct, reply_need};
+use crate::commands::{Context, Handled, Options, Outcome, Size, int_in};
 use crate::keyspace::{Class, Keys, Value, ValueRef};
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;

@@ -1,7 +1,7 @@
 //! Tests of the set commands: random commands against a model, effects, events, encodings and limits.
 
 use crate::bytes::Rng;
-use crate::commands::testing::{sorted, Bench};
+use crate::commands::testing::{Bench, sorted};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn bench(lines: &[&str]) -> Bench {
@@ -46,11 +46,7 @@ fn random_commands_agree_with_std_sets() {
             let key = |rng: &mut Rng| format!("k{}", rng.below(4));
             let member = |rng: &mut Rng| {
                 let number = rng.below(span);
-                if texts && number % 5 == 0 {
-                    format!("m{number}")
-                } else {
-                    number.to_string()
-                }
+                if texts && number.is_multiple_of(5) { format!("m{number}") } else { number.to_string() }
             };
             let (name, other) = (key(&mut rng), key(&mut rng));
             let members: BTreeSet<String> = (0..1 + rng.below(span / 2)).map(|_| member(&mut rng)).collect();

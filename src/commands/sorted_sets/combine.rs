@@ -8,10 +8,10 @@ use super::{estimate, open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::push_f64;
 use crate::commands::gather::{
-    argument_list, gather, gather_distinct, list_arguments, reply_need, Destination, Distinct,
+    Destination, Distinct, argument_list, gather, gather_distinct, list_arguments, reply_need,
 };
-use crate::commands::parts::{reserve_for_reads, whole_copy, MAX_LOGGED};
-use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
+use crate::commands::parts::{MAX_LOGGED, reserve_for_reads, whole_copy};
+use crate::commands::{Context, Handled, Options, Outcome, Room, Size, double, int, int_in};
 use crate::keyspace::{Keys, Value, ValueRef};
 use crate::memory::Need;
 use crate::resp::{Args, Fault};
@@ -66,11 +66,7 @@ impl Aggregate {
 
 /// Infinities that cancel out, and 0 times infinity, count as 0.
 fn or_zero(score: f64) -> f64 {
-    if score.is_nan() {
-        0.0
-    } else {
-        score
-    }
+    if score.is_nan() { 0.0 } else { score }
 }
 
 /// One input's value.

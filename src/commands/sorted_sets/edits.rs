@@ -4,13 +4,13 @@
 //! If a write concerns so much of the set that its edits would take more memory than the members, it builds the new set in
 //! memory instead. A write therefore never needs much more memory than it would without parts.
 
-use crate::commands::parts::{copy_spans, log_resolved, reserve_for_reads, reserve_record, EDITS, MAX_LOGGED, MEMBERS};
+use crate::commands::parts::{EDITS, MAX_LOGGED, MEMBERS, copy_spans, log_resolved, reserve_for_reads, reserve_record};
 use crate::commands::{Context, Size};
-use crate::memory::{note_shortage, promise, promised, room_for, Need};
+use crate::memory::{Need, note_shortage, promise, promised, room_for};
 use crate::resp::Fault;
 use crate::structures::listpack::Item;
 use crate::structures::order::sort_by;
-use crate::structures::parts::sorted::{Builder, Record, Run, RECORD_BYTES};
+use crate::structures::parts::sorted::{Builder, RECORD_BYTES, Record, Run};
 use crate::structures::parts::{ForKey, Kind, Root};
 use crate::structures::sorted_set::{SortedSet, Span};
 

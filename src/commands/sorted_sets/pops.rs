@@ -3,8 +3,8 @@
 use super::{edits, note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
-use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
-use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
+use crate::commands::scan::{ScanOptions, Scanned, cursor, finish_reply};
+use crate::commands::{Context, Handled, Options, Outcome, TimeoutReply, Wait, deadline, int, int_in};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::parts::ForKey;

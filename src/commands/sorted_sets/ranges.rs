@@ -1,10 +1,10 @@
 //! The commands that return, count, store or remove a range of a sorted set, by rank, by score or lexicographically.
 
-use super::{edits, need_to_store, note_removed, record_stored, store, write_range, SCORE_TEXT};
+use super::{SCORE_TEXT, edits, need_to_store, note_removed, record_stored, store, write_range};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_f64;
-use crate::commands::parts::{copy_spans, MAX_LOGGED};
-use crate::commands::{int, Context, Handled, Options, Outcome, Size};
+use crate::commands::parts::{MAX_LOGGED, copy_spans};
+use crate::commands::{Context, Handled, Options, Outcome, Size, int};
 use crate::resp::{Args, Fault};
 use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};

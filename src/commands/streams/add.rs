@@ -1,11 +1,11 @@
 //! XADD and XTRIM.
 
-use super::idempotency::{content_id, record, reply_if_duplicate, Producing};
+use super::idempotency::{Producing, content_id, record, reply_if_duplicate};
 use super::references::Policy;
-use super::{strict_id, unfold, write_id, BAD_ID};
+use super::{BAD_ID, strict_id, unfold, write_id};
 use crate::bytes::c_text;
-use crate::commands::estimate::{add_elements, LARGE};
-use crate::commands::{int, Context, Handled, Outcome, Size};
+use crate::commands::estimate::{LARGE, add_elements};
+use crate::commands::{Context, Handled, Outcome, Size, int};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::parts::Read;
@@ -228,10 +228,10 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
         content = content_id(pairs.clone()).or_else(|fault| ctx.pass.validated().and(Err(fault)))?;
     }
     let once = options.producing.map(|producing| (producing.producer, producing.name.unwrap_or(&content)));
-    if let (Some((producer, name)), Some(NewId::Auto)) = (once, &options.id) {
-        if reply_if_duplicate(ctx, key, producer, name)? {
-            return Ok(Outcome::Done);
-        }
+    if let (Some((producer, name)), Some(NewId::Auto)) = (once, &options.id)
+        && reply_if_duplicate(ctx, key, producer, name)?
+    {
+        return Ok(Outcome::Done);
     }
     if last == StreamId::MAX {
         return Err(Fault::Text("ERR The stream has exhausted the last possible ID, unable to add more items"));
@@ -239,11 +239,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
     let id = match options.id {
         None | Some(NewId::Auto) => {
             let fresh = StreamId::new(now.max(0) as u64, 0);
-            if fresh.ms > last.ms {
-                Some(fresh)
-            } else {
-                last.next()
-            }
+            if fresh.ms > last.ms { Some(fresh) } else { last.next() }
         }
         Some(NewId::Given(ms, Seq::Auto)) if ms == last.ms => last.seq.checked_add(1).map(|seq| StreamId { ms, seq }),
         Some(NewId::Given(ms, Seq::Given(seq))) => Some(StreamId { ms, seq }),

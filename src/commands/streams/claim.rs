@@ -4,7 +4,7 @@ use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
 use super::{no_group, quoting_error, strict_id, write_fields};
 use crate::commands::gather::list_arguments;
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome, Size};
+use crate::commands::{Context, Handled, Options, Outcome, Size, int, int_in};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::parts::{ForKey, Read};

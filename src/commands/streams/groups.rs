@@ -2,7 +2,7 @@
 
 use super::{any_id, no_group_in, read_ids, reply_help, strict_id};
 use crate::bytes::c_text;
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, int};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{ConsumerId, Group, Stream, StreamId};

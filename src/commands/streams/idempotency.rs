@@ -2,7 +2,7 @@
 
 use super::strict_id;
 use crate::bytes::xxh3::xxh3_128;
-use crate::commands::{int, Context, Handled, Options, Outcome};
+use crate::commands::{Context, Handled, Options, Outcome, int};
 use crate::memory::room_for;
 use crate::resp::{Args, Fault};
 use crate::structures::parts::ForKey;

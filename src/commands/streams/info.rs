@@ -2,7 +2,7 @@
 
 use super::read::write_entries;
 use super::{no_group_in, reply_help, write_entry, write_id};
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, int};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{Consumer, Group, Order, Stream, StreamId};

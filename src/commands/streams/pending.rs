@@ -1,11 +1,11 @@
 //! Commands on pending entries, which were delivered but not acknowledged. XPENDING lists them, and XCLAIM and
 //! XAUTOCLAIM transfer them to another consumer.
 
-use super::groups::{find_or_create_consumer, record_group_effects, record_position, GroupEffects};
+use super::groups::{GroupEffects, find_or_create_consumer, record_group_effects, record_position};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, no_group, quoting_error, strict_id, write_entry, write_id};
 use crate::commands::gather::list_arguments;
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
+use crate::commands::{Context, Handled, Options, Outcome, int, int_in};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::parts::{ForKey, Read};

@@ -2,7 +2,7 @@
 
 use crate::commands::{Context, Size};
 use crate::memory::Need;
-use crate::resp::{bulk_size, Fault};
+use crate::resp::{Fault, bulk_size};
 use crate::structures::stream::{Entry, Group, StreamId};
 
 /// The most IDs in one effect.
@@ -100,7 +100,7 @@ impl Plan {
 
     /// Adds the acknowledgement of an entry that was deleted.
     pub(super) fn add_removal(&mut self, id: StreamId) {
-        if self.removals % EFFECT_IDS == 0 {
+        if self.removals.is_multiple_of(EFFECT_IDS) {
             self.add_effect();
         }
         self.removals += 1;

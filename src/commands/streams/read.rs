@@ -1,12 +1,12 @@
 //! The commands that read stream entries: XRANGE, XREVRANGE, XREAD and XREADGROUP.
 
 use super::claim;
-use super::groups::{find_or_create_consumer, GroupEffects};
+use super::groups::{GroupEffects, find_or_create_consumer};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, quoting_error, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
 use crate::commands::gather::argument_list;
-use crate::commands::{int, Context, Handled, Outcome, TimeoutReply, Wait};
+use crate::commands::{Context, Handled, Outcome, TimeoutReply, Wait, int};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::parts::{ForKey, Read};

@@ -1,12 +1,12 @@
 //! XDELEX and XACKDEL, which delete entries and take account of references from consumer groups.
 
 use super::plan::EFFECT_IDS;
-use super::{strict_id, Deletable};
+use super::{Deletable, strict_id};
 use crate::commands::gather::list_arguments;
-use crate::commands::{int_in, Context, Handled, Outcome, Size};
+use crate::commands::{Context, Handled, Outcome, Size, int_in};
 use crate::keyspace::Class;
 use crate::memory::Need;
-use crate::resp::{Args, Fault, CODE_SIZE};
+use crate::resp::{Args, CODE_SIZE, Fault};
 use crate::structures::stream::{Stream, StreamId};
 
 /// How deleting an entry treats the groups in which it is pending.

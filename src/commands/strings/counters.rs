@@ -1,8 +1,8 @@
 //! The INCR and DECR family. Integers are updated in place, and floats are added with [`crate::bytes::extended`].
 
 use super::{Context, Handled, Outcome};
-use crate::bytes::extended::{add_decimal, DecimalError};
-use crate::bytes::number::{parse_i64, I64_TEXT};
+use crate::bytes::extended::{DecimalError, add_decimal};
+use crate::bytes::number::{I64_TEXT, parse_i64};
 use crate::commands::int;
 use crate::keyspace::{Class, Str, StrRef, Value};
 use crate::resp::{Args, Fault};

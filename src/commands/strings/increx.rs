@@ -3,7 +3,7 @@
 use super::values::Lifetime;
 use super::{Context, Handled, Outcome};
 use crate::bytes::extended::Extended;
-use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64, parse_i64};
 use crate::commands::Options;
 use crate::keyspace::{Class, Str, Value};
 use crate::resp::{Args, Fault, Reply};

@@ -9,7 +9,7 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
-use crate::commands::{int, Options};
+use crate::commands::{Options, int};
 use crate::keyspace::{Keys, ValueRef};
 use crate::memory::room_for;
 use crate::resp::{Args, Fault, Reply};

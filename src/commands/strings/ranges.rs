@@ -3,9 +3,9 @@
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::bytes::vector::pad_with_zeros;
-use crate::commands::{int, Room};
+use crate::commands::{Room, int};
 use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
-use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, RESERVE};
+use crate::memory::{Need, RESERVE, bytes_in_blocks_from, missed, note_shortage, sparing};
 use crate::resp::{Args, Fault};
 
 /// A growing string gets spare capacity equal to its length, up to this many bytes.

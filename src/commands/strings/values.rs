@@ -2,11 +2,11 @@
 
 use super::conditions::Comparison;
 use super::{Context, Handled, Outcome};
-use crate::bytes::number::{format_i64, I64_TEXT};
-use crate::commands::spec::{marks, Spec};
-use crate::commands::{int, int_in, Options, Size};
+use crate::bytes::number::{I64_TEXT, format_i64};
+use crate::commands::spec::{Spec, marks};
+use crate::commands::{Options, Size, int, int_in};
 use crate::keyspace::{Class, Expiry, ValueRef};
-use crate::memory::{note_shortage, Need, UNCHECKED};
+use crate::memory::{Need, UNCHECKED, note_shortage};
 use crate::resp::{Args, Fault};
 
 /// An expiration option of SET or GETEX, with its unparsed number.
@@ -369,8 +369,8 @@ pub(super) fn mget(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Iterates over the key-value pairs. Fails if the last value is missing.
-fn pairs<'a>(ctx: &Context, args: Args<'a>) -> Result<impl Iterator<Item = (&'a [u8], &'a [u8])>, Fault> {
-    if args.len() % 2 == 0 {
+fn pairs<'a>(ctx: &Context, args: Args<'a>) -> Result<impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a>, Fault> {
+    if args.len().is_multiple_of(2) {
         return Err(Fault::Arity(ctx.name));
     }
     Ok((1..args.len()).step_by(2).map(move |at| (args.at(at), args.at(at + 1))))

@@ -94,12 +94,12 @@ impl Selector {
                 }
             }
         }
-        if !self.all_channels {
-            if let Some((names, patterns)) = channels_of(command, args) {
-                for at in names {
-                    if !allows_channel(&self.channels, args.at(at), patterns) {
-                        return Err((Reason::Channel, at));
-                    }
+        if !self.all_channels
+            && let Some((names, patterns)) = channels_of(command, args)
+        {
+            for at in names {
+                if !allows_channel(&self.channels, args.at(at), patterns) {
+                    return Err((Reason::Channel, at));
                 }
             }
         }

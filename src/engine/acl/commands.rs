@@ -4,14 +4,14 @@
 //! that fails.
 
 use super::rules::in_category;
-use super::{directive, refusal, NOBODY};
+use super::{NOBODY, directive, refusal};
 use crate::bytes::number::parse_i64;
 use crate::bytes::sha256::write_hex;
 use crate::commands::spec::CATEGORIES;
 use crate::commands::{Handled, Outcome};
 use crate::engine::command::table::Run;
 use crate::engine::{Call, Engine, EngineHandler};
-use crate::resp::{quoted, Fault, Reply};
+use crate::resp::{Fault, Reply, quoted};
 
 crate::commands! {
     /// The ACL commands.

@@ -1,6 +1,6 @@
 //! ACL SAVE and ACL LOAD. The host reads and writes the ACL file: see [`crate::engine::Host`].
 
-use super::rules::{merge_selectors, RuleFault, User};
+use super::rules::{RuleFault, User, merge_selectors};
 use super::{Acl, DEFAULT_NAME};
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, HostError, SessionId, Sessions, Table};

@@ -19,14 +19,14 @@ use super::{Engine, SessionId};
 use crate::bytes::sha256::{sha256, write_hex};
 use crate::engine::admin::config::SettingChange;
 use crate::engine::clients::session::registration_bytes;
-use crate::engine::clients::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
+use crate::engine::clients::session::{DEFAULT, NOBODY, Session, Sessions, UserId};
 use crate::engine::command::table::{Command, Table};
-use crate::memory::{list_growth, Mover, Need, Relocate};
+use crate::memory::{Mover, Need, Relocate, list_growth};
 use crate::resp::{Args, Fault};
 use crate::structures::ordered::OrderedMap;
-use check::{allows_channel, Denial, Reason};
+use check::{Denial, Reason, allows_channel};
 use log::{Log, Refusal};
-use rules::{has_spaces, merge_selectors, User};
+use rules::{User, has_spaces, merge_selectors};
 
 const DEFAULT_NAME: &[u8] = b"default";
 
@@ -127,11 +127,7 @@ impl Acl {
 
     /// The approximate memory of the default user.
     pub(super) fn default_user_bytes(&self) -> usize {
-        if cfg!(feature = "acl") {
-            self.bytes_of(DEFAULT_NAME)
-        } else {
-            0
-        }
+        if cfg!(feature = "acl") { self.bytes_of(DEFAULT_NAME) } else { 0 }
     }
 
     fn replace(&mut self, id: UserId, name: &[u8], user: Option<User>) {

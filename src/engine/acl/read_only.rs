@@ -3,7 +3,7 @@
 //! A read-only session can read the keys that it names, but can neither change anything nor discover key names. The limits
 //! belong to the session rather than to a user, so no ACL command, AUTH or RESET lifts them. They add to its user's rules.
 
-use super::check::{channels_of, Denial, Reason};
+use super::check::{Denial, Reason, channels_of};
 use crate::commands::spec::{flags, marks};
 use crate::engine::clients::session::Session;
 use crate::engine::command::table::Command;

@@ -5,9 +5,9 @@
 //! channel patterns. Rules apply in order, so a later one can override an earlier one.
 
 use crate::bytes::sha256::{sha256, write_hex};
-use crate::commands::spec::{Spec, CATEGORIES};
+use crate::commands::spec::{CATEGORIES, Spec};
 use crate::engine::command::table::{Command, Table};
-use crate::resp::{split_inline, Args};
+use crate::resp::{Args, split_inline};
 use crate::structures::ordered::OrderedMap;
 
 /// Why a rule is invalid. [`RuleFault::text`] returns Redis' error message.
@@ -482,7 +482,7 @@ fn read_hash(text: &[u8]) -> Result<[u8; 32], RuleFault> {
     if text.len() != 64 {
         return Err(RuleFault::BadHash);
     }
-    for (byte, pair) in hash.iter_mut().zip(text.chunks_exact(2)) {
+    for (byte, pair) in hash.iter_mut().zip(text.as_chunks::<2>().0) {
         *byte = digit(pair[0])? << 4 | digit(pair[1])?;
     }
     Ok(hash)

@@ -9,10 +9,10 @@
 //!
 //! Denials are not logged, because a flood of them would push the other entries out of ACL LOG.
 
-use crate::commands::spec::marks;
 use crate::commands::Handled;
+use crate::commands::spec::marks;
 use crate::engine::command::table::Command;
-use crate::resp::{lost, lost_bytes, Args, Fault};
+use crate::resp::{Args, Fault, lost, lost_bytes};
 
 const PREFIX: u8 = 1;
 const CHANNEL: u8 = 2;

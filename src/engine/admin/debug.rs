@@ -6,7 +6,7 @@ use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Call, Engine, HostError};
-use crate::keyspace::{Class, EvictionLog, Keyspace, Order, Ranked, Value, ValueRef, STORES_VALUES};
+use crate::keyspace::{Class, EvictionLog, Keyspace, Order, Ranked, STORES_VALUES, Value, ValueRef};
 use crate::rdb::{self, file::FileReader, file::FileWriter};
 use crate::resp::{Fault, Reply};
 use crate::structures::parts::Sizes;
@@ -217,12 +217,12 @@ pub(in crate::engine) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
                     b"noflush" | b"nosave" => {
                         return Err(Fault::Text(
                             "ERR Error trying to load the RDB dump: NOFLUSH and NOSAVE are not supported",
-                        ))
+                        ));
                     }
                     _ => {
                         return Err(Fault::Text(
                             "ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.",
-                        ))
+                        ));
                     }
                 }
             }

@@ -3,7 +3,7 @@
 //!
 //! Ordered elements are hashed in sequence, and unordered ones are combined with XOR. See [`Digest`].
 
-use crate::bytes::number::{push_f64, push_shortest, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, push_f64, push_shortest};
 use crate::bytes::sha1::{hex, sha1};
 use crate::keyspace::{Entry, Keyspace, ValueRef};
 use crate::rdb::pages::{to_fault, visit_all, with_value};

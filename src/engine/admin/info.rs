@@ -6,9 +6,9 @@
 use super::metrics::{CommandStats, Section};
 use crate::bytes::decimal::Fixed;
 use crate::bytes::vector::length_before;
-use crate::bytes::{hash_bytes, same, Rng};
+use crate::bytes::{Rng, hash_bytes, same};
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Acl, Call, Engine, Host, Metrics, Replication, Session, REDIS_VERSION};
+use crate::engine::{Acl, Call, Engine, Host, Metrics, REDIS_VERSION, Replication, Session};
 use crate::keyspace::Keyspace;
 use crate::persist::Reason;
 

@@ -2,7 +2,7 @@
 
 use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
-use crate::engine::clients::session::{address, Session};
+use crate::engine::clients::session::{Session, address};
 use crate::engine::{Call, Engine, EngineHandler, SessionId};
 use crate::resp::{Args, Fault};
 use std::fmt::Write;

@@ -1,8 +1,8 @@
 //! Declares the server commands. TIME and LOLWUT are implemented here, and DEBUG, INFO and SHUTDOWN in their own
 //! modules.
 
-use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
+use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler, REDIS_VERSION};
 use crate::resp::Fault;

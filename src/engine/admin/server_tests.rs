@@ -80,8 +80,10 @@ fn debug_subcommands_inspect_and_change_state() {
     assert_eq!(ask(&mut engine, id, "DEBUG POPULATE 3 k 9"), "+OK\r\n");
     assert_eq!(ask(&mut engine, id, "GET k:1"), "$3\r\nold\r\n");
     assert_eq!(ask(&mut engine, id, "GET k:2"), "$9\r\nvalue:2\0\0\r\n");
-    assert!(ask(&mut engine, id, "DEBUG OBJECT k:1")
-        .starts_with("+Value refcount:1 encoding:embstr serializedlength:4 lru:"));
+    assert!(
+        ask(&mut engine, id, "DEBUG OBJECT k:1")
+            .starts_with("+Value refcount:1 encoding:embstr serializedlength:4 lru:")
+    );
     assert_eq!(ask(&mut engine, id, "DEBUG LISTPACK k:1"), "-ERR Not a listpack encoded object.\r\n");
     assert_eq!(ask(&mut engine, id, "DEBUG RELOAD MERGE"), "+OK\r\n");
     assert!(ask(&mut engine, id, "DEBUG RELOAD NOSAVE").starts_with("-ERR Error trying to load the RDB dump"));

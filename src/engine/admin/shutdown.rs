@@ -166,14 +166,13 @@ impl Engine {
         if self.shutdown.request.is_some_and(|request| request.is_forced) {
             return false;
         }
-        if let Some(client) = self.shutdown.request.take().and_then(|request| request.client) {
-            if self
+        if let Some(client) = self.shutdown.request.take().and_then(|request| request.client)
+            && self
                 .sessions
                 .of_client(client)
                 .is_some_and(|session| !session.internal && !session.is_blocked_on(SHUTDOWN))
-            {
-                self.write_to(client.session, |reply| reply.error(&FAILED));
-            }
+        {
+            self.write_to(client.session, |reply| reply.error(&FAILED));
         }
         self.fail_waiting_shutdowns();
         self.resume_after_shutdown();

@@ -9,7 +9,7 @@
 //! `active` is the time of the last request in seconds, so that `timeout` counts across hibernation. It is present if
 //! the flags include `HAS_ACTIVE`.
 
-use super::session::{ReplyMode, NOBODY};
+use super::session::{NOBODY, ReplyMode};
 use crate::engine::{Acl, Engine, Replication, SessionId, Sessions};
 
 const RESP3: u8 = 1;

@@ -3,7 +3,7 @@
 //! Closing a session releases its state in the other parts of the engine. Closing a link also tells the part that used
 //! it, such as replication or the cluster, and unblocks a client that waits for the other server's reply.
 
-use super::session::{Purpose, NOBODY};
+use super::session::{NOBODY, Purpose};
 use crate::engine::{Engine, Metrics, SessionId, Sessions};
 use crate::resp::Fault;
 

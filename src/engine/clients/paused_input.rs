@@ -43,10 +43,6 @@ impl Memory {
             session.paused |= is_first;
             return Spilled::Yes;
         }
-        if is_first {
-            Spilled::No
-        } else {
-            Spilled::Full
-        }
+        if is_first { Spilled::No } else { Spilled::Full }
     }
 }

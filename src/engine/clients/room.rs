@@ -3,7 +3,7 @@
 use crate::engine::memory::{Memory, SHORT_REPLY};
 use crate::engine::residency::Eviction;
 use crate::engine::{Engine, SessionId, Sessions};
-use crate::memory::{buffer_growth, can_allocate_block, Need, Usage, RESERVE, UNCHECKED};
+use crate::memory::{Need, RESERVE, UNCHECKED, Usage, buffer_growth, can_allocate_block};
 use crate::resp::Fault;
 
 /// In a full cache, the state of clients may take this part of the memory limit. More would leave no working space for writes.
@@ -32,11 +32,7 @@ impl Memory {
     pub(in crate::engine) fn max_idle_buffer(&self, sessions: &Sessions) -> usize {
         let total = sessions.buffer_bytes();
         let is_crowded = total > RESERVE && self.usage().is_some_and(|usage| total > usage.limit / IDLE_SHARE);
-        if is_crowded {
-            SHORT_REPLY
-        } else {
-            MAX_IDLE_BUFFER
-        }
+        if is_crowded { SHORT_REPLY } else { MAX_IDLE_BUFFER }
     }
 }
 
@@ -82,11 +78,7 @@ impl Engine {
 
     /// Outside a command, an eviction would be missing from a shared log, or interrupt a script.
     fn eviction_between_commands(&self) -> Eviction<'static> {
-        if self.shared.is_enabled() || self.scripts.is_running() {
-            Eviction::NONE
-        } else {
-            Eviction::TEMPORARY
-        }
+        if self.shared.is_enabled() || self.scripts.is_running() { Eviction::NONE } else { Eviction::TEMPORARY }
     }
 
     /// Makes room for a message of `bytes` in the outputs of `receivers`, and for `other_copies` that are made first.

@@ -5,7 +5,7 @@ use super::require;
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::key_slot;
 use crate::bytes::number::parse_i64;
-use crate::cluster::{flag, ranges, Cluster, Node, ME, NO_ID};
+use crate::cluster::{Cluster, ME, NO_ID, Node, flag, ranges};
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine};
 use crate::resp::{Fault, Reply};
@@ -163,19 +163,11 @@ fn write_endpoint(cluster: &Cluster, node: &Node, reply: &mut Reply) {
 }
 
 fn port(cluster: &Cluster, node: &Node) -> i64 {
-    if node.key == ME {
-        cluster.announced_port() as i64
-    } else {
-        node.port as i64
-    }
+    if node.key == ME { cluster.announced_port() as i64 } else { node.port as i64 }
 }
 
 fn offset(cluster: &Cluster, node: &Node) -> u64 {
-    if node.key == ME {
-        cluster.facts.offset
-    } else {
-        node.offset
-    }
+    if node.key == ME { cluster.facts.offset } else { node.offset }
 }
 
 /// The master and its replicas that can serve. A replica at the offset 0 has never synchronized.

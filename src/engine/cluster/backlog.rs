@@ -7,7 +7,7 @@
 
 use crate::keyspace::StoredValues;
 use crate::memory::{leaving, push_sparing};
-use crate::structures::parts::{put_number, take_number, Address, Hold, Node, PartStore, StoredError};
+use crate::structures::parts::{Address, Hold, Node, PartStore, StoredError, put_number, take_number};
 use crate::structures::stream::StreamId;
 
 /// The size of a chunk, in leaves.

@@ -3,14 +3,14 @@
 //! connections, replication and keys.
 
 use super::ClusterNode;
+use crate::bytes::SlotSet;
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;
-use crate::bytes::SlotSet;
-use crate::cluster::{flag, Action, Cluster, Ends};
+use crate::cluster::{Action, Cluster, Ends, flag};
 use crate::engine::clients::session::{Link, Purpose};
 use crate::engine::{Config, Engine, HostError, Metrics, PauseReason, SessionId, Sessions};
 use crate::keyspace::{Entry, Keyspace};
-use crate::memory::{grow_buffer, UNCHECKED};
+use crate::memory::{UNCHECKED, grow_buffer};
 
 /// An address without its port.
 pub(super) fn host(address: &str) -> &str {

@@ -2,7 +2,7 @@
 
 use super::{read_slot, require, require_mut};
 use crate::bytes::number::parse_i64;
-use crate::cluster::{flag, Move};
+use crate::cluster::{Move, flag};
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine};
 use crate::resp::Fault;
@@ -33,7 +33,7 @@ fn change_slots(engine: &mut Engine, call: Call, adds: bool, by_range: bool) -> 
     require(engine)?;
     let mut slots = Vec::new();
     if by_range {
-        if call.args.len() % 2 != 0 {
+        if !call.args.len().is_multiple_of(2) {
             return Err(Fault::Arity(call.spec.name));
         }
         for at in (2..call.args.len()).step_by(2) {

@@ -33,11 +33,11 @@
 //!
 //! These functions are for the host and for `moves.rs`. Clients cannot call them directly.
 
+use super::ClusterNode;
 use super::following::Following;
 use super::key_commands::{KeyCursor, Words};
-use super::ClusterNode;
 use crate::bytes::SlotSet;
-use crate::cluster::{flag, SlotMap, ME};
+use crate::cluster::{ME, SlotMap, flag};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS, STORES_VALUES};

@@ -1,11 +1,11 @@
 //! Tests of slot migrations that a host drives by exporting and importing batches of keys.
 
-use crate::bytes::{key_slot, Rng, SlotSet};
+use crate::bytes::{Rng, SlotSet, key_slot};
 use crate::cluster::SlotMap;
+use crate::engine::Engine;
 use crate::engine::admin::digest::of_value;
 use crate::engine::tests::large_values;
 use crate::engine::tests::{ask, engine, text};
-use crate::engine::Engine;
 
 const MOVED: &str = "0-4000 9000-9100";
 const KEPT: &str = "4001-8999 9101-16383";
@@ -149,8 +149,10 @@ fn redirections_follow_the_hosts_slot_map() {
     assert_eq!(ask(&mut engine, id, "SET bar 1"), "+OK\r\n");
     assert_eq!(ask(&mut engine, id, "MGET bar foo"), "-CROSSSLOT Keys in request don't hash to the same slot\r\n");
     assert_eq!(ask(&mut engine, id, "GET foo"), "-CLUSTERDOWN Hash slot not served\r\n");
-    assert!(ask(&mut engine, id, "CLUSTER MEET 127.0.0.1 7000")
-        .starts_with("-ERR This node's slots are managed by the host"));
+    assert!(
+        ask(&mut engine, id, "CLUSTER MEET 127.0.0.1 7000")
+            .starts_with("-ERR This node's slots are managed by the host")
+    );
     assert_eq!(
         engine.set_slots(&map(4, "a:7000 0-16383")).unwrap_err().text(),
         "ERR Slot map epoch 4 is older than the current epoch 5"

@@ -1,7 +1,7 @@
 //! Manual failovers and write pauses in the simulated cluster.
 
-use super::simulation::{client, ready_cluster, say, World, MASTERS};
-use crate::engine::tests::simulation::{seeds, Workload};
+use super::simulation::{MASTERS, World, client, ready_cluster, say};
+use crate::engine::tests::simulation::{Workload, seeds};
 use crate::engine::tests::text;
 
 #[test]

@@ -3,8 +3,8 @@
 
 use super::ClusterNode;
 use crate::bytes::key_slot;
-use crate::cluster::{flag, Cluster, Node, ME};
-use crate::commands::spec::{flags, Spec};
+use crate::cluster::{Cluster, ME, Node, flag};
+use crate::commands::spec::{Spec, flags};
 use crate::engine::clients::session::ClusterFlags;
 use crate::engine::{Command, Engine, Session};
 use crate::keyspace::Keyspace;
@@ -111,11 +111,7 @@ fn route(
             && cluster.me().master == owner.key
             && (cluster_flags.read_only || uses_channels)
             && !writes;
-    if serves {
-        Ok(Some(slot))
-    } else {
-        Err(redirection(cluster, "MOVED", slot, owner))
-    }
+    if serves { Ok(Some(slot)) } else { Err(redirection(cluster, "MOVED", slot, owner)) }
 }
 
 impl ClusterNode {
@@ -221,7 +217,7 @@ impl Engine {
                 _ if !cluster.is_ok() => DOWN,
                 None => UNSERVED,
                 Some(owner) if owner.key == ME || from.is_some() || reads && cluster.me().master == owner.key => {
-                    continue
+                    continue;
                 }
                 Some(owner) => redirection(cluster, "MOVED", slot, owner),
             };

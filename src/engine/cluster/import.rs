@@ -4,10 +4,10 @@
 //! Apart from FLUSHDB, which empties the imported slots, each command must write exactly one key in those slots. The
 //! commands are logged and replicated like any other write, but cause no keyspace notifications.
 
+use super::ClusterNode;
 use super::export::{GONE, NO_CLUSTER};
 use super::gate::CROSS_SLOT;
-use super::ClusterNode;
-use crate::bytes::{key_slot, SlotSet};
+use crate::bytes::{SlotSet, key_slot};
 use crate::commands::spec::flags;
 use crate::engine::command::call::OnWait;
 use crate::engine::command::replay::{Margin, Replayed};

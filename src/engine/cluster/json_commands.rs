@@ -2,7 +2,7 @@
 //!
 //! A value that is too large for one command is created empty, and then filled from front to back.
 
-use crate::structures::json::{Cursor, Node, Printer, MAX_DEPTH};
+use crate::structures::json::{Cursor, MAX_DEPTH, Node, Printer};
 use std::borrow::Cow;
 
 /// A command ends once its values have this many bytes.

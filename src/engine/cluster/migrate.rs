@@ -11,13 +11,13 @@ use super::ClusterNode;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::clients::session::OwnedArgs;
-use crate::engine::clients::session::{ClientRef, Purpose, LINK_WAIT};
+use crate::engine::clients::session::{ClientRef, LINK_WAIT, Purpose};
 use crate::engine::command::call::OnWait;
 use crate::engine::{Call, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::leaving;
 use crate::rdb::pages::{load_key, to_fault};
-use crate::rdb::{dump_within, StoredError};
+use crate::rdb::{StoredError, dump_within};
 use crate::resp::{Args, Fault, Reply, ReplyScanner};
 
 /// The timeout in milliseconds if the command's own is not positive.

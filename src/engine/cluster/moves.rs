@@ -21,17 +21,17 @@ mod ending;
 
 pub(super) use commands::{cancelslotmigrations, getslotmigrations, migrateslots};
 
-use super::migrate::write_command;
 use super::ClusterNode;
-use super::{require, require_mut, DISABLED};
-use crate::bytes::number::parse_i64;
+use super::migrate::write_command;
+use super::{DISABLED, require, require_mut};
 use crate::bytes::SlotSet;
-use crate::cluster::{flag, NodeId, ME};
+use crate::bytes::number::parse_i64;
+use crate::cluster::{ME, NodeId, flag};
 use crate::commands::{Handled, Outcome};
 use crate::engine::clients::session::{ClientRef, Purpose};
 use crate::engine::{Call, Config, Engine, Metrics, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
-use crate::resp::{lost, Fault, ReplyScanner};
+use crate::resp::{Fault, ReplyScanner, lost};
 
 /// The approximate size of a batch in bytes.
 const BATCH: usize = 1 << 20;

@@ -1,10 +1,10 @@
 //! Tests of atomic slot migration with CLUSTER MIGRATESLOTS, in the simulated cluster.
 
-use crate::bytes::{key_slot, Rng};
-use crate::engine::cluster::simulation::{client, ready_cluster, say, World, MASTERS, NODES};
+use crate::bytes::{Rng, key_slot};
+use crate::engine::SessionId;
+use crate::engine::cluster::simulation::{MASTERS, NODES, World, client, ready_cluster, say};
 use crate::engine::tests::simulation::seeds;
 use crate::engine::tests::text;
-use crate::engine::SessionId;
 
 /// The state of a node's latest migration.
 fn state(world: &mut World, at: usize) -> String {
@@ -108,9 +108,11 @@ fn an_invalid_cancelled_or_failed_migration_leaves_the_keys_on_the_source() {
     };
     begin(&mut world);
     assert_eq!(world.tell(0, &asked), "-ERR I am already migrating slot 3300.\r\n");
-    assert!(world
-        .tell(0, &format!("CLUSTER SETSLOT 3300 MIGRATING {}", ids[1]))
-        .starts_with("-ERR Slot 3300 is being migrated"));
+    assert!(
+        world
+            .tell(0, &format!("CLUSTER SETSLOT 3300 MIGRATING {}", ids[1]))
+            .starts_with("-ERR Slot 3300 is being migrated")
+    );
     assert_eq!(world.tell(0, "CLUSTER CANCELSLOTMIGRATIONS"), "+OK\r\n");
     world.until("the target has deleted what came", |world| world.tell(1, "DBSIZE") == ":0\r\n");
     assert_eq!((state(&mut world, 0), state(&mut world, 1)), ("cancelled".into(), "failed".into()));

@@ -8,7 +8,7 @@
 //! voters than masters, and two majorities.
 
 use crate::bytes::crc16::SLOTS;
-use crate::engine::tests::simulation::{seeds, with_client, Net, Options, LOOPBACK};
+use crate::engine::tests::simulation::{LOOPBACK, Net, Options, seeds, with_client};
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, Host, HostResult, SessionId};
 use std::cell::RefCell;

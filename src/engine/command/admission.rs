@@ -10,8 +10,8 @@
 use super::table::Command;
 use crate::bytes::key_slot;
 use crate::commands::spec::{flags, marks};
-use crate::engine::clients::session::{ReplyMode, Session, SessionId};
 use crate::engine::Engine;
+use crate::engine::clients::session::{ReplyMode, Session, SessionId};
 use crate::keyspace::STORES_VALUES;
 use crate::resp::{Args, Fault};
 
@@ -135,7 +135,9 @@ impl Rule {
             Rule::Transaction if spec.has(flags::NO_MULTI) => {
                 Err(Fault::Text("ERR Command not allowed inside a transaction"))
             }
-            Rule::Permissions => engine.acl.check_permission(&mut engine.sessions, id, command, args, engine.keyspace.now()),
+            Rule::Permissions => {
+                engine.acl.check_permission(&mut engine.sessions, id, command, args, engine.keyspace.now())
+            }
             Rule::Routing => {
                 let writes = request().writes();
                 let session = engine.sessions.get_mut(id).expect("the caller is open");
@@ -143,9 +145,16 @@ impl Rule {
             }
             Rule::Space => engine.check_space(id, command, args),
             // A pause prevents eviction, so memory is checked when the command resumes.
-            Rule::Memory if engine.pauses.is_active() && engine.pauses.applies_to(session(), command, request()) => Ok(()),
+            Rule::Memory if engine.pauses.is_active() && engine.pauses.applies_to(session(), command, request()) => {
+                Ok(())
+            }
             Rule::Memory => engine.check_memory(id, command, args),
-            Rule::Store if engine.persist.takes_deletions() && engine.scripts.only_deletes(&engine.sessions, id, command, args) => Ok(()),
+            Rule::Store
+                if engine.persist.takes_deletions()
+                    && engine.scripts.only_deletes(&engine.sessions, id, command, args) =>
+            {
+                Ok(())
+            }
             Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
             Rule::Evictions if request().may_write() => {
                 engine.persist.depend_on_evictions();
@@ -161,7 +170,8 @@ impl Rule {
             Rule::Loading if !engine.loading.is_loader(id) && !session().loads(command) => Err(Fault::LOADING),
             // An in-process client cannot wait for the script to end.
             Rule::Script
-                if !spec.has(flags::ALLOW_BUSY) && (session().internal || engine.scripts.is_overdue(engine.keyspace.now_us())) =>
+                if !spec.has(flags::ALLOW_BUSY)
+                    && (session().internal || engine.scripts.is_overdue(engine.keyspace.now_us())) =>
             {
                 Err(engine.scripts.busy_error())
             }

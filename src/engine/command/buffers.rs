@@ -3,12 +3,12 @@
 //!
 //! All of these are temporary needs. A *piece* is one contiguous allocation.
 
+use crate::engine::Engine;
 use crate::engine::memory::SHORT_REPLY;
 use crate::engine::residency::Eviction;
-use crate::engine::Engine;
 use crate::keyspace::SEGMENTS;
 use crate::memory::{
-    buffer_growth, can_allocate_block, grow_buffer, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED,
+    Need, RESERVE, UNCHECKED, buffer_growth, can_allocate_block, grow_buffer, longest_name, reserve_urgently,
 };
 use crate::rdb::UNIT;
 use crate::resp::Fault;

@@ -2,9 +2,9 @@
 //! [`OnWait`], which says what happens if a command would block, and the shared handler of the HELP subcommands.
 
 use crate::commands::spec::Spec;
-use crate::commands::{help, Handled, Outcome};
-use crate::engine::clients::session::SessionId;
+use crate::commands::{Handled, Outcome, help};
 use crate::engine::Engine;
+use crate::engine::clients::session::SessionId;
 use crate::resp::{Args, Reply};
 
 /// How to handle a command that would block.

@@ -3,8 +3,8 @@
 //! The keyspace knows nothing about clients, so it only records its changes in `Keyspace::changes`. Code that changes
 //! keys, such as a command, an expiration or an eviction, must be followed by [`Engine::settle_changes`].
 
-use crate::engine::features::pubsub::for_each_notification;
 use crate::engine::Engine;
+use crate::engine::features::pubsub::for_each_notification;
 
 impl Engine {
     /// Passes the recorded changes on to WATCH, blocked clients, tracking clients and keyspace notifications. Also adds

@@ -7,13 +7,13 @@
 
 use super::admission::{Admission, Rule};
 use super::call::OnWait;
-use super::table::{unknown, Command};
-use crate::commands::spec::marks;
+use super::table::{Command, unknown};
 use crate::commands::Outcome;
+use crate::commands::spec::marks;
 use crate::engine::clients::pause_reason::PauseReason;
 use crate::engine::clients::session::{ClientRef, OwnedArgs};
 use crate::engine::{Engine, Metrics, ReplyMode, SessionId, Sessions, Table};
-use crate::resp::{join, Args, Fault, Reply};
+use crate::resp::{Args, Fault, Reply, join};
 
 /// Looks up a command when `rename-command` is in use. In-process clients keep using the original names. An HTTP
 /// request can use neither name of a renamed command, because its permissions are checked by name.
@@ -31,11 +31,7 @@ fn find_renamed(
     if is_request && name != args.at(0).to_ascii_lowercase() {
         return Err(unknown(args));
     }
-    if internal {
-        table.find_as(metrics, args.at(0), args)
-    } else {
-        table.find_as(metrics, &name, args)
-    }
+    if internal { table.find_as(metrics, args.at(0), args) } else { table.find_as(metrics, &name, args) }
 }
 
 impl Engine {

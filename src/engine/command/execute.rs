@@ -13,12 +13,12 @@ use crate::commands::{Context, Handled, Outcome, Pass};
 use crate::engine::acl::scope;
 use crate::engine::admin::hot_keys::Finished;
 use crate::engine::clients::session::ClientRef;
-use crate::engine::memory::{reply_bounds, Supply};
+use crate::engine::memory::{Supply, reply_bounds};
 use crate::engine::residency::TAG_FULL;
 use crate::engine::{Engine, Metrics, SessionId, Table};
-use crate::keyspace::{Words, STORES_VALUES};
+use crate::keyspace::{STORES_VALUES, Words};
 use crate::memory::audit;
-use crate::resp::{is_lost, Args, Fault, Reply, REPLY_SLACK};
+use crate::resp::{Args, Fault, REPLY_SLACK, Reply, is_lost};
 
 /// Replaces OOM while the request may only have to wait for eviction to resume.
 const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
@@ -116,10 +116,10 @@ impl Engine {
         {
             self.show_monitors(id, command.spec, args, self.scripts.is_executing());
         }
-        if self.tracking.is_active() {
-            if let Some(session) = self.sessions.get_mut(id) {
-                self.tracking.remember_keys(id, session, command, args, &self.memory);
-            }
+        if self.tracking.is_active()
+            && let Some(session) = self.sessions.get_mut(id)
+        {
+            self.tracking.remember_keys(id, session, command, args, &self.memory);
         }
         self.sessions.set_current(outer);
         let Outcome::Wait(wait) = outcome else { return true };

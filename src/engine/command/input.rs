@@ -10,8 +10,8 @@ use super::output::STALL_BYTES;
 use crate::engine::clients::paused_input::Spilled;
 use crate::engine::cluster::HELD;
 use crate::engine::{Engine, Session, SessionId};
-use crate::memory::{can_allocate_block, leaving, reserve_urgently, RESERVE};
-use crate::resp::{join, Args, Fault, Parsed, Reply, Span};
+use crate::memory::{RESERVE, can_allocate_block, leaving, reserve_urgently};
+use crate::resp::{Args, Fault, Parsed, Reply, Span, join};
 
 const WRITES_PAUSED: Fault =
     Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover, a shutdown or a snapshot");
@@ -322,10 +322,10 @@ impl Engine {
             if !self.run(id, args, out) {
                 self.refuse_postponed(id, args, out);
             }
-            if let Some(session) = self.sessions.get_mut(id) {
-                if session.unsent() > 0 || session.killed || session.closing {
-                    self.sessions.list(id);
-                }
+            if let Some(session) = self.sessions.get_mut(id)
+                && (session.unsent() > 0 || session.killed || session.closing)
+            {
+                self.sessions.list(id);
             }
         }
         self.finish();

@@ -13,16 +13,16 @@
 //! `residency/shortage.rs` enforces the other limit, `memoryLimit`.
 
 use super::table::Command;
-use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::memory::Cause;
-use crate::engine::memory::{is_large, LARGE};
-use crate::engine::memory::{Choice, BULK_BYTES, MAX_BULK};
-use crate::engine::memory::{Memory, GARBAGE_BATCH};
+use crate::engine::memory::{BULK_BYTES, Choice, MAX_BULK};
+use crate::engine::memory::{GARBAGE_BATCH, Memory};
+use crate::engine::memory::{LARGE, is_large};
 use crate::engine::residency::Eviction;
 use crate::engine::residency::{Goal, Search};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
-use crate::memory::{largest_stored, Usage, UNCHECKED};
+use crate::memory::{UNCHECKED, Usage, largest_stored};
 use crate::resp::{Args, Fault};
 
 /// Usage may exceed `maxmemory` by a sixteenth, which keeps the latency of small commands low.

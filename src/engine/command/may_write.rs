@@ -9,7 +9,7 @@
 //!   READONLY, NOREPLICAS, MISCONF and cluster routing. A script without a shebang passes these checks, and its first
 //!   write command is checked instead.
 
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::{Spec, flags};
 use crate::engine::{Command, Session};
 use crate::resp::Args;
 

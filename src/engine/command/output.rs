@@ -5,7 +5,7 @@
 //! exceeds its output limit, or loses output for lack of memory, is closed.
 
 use crate::engine::{Engine, Memory, SessionId, Sessions};
-use crate::resp::{lost, Reply};
+use crate::resp::{Reply, lost};
 
 /// A session with more unsent output than this runs no further command until the host has taken some. A client that
 /// never reads therefore costs at most this much plus one reply, unless a higher limit is configured for it.

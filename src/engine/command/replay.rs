@@ -8,7 +8,7 @@ use super::call::OnWait;
 use crate::commands::spec::flags;
 use crate::engine::clients::session::OwnedArgs;
 use crate::engine::{Command, Engine, SessionId};
-use crate::resp::{lost, Args, Fault};
+use crate::resp::{Args, Fault, lost};
 
 /// Bytes that are reserved for the reply, so that an OOM error always fits.
 const ERROR_BYTES: usize = 256;

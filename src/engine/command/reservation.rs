@@ -3,18 +3,18 @@
 //! A large write that lacks memory is validated first, by a dry run of its handler. Until then it has only temporary needs.
 
 use super::table::{Command, Run};
-use crate::commands::spec::{flags, marks, Spec};
-use crate::commands::strings::{use_of_old_value, OldValue};
+use crate::commands::spec::{Spec, flags, marks};
+use crate::commands::strings::{OldValue, use_of_old_value};
 use crate::commands::{Context, Pass};
 use crate::engine::memory::Cause;
 use crate::engine::memory::Supply;
-use crate::engine::memory::{is_large, loads_library, registers, LARGE, LISTED};
-use crate::engine::residency::refusal;
+use crate::engine::memory::{LARGE, LISTED, is_large, loads_library, registers};
 use crate::engine::residency::Eviction;
+use crate::engine::residency::refusal;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Class, Database, Entry, ValueRef};
-use crate::memory::{after_probe, is_margin_waived, missed, promise, take_validated, Need, Usage, RESERVE, UNCHECKED};
-use crate::resp::{lost, Args, Fault, Reply};
+use crate::memory::{Need, RESERVE, UNCHECKED, Usage, after_probe, is_margin_waived, missed, promise, take_validated};
+use crate::resp::{Args, Fault, Reply, lost};
 
 /// The length of a key's string, or 0 for another type.
 fn string_length(entry: &Entry) -> usize {

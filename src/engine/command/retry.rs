@@ -5,13 +5,13 @@
 //! changed data is never run again: if its reply is lost, the client gets an error.
 
 use super::table::{Command, Run};
-use crate::commands::spec::flags;
 use crate::commands::Handled;
+use crate::commands::spec::flags;
 use crate::engine::residency::Eviction;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Class, Keyspace};
-use crate::memory::{missed, take_shortage, take_validated, Need, RESERVE};
-use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
+use crate::memory::{Need, RESERVE, missed, take_shortage, take_validated};
+use crate::resp::{Args, Fault, REPLY_SLACK, is_lost, lost, lost_bytes};
 
 /// A command may learn its need in steps, such as first its working memory and then its reply.
 const MAX_RETRIES: usize = 8;

@@ -5,7 +5,7 @@
 
 use super::may_write::visit_request;
 use super::table::Command;
-use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};

@@ -7,11 +7,11 @@ pub use list::List;
 
 use crate::bytes::constant::{find, starts_with};
 use crate::commands::grammar::{Begin, KeySpec};
-use crate::commands::spec::{flags, marks, Declared, Spec};
-use crate::commands::{parts, DataHandler};
+use crate::commands::spec::{Declared, Spec, flags, marks};
+use crate::commands::{DataHandler, parts};
 use crate::engine::EngineHandler;
 use crate::keyspace::STORES_VALUES;
-use crate::resp::{quoted, Args, Fault, MAX_QUOTED_BYTES};
+use crate::resp::{Args, Fault, MAX_QUOTED_BYTES, quoted};
 use crate::structures::ordered::OrderedMap;
 use std::borrow::Cow;
 

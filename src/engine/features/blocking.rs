@@ -8,7 +8,7 @@
 mod serve;
 
 use crate::commands::{TimeoutReply, Wait};
-use crate::engine::clients::session::{Blocked, OwnedArgs, Session, Sessions, LINK_WAIT};
+use crate::engine::clients::session::{Blocked, LINK_WAIT, OwnedArgs, Session, Sessions};
 use crate::engine::{Command, Engine, SessionId};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};

@@ -244,11 +244,7 @@ impl Subscriptions {
     /// The classes of events that may have a subscriber, in this engine or, with `is_shared`, in another.
     pub(crate) fn subscribed_events(&self, is_shared: bool) -> u32 {
         let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | Class::SUBKEYS) != 0;
-        if published && (is_shared || !self.is_empty()) {
-            self.notify
-        } else {
-            0
-        }
+        if published && (is_shared || !self.is_empty()) { self.notify } else { 0 }
     }
 
     /// Ends all subscriptions of a session, without confirmations.

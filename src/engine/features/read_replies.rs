@@ -3,7 +3,7 @@
 //! EXEC checks that its writes fit, but cannot know the size of its replies. A lost reply is an error that the client
 //! can handle, whereas a refused write would leave the transaction half applied.
 
-use crate::memory::{push_sparing, UNCHECKED};
+use crate::memory::{UNCHECKED, push_sparing};
 use crate::resp::{Fault, Reply};
 use std::ops::Range;
 

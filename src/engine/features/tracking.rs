@@ -10,15 +10,15 @@
 //! The table is also limited to a share of the memory. If a key cannot be recorded at all, all keys are invalidated for
 //! every client, which is always safe.
 
-use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
+use crate::bytes::number::parse_i64;
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
-use crate::engine::clients::session::{registration_bytes, ClientRef, Sessions, Tracks};
+use crate::engine::clients::session::{ClientRef, Sessions, Tracks, registration_bytes};
 use crate::engine::command::table::Command;
 use crate::engine::memory::Memory;
 use crate::engine::{Call, Engine, EngineHandler, Session, SessionId};
-use crate::memory::{Usage, RESERVE};
+use crate::memory::{RESERVE, Usage};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::ordered::{OrderedMap, OrderedSet};

@@ -6,15 +6,15 @@
 use super::read_replies::ReadReplies;
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
-use crate::engine::clients::session::{registration_bytes, Session, Sessions, Transaction};
+use crate::engine::clients::session::{Session, Sessions, Transaction, registration_bytes};
 use crate::engine::command::buffers::has_room_for_reply;
 use crate::engine::command::call::OnWait;
 use crate::engine::command::table::{Command, Run};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Call, Engine, EngineHandler, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::{is_room_for, Mover, Relocate};
-use crate::resp::{lost, Args, Fault, Span, REPLY_SLACK};
+use crate::memory::{Mover, Relocate, is_room_for};
+use crate::resp::{Args, Fault, REPLY_SLACK, Span, lost};
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::paged_map::PagedMap;
 

@@ -5,7 +5,7 @@
 //! link.
 
 use crate::commands::{Outcome, TimeoutReply, Wait};
-use crate::engine::clients::session::{ClientRef, Purpose, LINK_WAIT};
+use crate::engine::clients::session::{ClientRef, LINK_WAIT, Purpose};
 use crate::engine::{Engine, Metrics, Session, SessionId, Sessions};
 use crate::resp::{Args, ReplyScanner};
 

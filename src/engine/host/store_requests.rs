@@ -4,8 +4,8 @@
 //! `crate::persist` chooses the writes. This file adds the work that needs the rest of the engine, such as finding
 //! memory for a write and unblocking the clients that wait for it.
 
-use crate::engine::residency::delete_released;
 use crate::engine::Engine;
+use crate::engine::residency::delete_released;
 use crate::persist::{ReadResult, Replies, Write, WriteError};
 
 impl Engine {

@@ -2,8 +2,8 @@
 //! and the room for loading them again. `residency` acts on them.
 
 use super::Memory;
-use crate::keyspace::{Entry, Handle, Keyspace, ValueRef, STORES_VALUES};
-use crate::memory::{largest_stored, lower_largest_stored, Need, UNCHECKED};
+use crate::keyspace::{Entry, Handle, Keyspace, STORES_VALUES, ValueRef};
+use crate::memory::{Need, UNCHECKED, largest_stored, lower_largest_stored};
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
 pub(in crate::engine) const CACHE_SHARE: usize = 4;

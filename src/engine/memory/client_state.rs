@@ -3,10 +3,10 @@
 //!
 //! Eviction cannot free this memory, so `clients/room.rs` uses the estimates to keep it from using up the working space.
 
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::{Spec, flags};
 use crate::engine::clients::room::MIN_CLIENTS;
 use crate::engine::{Engine, Session, SessionId};
-use crate::memory::{list_growth, Need, RESERVE, UNCHECKED};
+use crate::memory::{Need, RESERVE, UNCHECKED, list_growth};
 use crate::resp::{Args, Parser};
 
 /// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.

@@ -4,11 +4,11 @@
 //!
 //! Nothing here evicts a key or changes data, so it is safe while a command's changes are being logged or published.
 
-use super::piece::{Effort, Owners, OTHER_OWNERS};
+use super::piece::{Effort, OTHER_OWNERS, Owners};
 use super::state::SHORT_REPLY;
 use super::supply::Supply;
 use crate::engine::{Engine, Memory, SessionId};
-use crate::memory::{buffer_growth, grow_buffer, Need, Relocate, RESERVE};
+use crate::memory::{Need, RESERVE, Relocate, buffer_growth, grow_buffer};
 
 impl Engine {
     pub(in crate::engine) fn supply(&mut self) -> Supply<'_> {

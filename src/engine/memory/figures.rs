@@ -7,7 +7,7 @@
 use super::{Call, Engine};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
-use crate::engine::admin::metrics::{human, Section};
+use crate::engine::admin::metrics::{Section, human};
 use crate::engine::clients::session::Purpose;
 use crate::memory::Usage;
 use std::fmt::Write;

@@ -27,11 +27,7 @@ pub(in crate::engine) struct WorkingSet {
 impl WorkingSet {
     /// The memory of the values.
     pub(in crate::engine) fn bytes(&self) -> usize {
-        if STORES_VALUES {
-            self.bytes
-        } else {
-            0
-        }
+        if STORES_VALUES { self.bytes } else { 0 }
     }
 
     pub(in crate::engine) fn contains(&self, key: Handle) -> bool {

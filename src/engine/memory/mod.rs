@@ -25,11 +25,11 @@ mod state;
 mod supply;
 
 pub(super) use budget::{CACHE_SHARE, MAX_KEY};
-pub(super) use eviction::{Choice, BULK_BYTES, MAX_BULK};
+pub(super) use eviction::{BULK_BYTES, Choice, MAX_BULK};
 pub(super) use figures::info;
-pub(super) use loaded_values::{Member, WorkingSet, MAX_MEMBERS};
-pub(super) use piece::{relies_on_reserve, Effort, UNWIELDY};
-pub(super) use room::{is_large, loads_library, registers, reply_bounds, LARGE, LISTED};
+pub(super) use loaded_values::{MAX_MEMBERS, Member, WorkingSet};
+pub(super) use piece::{Effort, UNWIELDY, relies_on_reserve};
+pub(super) use room::{LARGE, LISTED, is_large, loads_library, registers, reply_bounds};
 pub(super) use rule::Cause;
 pub use state::Memory;
 pub(super) use state::{GARBAGE_BATCH, MAX_SPILL, SHORT_REPLY};

@@ -8,7 +8,7 @@
 
 use super::state::{Memory, UrgentAttempt};
 use crate::keyspace::Keyspace;
-use crate::memory::{can_allocate_block, CompactableHeap, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
+use crate::memory::{CompactableHeap, Map, Mover, Need, Probe, RESERVE, Relocate, UNCHECKED, can_allocate_block};
 use std::ops::Range;
 
 /// The part of the heap that is cleared at once, if that is possible.

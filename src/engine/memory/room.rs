@@ -3,14 +3,14 @@
 //! Data structures abort if an allocation fails. This adds the engine's own needs, such as events and registrations, to
 //! the estimates of [`crate::commands::estimate`]. Handlers check for any other memory themselves.
 
-use crate::commands::estimate::{with_companion, ELEMENT};
-pub(in crate::engine) use crate::commands::estimate::{LARGE, LISTED};
-use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::Size;
+use crate::commands::estimate::{ELEMENT, with_companion};
+pub(in crate::engine) use crate::commands::estimate::{LARGE, LISTED};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::command::table::{Command, Run};
 use crate::engine::{Engine, Memory, Session, SessionId};
 use crate::keyspace::{EncodingLimits, Keyspace};
-use crate::memory::{promised, Need, Usage, NAME_COPIES, UNCHECKED};
+use crate::memory::{NAME_COPIES, Need, UNCHECKED, Usage, promised};
 use crate::resp::{Args, ReplyBounds};
 
 /// From this many arguments on, the memory for the events and other change records of a command's keys is checked.

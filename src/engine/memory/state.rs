@@ -3,7 +3,7 @@
 use super::loaded_values::WorkingSet;
 use super::running::Running;
 use crate::keyspace::{Handle, Keyspace};
-use crate::memory::{CompactableHeap, Usage, RESERVE};
+use crate::memory::{CompactableHeap, RESERVE, Usage};
 use crate::persist::{Persistence, Spill};
 use std::ops::Range;
 

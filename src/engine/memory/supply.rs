@@ -8,8 +8,8 @@ use crate::engine::replication::Replication;
 use crate::engine::storage::effects::EffectStream;
 use crate::keyspace::Keyspace;
 use crate::memory::{
-    after_probe, held_list, is_margin_waived, largest_element, note_later_need, note_shortage, promise, promised,
-    reset_largest_element, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED,
+    NAME_COPIES, Need, RESERVE, UNCHECKED, Usage, after_probe, held_list, is_margin_waived, largest_element,
+    note_later_need, note_shortage, promise, promised, reset_largest_element,
 };
 use crate::persist::Persistence;
 use crate::resp::Fault;

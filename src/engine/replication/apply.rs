@@ -10,7 +10,7 @@
 
 use super::errors::printable;
 use super::slots::parse_slot_command;
-use super::{Backlog, HistoryId, Replication, IS_SUPPORTED};
+use super::{Backlog, HistoryId, IS_SUPPORTED, Replication};
 use crate::bytes::number::parse_i64;
 use crate::engine::command::call::OnWait;
 use crate::engine::command::replay::{Margin, Replayed};

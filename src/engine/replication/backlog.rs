@@ -1,7 +1,7 @@
 //! The replication backlog: a fixed-size ring buffer with the latest bytes of the stream, for partial
 //! resynchronization.
 
-use crate::memory::{can_allocate_block, is_room_for, RESERVE};
+use crate::memory::{RESERVE, can_allocate_block, is_room_for};
 
 /// A ring buffer that is addressed by replication offset.
 pub(super) struct Backlog {

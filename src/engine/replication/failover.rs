@@ -28,11 +28,7 @@ pub(in crate::engine) struct Failover {
 impl Failover {
     /// The value of `master_failover_state` in INFO.
     pub(super) fn state(&self) -> &'static str {
-        if self.is_asked {
-            "failover-in-progress"
-        } else {
-            "waiting-for-sync"
-        }
+        if self.is_asked { "failover-in-progress" } else { "waiting-for-sync" }
     }
 }
 

@@ -4,10 +4,10 @@
 //! The stream is buffered for a replica that is still receiving its snapshot. A replica must never miss a byte, so it
 //! is disconnected if there is no memory for its copy.
 
-use super::{Backlog, Replication, IS_SUPPORTED};
-use crate::engine::clients::session::FollowerStage as Stage;
+use super::{Backlog, IS_SUPPORTED, Replication};
 use crate::engine::Engine;
-use crate::memory::{leaving, Need, RESERVE};
+use crate::engine::clients::session::FollowerStage as Stage;
+use crate::memory::{Need, RESERVE, leaving};
 
 impl Replication {
     /// Creates the backlog and, on a master, the writer of the stream. Returns whether this server writes the stream.

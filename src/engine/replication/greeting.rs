@@ -1,9 +1,9 @@
 //! The replica's side of the replication handshake: the reply to PING, then AUTH, REPLCONF and PSYNC.
 
-use super::errors::printable;
-use super::replica::Stage;
 use super::HistoryId;
 use super::Replication;
+use super::errors::printable;
+use super::replica::Stage;
 use crate::bytes::number::parse_i64;
 use crate::engine::{Config, Engine, PauseReason, SessionId, Sessions};
 use crate::keyspace::Keyspace;

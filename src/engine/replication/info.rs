@@ -1,8 +1,8 @@
 //! Reports the state of replication: the replication section of INFO, and ROLE.
 
-use super::replica::Stage;
 use super::HistoryId;
-use super::{Contents, Replication, IS_SUPPORTED};
+use super::replica::Stage;
+use super::{Contents, IS_SUPPORTED, Replication};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
 use crate::engine::admin::metrics::Section;

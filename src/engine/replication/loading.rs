@@ -2,10 +2,10 @@
 //! data can be served until the new data replaces it atomically. If both do not fit in memory, the old data is dropped
 //! early.
 
+use super::Replication;
 use super::apply::NO_HISTORY;
 use super::errors::printable;
 use super::replica::Stage;
-use super::Replication;
 use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;

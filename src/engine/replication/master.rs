@@ -3,7 +3,7 @@
 
 use super::apply::POSITION;
 use super::snapshot::confirm_snapshot;
-use super::{Replication, IS_SUPPORTED};
+use super::{IS_SUPPORTED, Replication};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::clients::session::{Follower, FollowerStage as Stage};
@@ -15,7 +15,7 @@ const CHECK_INTERVAL_MS: i64 = 1000;
 
 pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
-    if args.len() % 2 == 0 {
+    if args.len().is_multiple_of(2) {
         return Err(Fault::Syntax);
     }
     if args.len() == 5 && args.at(1) == POSITION && engine.loading.is_replayer(call.session) {

@@ -35,7 +35,7 @@ pub(super) use errors::ErrorBehavior;
 pub(super) use info::info;
 
 use super::{Call, Engine, EngineHandler, SessionId, Sessions};
-use crate::bytes::{hash_bytes, Rng};
+use crate::bytes::{Rng, hash_bytes};
 use crate::cluster::HostState;
 use crate::commands::{Handled, Outcome};
 use crate::engine::clients::session::{Purpose, Session};
@@ -323,11 +323,7 @@ impl Replication {
 
     /// The number of healthy replicas that a write needs. As in Redis, `min-replicas-max-lag 0` disables the check.
     fn required_replicas(&self) -> i64 {
-        if self.settings.max_lag > 0 {
-            self.settings.min_replicas
-        } else {
-            0
-        }
+        if self.settings.max_lag > 0 { self.settings.min_replicas } else { 0 }
     }
 
     /// The replication state that the cluster's state machine needs.

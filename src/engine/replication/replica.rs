@@ -12,7 +12,7 @@ use super::backoff::{Backoff, Failure, RETRY_MS};
 use super::durability::DurableOffset;
 use super::errors::printable;
 use super::loading::Loading;
-use super::{Contents, HistoryId, Replication, StreamWriter, IS_SUPPORTED};
+use super::{Contents, HistoryId, IS_SUPPORTED, Replication, StreamWriter};
 use crate::engine::clients::session::Purpose;
 use crate::engine::{Config, Engine, Metrics, SessionId, Sessions};
 use crate::keyspace::Keyspace;
@@ -426,7 +426,7 @@ impl Engine {
                             id,
                             &reason,
                             self.keyspace.now(),
-                        )
+                        );
                     }
                 },
                 _ => {}

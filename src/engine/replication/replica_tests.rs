@@ -43,8 +43,7 @@ fn writable_replica() -> Net {
 #[test]
 fn a_writable_replica_expires_its_own_keys_wherever_they_move() {
     let mut net = writable_replica();
-    let lines =
-        "SET renamed 1 PX 50|RENAME renamed other|COPY other copy|SET moved 1 PX 50|MOVE moved 1|SET later 1 PX 50|\
+    let lines = "SET renamed 1 PX 50|RENAME renamed other|COPY other copy|SET moved 1 PX 50|MOVE moved 1|SET later 1 PX 50|\
          PEXPIRE later 5000|HSET h a 1|HPEXPIRE h 50 FIELDS 1 a|SWAPDB 0 2|CONFIG SET replica-read-only yes|SELECT 2";
     lines.split('|').for_each(|line| assert!(!net.ask(1, line).starts_with('-'), "{line}"));
     let keys = |net: &Net| [1, 2].map(|db| net.servers[1].keyspace.database(db).len());

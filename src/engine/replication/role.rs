@@ -3,9 +3,9 @@
 //! A promoted replica keeps its data, but takes a new replication ID, because its writes may now differ from its old
 //! master's. When a server becomes a replica, its blocked clients get an error.
 
+use super::Contents;
 use super::apply::NO_HISTORY;
 use super::replica::Master;
-use super::Contents;
 use crate::engine::Engine;
 use crate::resp::Fault;
 
@@ -14,10 +14,11 @@ impl Engine {
     pub(in crate::engine) fn follow(&mut self, host: &[u8], port: u16) -> bool {
         let host = String::from_utf8_lossy(host).into_owned();
         let now = self.keyspace.now();
-        if let Some(master) = &self.replication.master {
-            if master.host == host && master.port == port {
-                return false;
-            }
+        if let Some(master) = &self.replication.master
+            && master.host == host
+            && master.port == port
+        {
+            return false;
         }
         // This server's replicas stay connected, unless the new master turns out to have another history.
         self.feed_followers();

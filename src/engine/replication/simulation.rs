@@ -2,7 +2,7 @@
 //! arrives.
 
 use crate::bytes::Rng;
-use crate::engine::tests::simulation::{seeds, Net, Workload};
+use crate::engine::tests::simulation::{Net, Workload, seeds};
 
 const SERVERS: usize = 4;
 

@@ -6,7 +6,7 @@
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;
-use crate::bytes::{key_slot, SlotSet};
+use crate::bytes::{SlotSet, key_slot};
 use crate::engine::Engine;
 use crate::keyspace::SEGMENTS;
 use crate::memory::is_room_for;

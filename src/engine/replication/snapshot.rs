@@ -7,8 +7,8 @@
 //! +FULLRESYNC id offset | \n ... | $length | RDB     without `capa eof`: a first pass measures the length
 //! ```
 
-use super::Replication;
 use super::IS_SUPPORTED;
+use super::Replication;
 use crate::engine::clients::session::{End, Follower, FollowerStage as Stage, Sending};
 use crate::engine::{Config, Engine, SessionId, Sessions};
 use crate::keyspace::{Keyspace, Lost};

@@ -3,7 +3,7 @@
 
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::{buffer_growth, grow_buffer};
-use crate::resp::{lost, lost_bytes, Reply};
+use crate::resp::{Reply, lost, lost_bytes};
 
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";

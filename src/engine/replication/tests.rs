@@ -1,8 +1,8 @@
 //! Replication between engines on the simulated network.
 
-use crate::engine::tests::simulation::{Net, CLIENT};
-use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
+use crate::engine::tests::simulation::{CLIENT, Net};
+use crate::engine::tests::{ask, engine, text};
 
 #[test]
 fn a_replica_receives_existing_data_and_later_writes() {

@@ -3,8 +3,8 @@
 //!
 //! The replica reads the master's offset from INFO during the handshake, so it knows when it has caught up.
 
-use super::replica::REPORT_INTERVAL_MS;
 use super::Replication;
+use super::replica::REPORT_INTERVAL_MS;
 use crate::engine::Sessions;
 
 impl Replication {

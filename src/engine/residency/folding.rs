@@ -5,12 +5,12 @@
 //! the rest.
 
 use crate::commands::parts::{EFFECT, SPLICE};
-use crate::engine::memory::MAX_KEY;
 use crate::engine::Engine;
+use crate::engine::memory::MAX_KEY;
 use crate::keyspace::{Entry, Handle, Unfolded, Words};
 use crate::memory::copy_sparing;
 use crate::resp::{Args, Fault};
-use crate::structures::parts::{next_step, ForKey, Root, Sizes, Step, StoredError};
+use crate::structures::parts::{ForKey, Root, Sizes, Step, StoredError, next_step};
 use crate::structures::sorted_set::SortedSet;
 
 /// The steps that any write or tick may run. Each takes a fraction of a millisecond.

@@ -2,7 +2,7 @@
 
 use super::shortage::Eviction;
 use crate::engine::Engine;
-use crate::keyspace::{position_of, Entry};
+use crate::keyspace::{Entry, position_of};
 use crate::rdb::StoredError;
 use crate::resp::Fault;
 

@@ -8,10 +8,10 @@
 use super::shortage::Eviction;
 use crate::engine::Engine;
 use crate::keyspace::{ExportId, Keyspace, Reference};
-use crate::memory::{copy_sparing, push_sparing, Need, RESERVE};
+use crate::memory::{Need, RESERVE, copy_sparing, push_sparing};
+use crate::rdb::StoredError;
 use crate::rdb::file::RangePiece;
 use crate::rdb::pages::{visit_all, walk};
-use crate::rdb::StoredError;
 use crate::resp::Fault;
 
 impl Engine {

@@ -5,8 +5,8 @@
 //! Both delete data before its replacement is stored, because there is no room for the usual order. The host must therefore
 //! make all changes durable in the same transaction, or else roll it back and discard the engine.
 
-use crate::engine::memory::{Cause, Choice, MAX_BULK};
 use crate::engine::Engine;
+use crate::engine::memory::{Cause, Choice, MAX_BULK};
 use crate::keyspace::{Ledger, Victims};
 use crate::persist::measure_snapshot;
 use crate::rdb::pages::compact;

@@ -3,14 +3,14 @@
 
 use super::shortage::Eviction;
 use crate::bytes::number::parse_i64;
-use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::command::table::Command;
 use crate::engine::storage::effects::unlogged_page_bytes;
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{position_of, Entry, Keyspace};
+use crate::keyspace::{Entry, Keyspace, position_of};
 use crate::memory::{Need, RESERVE};
-use crate::rdb::pages::{load_key, to_fault};
 use crate::rdb::StoredError;
+use crate::rdb::pages::{load_key, to_fault};
 use crate::resp::{Args, Fault};
 
 /// A `Fault::Text` would be retried.

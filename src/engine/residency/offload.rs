@@ -5,15 +5,15 @@
 //! command that only overwrites keys with large values is logged in the same way, so that the values are written once.
 
 use super::state::is_within;
-use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::spec::{Spec, flags, marks};
+use crate::engine::Engine;
 use crate::engine::memory::Memory;
 use crate::engine::memory::{CACHE_SHARE, MAX_KEY};
-use crate::engine::storage::effects::{restore_effect, LOG};
-use crate::engine::Engine;
+use crate::engine::storage::effects::{LOG, restore_effect};
 use crate::keyspace::{Entry, Keyspace, Moves, Reference, Words};
-use crate::memory::{can_allocate_block, copy_sparing, push_sparing, Need};
+use crate::memory::{Need, can_allocate_block, copy_sparing, push_sparing};
 use crate::persist::Note;
-use crate::rdb::{store_value, StoredError, UNIT};
+use crate::rdb::{StoredError, UNIT, store_value};
 use crate::resp::Args;
 use crate::structures::parts::PartStore;
 

@@ -7,12 +7,12 @@
 
 use super::offload::{Goal, Search};
 use super::paging::TAG_FULL;
-use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::memory::Memory;
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::memory::LARGE;
 use crate::engine::memory::MAX_BULK;
+use crate::engine::memory::Memory;
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{position_of, Keyspace, STORES_VALUES};
+use crate::keyspace::{Keyspace, STORES_VALUES, position_of};
 use crate::memory::{is_margin_waived, largest_stored};
 use crate::resp::{Args, Fault};
 use std::ops::RangeInclusive;

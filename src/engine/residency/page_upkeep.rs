@@ -95,10 +95,10 @@ impl Engine {
         for _ in 0..TABLES_PER_TICK {
             let is_due = self.keyspace.now() >= self.residency.pages_retry_at;
             let Some(position) = self.table_for_upkeep().filter(|_| is_due) else { return };
-            if self.keyspace.stored.limit() == 0 {
-                if let Err(fault) = self.load_table(position, true) {
-                    return self.pause_upkeep(&fault);
-                }
+            if self.keyspace.stored.limit() == 0
+                && let Err(fault) = self.load_table(position, true)
+            {
+                return self.pause_upkeep(&fault);
             }
             self.tidy_pages(position);
         }

@@ -2,13 +2,13 @@
 //! `keyspace::pages` explains these states, and `offload.rs` decides when keys go instead of large values.
 
 use super::offload::Goal;
+use crate::engine::Engine;
 use crate::engine::memory::Memory;
 use crate::engine::storage::effects::unlogged_page_bytes;
-use crate::engine::Engine;
 use crate::keyspace::{Keyspace, Moves, SEGMENTS};
 use crate::memory::{Need, RESERVE};
-use crate::rdb::pages::{describe, merge, release_dead_pages, MAX_NAME_BYTES};
 use crate::rdb::StoredError;
+use crate::rdb::pages::{MAX_NAME_BYTES, describe, merge, release_dead_pages};
 
 /// The error once the further keys of such a segment have filled their share of memory.
 pub(in crate::engine) const TAG_FULL: &str =

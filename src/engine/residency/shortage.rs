@@ -2,16 +2,16 @@
 //! the rule allows, and compacts the heap. Eviction cannot be undone, so it starts only if it can suffice.
 
 use super::offload::{Goal, Search};
+use crate::engine::Engine;
 use crate::engine::clients::session::Session;
 use crate::engine::command::table::Command;
 use crate::engine::memory::Cause;
 use crate::engine::memory::LARGE;
-use crate::engine::memory::{relies_on_reserve, Effort, UNWIELDY};
-use crate::engine::memory::{Choice, BULK_BYTES, MAX_BULK};
+use crate::engine::memory::{BULK_BYTES, Choice, MAX_BULK};
+use crate::engine::memory::{Effort, UNWIELDY, relies_on_reserve};
 use crate::engine::memory::{GARBAGE_BATCH, MAX_SPILL};
-use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS, STORES_VALUES};
-use crate::memory::{push_sparing, Mover, Need, RESERVE, UNCHECKED};
+use crate::memory::{Mover, Need, RESERVE, UNCHECKED, push_sparing};
 use crate::rdb::StoredError;
 use crate::resp::Args;
 use crate::structures::parts::PartStore;

@@ -1,10 +1,10 @@
 //! Evicts keys when the stored data exceeds `maxstorage`, or when the store is full before that. Only keys that count towards
 //! the limit are evicted, because no other key would free any of it.
 
-use crate::engine::memory::{Cause, Choice, MAX_BULK};
 use crate::engine::Engine;
-use crate::keyspace::{Counts, Victims, SEGMENTS};
-use crate::rdb::pages::{load_victims, release_dead_pages, Victim};
+use crate::engine::memory::{Cause, Choice, MAX_BULK};
+use crate::keyspace::{Counts, SEGMENTS, Victims};
+use crate::rdb::pages::{Victim, load_victims, release_dead_pages};
 
 /// Eviction gives up after this many samples of pages without a result.
 const MAX_FUTILE_SAMPLES: usize = 16;

@@ -2,14 +2,14 @@
 //! `keyspace::stored` has the design. If a value cannot be loaded, the command returns the error and has changed nothing.
 
 use super::shortage::Eviction;
-use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::commands::strings::reads_old_value;
-use crate::engine::command::table::Command;
 use crate::engine::Engine;
+use crate::engine::command::table::Command;
 use crate::keyspace::{Entry, Handle, Keyspace, Reference, Value};
-use crate::memory::{largest_stored, push_sparing, Need, RESERVE};
+use crate::memory::{Need, RESERVE, largest_stored, push_sparing};
 use crate::persist::Failure;
-use crate::rdb::{describe_unreadable, load_value, StoredError, ValueLoader, VALUES_TOO_LARGE};
+use crate::rdb::{StoredError, VALUES_TOO_LARGE, ValueLoader, describe_unreadable, load_value};
 use crate::resp::{Args, Fault};
 
 /// A write to values above this fraction makes the next checkpoint rewrite their chunks.

@@ -3,9 +3,9 @@
 //! Otherwise each command on a busy hash would read all of it from the store, and write all of it back. These values do
 //! not count towards `maxmemory`, so they displace no key. They are given up when `memoryLimit` requires it.
 
-use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::memory::{Member, WorkingSet, MAX_MEMBERS};
+use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::Memory;
+use crate::engine::memory::{MAX_MEMBERS, Member, WorkingSet};
 use crate::keyspace::{Entry, Keyspace, ValueRef};
 use crate::resp::Args;
 

@@ -5,8 +5,8 @@
 
 use super::cache::shebang;
 use super::{Script, Scripts};
-use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::command::may_write::{visit_request, RequestFlags};
+use crate::commands::spec::{Spec, flags, marks};
+use crate::engine::command::may_write::{RequestFlags, visit_request};
 use crate::engine::{Command, SessionId, Sessions};
 use crate::resp::Args;
 

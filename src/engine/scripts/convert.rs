@@ -3,7 +3,7 @@
 
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
-use crate::resp::{lost_bytes, own_piece, Args, Fault, Piece, Reply};
+use crate::resp::{Args, Fault, Piece, Reply, lost_bytes, own_piece};
 use std::ops::Range;
 
 /// A table that is being filled with the replies that follow.
@@ -246,11 +246,7 @@ pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp
         } else if let Some(number) = value.as_number() {
             reply.int(integer(number));
         } else if value == Value::TRUE {
-            if resp3 {
-                reply.boolean(true)
-            } else {
-                reply.int(1)
-            }
+            if resp3 { reply.boolean(true) } else { reply.int(1) }
         } else if value == Value::FALSE && resp3 {
             reply.boolean(false);
         } else {
@@ -262,11 +258,7 @@ pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp
 /// Truncates a number to an integer. Numbers out of range become `i64::MIN`, as in C on x86.
 fn integer(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
-    if (-END..END).contains(&number) {
-        number as i64
-    } else {
-        i64::MIN
-    }
+    if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
 /// Writes a one-line reply from a script's bytes. CR and LF become spaces.

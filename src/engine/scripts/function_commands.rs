@@ -2,10 +2,10 @@
 //!
 //! Unlike cached scripts, libraries are data, so every change is copied to the keyspace to be saved and replicated.
 
+use super::Interpreter;
 use super::cache::FLAGS;
 use super::functions::{Function, Functions, UNKNOWN_FLAG};
 use super::key_locking::without_key_locking;
-use super::Interpreter;
 use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};

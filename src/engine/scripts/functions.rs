@@ -1,15 +1,15 @@
 //! Function libraries: runs the code given to FUNCTION LOAD, and holds the functions that it registers. The source code
 //! is data, and is stored in [`Keyspace::libraries`].
 
-use super::cache::{compile_error, FLAGS};
+use super::cache::{FLAGS, compile_error};
 use super::convert::error;
-use super::library::{argument_size, log_line, register_constants, set_api, Line, FUNCTIONS, LOG_LEVELS, NO_MEMORY};
+use super::library::{FUNCTIONS, LOG_LEVELS, Line, NO_MEMORY, argument_size, log_line, register_constants, set_api};
 use super::outcome::failure_text;
-use super::{Script, COMMAND};
+use super::{COMMAND, Script};
 use crate::keyspace::Keyspace;
 use crate::lua::{Machine, Outcome, Pin, Value};
 use crate::memory::{Forwarding, Mover, Relocate};
-use crate::resp::{split_inline, Fault};
+use crate::resp::{Fault, split_inline};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
@@ -131,7 +131,7 @@ fn metadata(code: &[u8]) -> Result<(Rc<[u8]>, usize), Fault> {
     for word in words {
         match word.get(..5).filter(|start| start.eq_ignore_ascii_case(b"name=")) {
             Some(_) if name.is_some() => {
-                return Err(Fault::Text("ERR Invalid metadata value, name argument was given multiple times"))
+                return Err(Fault::Text("ERR Invalid metadata value, name argument was given multiple times"));
             }
             Some(_) => name = Some(&word[5..]),
             None => return Err(Fault::naming("ERR Invalid metadata value given: ", word, "")),

@@ -10,7 +10,7 @@ use crate::commands::spec::Spec;
 use crate::engine::Scripts;
 use crate::keyspace::Keyspace;
 use crate::lua::Machine;
-use crate::memory::{Need, Usage, RESERVE};
+use crate::memory::{Need, RESERVE, Usage};
 use crate::resp::{Args, Fault};
 
 /// Steps between two checks. An allocation counts as one step for 64 bytes.

@@ -14,7 +14,7 @@ use crate::engine::command::may_write::RequestFlags;
 use crate::engine::command::table::{Command, Run as Runs, Table};
 use crate::engine::storage::effects::{LOG, REPLICAS};
 use crate::engine::{Acl, Config, Engine, Metrics, Sessions};
-use crate::lua::{excerpt, Machine, Value};
+use crate::lua::{Machine, Value, excerpt};
 use crate::resp::{Args, Fault, Span};
 
 /// The API functions. A function's index is its number as a host function of the machine.

@@ -17,16 +17,16 @@ mod slices;
 
 use super::{Call, Engine, EngineHandler, Memory, Session, SessionId};
 use crate::bytes::number::parse_i64;
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::{Spec, flags};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::lua::{self, Machine};
-use crate::resp::{is_lost, Args, Fault, Reply};
+use crate::resp::{Args, Fault, Reply, is_lost};
 use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
-use headroom::{Headroom, KeysInUse, CHECK_STEPS};
-use library::{serve_utility, Words, CALL, PCALL};
+use headroom::{CHECK_STEPS, Headroom, KeysInUse};
+use library::{CALL, PCALL, Words, serve_utility};
 use slices::Paused;
 use std::ptr::NonNull;
 use std::rc::Rc;
@@ -191,11 +191,7 @@ impl Scripts {
     /// Whether a command of `session` replies in RESP3, either to the client or to the script that called it.
     #[inline(always)]
     pub(super) fn replies_in_resp3(&self, session: &Session) -> bool {
-        if cfg!(feature = "scripts") && self.is_executing {
-            self.resp3
-        } else {
-            session.resp3
-        }
+        if cfg!(feature = "scripts") && self.is_executing { self.resp3 } else { session.resp3 }
     }
 
     /// The bytes of the Lua heap, the number of cached scripts, and the bytes of their sources.

@@ -3,10 +3,10 @@
 //!
 //! An error that comes from a command in the script is already in the error statistics, and is not counted again.
 
-use super::{convert, Interpreter, Run, Script, OUT_OF_MEMORY};
+use super::{Interpreter, OUT_OF_MEMORY, Run, Script, convert};
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Metrics, Table};
-use crate::lua::{self, excerpt, Machine, Value};
+use crate::lua::{self, Machine, Value, excerpt};
 use crate::resp::{Fault, Reply};
 
 impl Interpreter {

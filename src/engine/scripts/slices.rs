@@ -11,7 +11,7 @@ use crate::engine::admin::hot_keys::Finished;
 use crate::engine::clients::session::Blocked;
 use crate::engine::{Engine, Metrics, SessionId, Sessions, Stopwatch};
 use crate::lua;
-use crate::resp::{join, lost, Fault};
+use crate::resp::{Fault, join, lost};
 use std::rc::Rc;
 
 /// The `kind` of the wait of a client whose script is suspended.

@@ -6,7 +6,7 @@ use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Fault, Reply};
-use crate::sentinel::{Instance, Kind, Master, Node, Refusal, Sentinel, GLOBAL, HELLO, TIMES};
+use crate::sentinel::{GLOBAL, HELLO, Instance, Kind, Master, Node, Refusal, Sentinel, TIMES};
 
 crate::commands! {
     /// The commands of a sentinel.
@@ -247,7 +247,7 @@ fn ckquorum(engine: &mut Engine, mut call: Call) -> Handled {
 
 fn config(engine: &mut Engine, mut call: Call) -> Handled {
     let words = words(&call, 3);
-    let (is_get, is_set) = (call.args.is(2, "get"), call.args.is(2, "set") && words.len() % 2 == 0);
+    let (is_get, is_set) = (call.args.is(2, "get"), call.args.is(2, "set") && words.len().is_multiple_of(2));
     if !is_get && !is_set {
         return Err(Fault::Text(
             "ERR Only SENTINEL CONFIG GET <param> [<param> <param> ...] / SET <param> <value> [<param> <value> ...] are supported.",
@@ -290,7 +290,7 @@ fn config(engine: &mut Engine, mut call: Call) -> Handled {
                 match sentinel.set_global(name, value, is_real) {
                     Ok(()) => {}
                     Err(Refusal::Unknown) => {
-                        return Err(Fault::made(format!("ERR Invalid argument '{name}' to SENTINEL CONFIG SET")))
+                        return Err(Fault::made(format!("ERR Invalid argument '{name}' to SENTINEL CONFIG SET")));
                     }
                     Err(_) => return bad(),
                 }

@@ -151,10 +151,10 @@ impl Engine {
                 return;
             }
             // Save before anything is sent. Once is enough, because it writes the latest state.
-            if requests.contains(&Request::Save) {
-                if let Err(why) = self.sentinel.save(self.config.host(), self.keyspace.now()) {
-                    self.config.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
-                }
+            if requests.contains(&Request::Save)
+                && let Err(why) = self.sentinel.save(self.config.host(), self.keyspace.now())
+            {
+                self.config.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
             }
             requests.into_iter().for_each(|request| self.serve_request(request));
         }

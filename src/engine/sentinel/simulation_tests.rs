@@ -2,7 +2,7 @@
 //! mock servers that hold no data.
 
 use crate::bytes::Rng;
-use crate::engine::tests::simulation::{seeds, with_client, Net, Workload};
+use crate::engine::tests::simulation::{Net, Workload, seeds, with_client};
 use crate::engine::{Engine, Setup};
 
 const SENTINEL: usize = 0;

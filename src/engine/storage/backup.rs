@@ -14,9 +14,9 @@ use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler};
 use crate::keyspace::ReadError;
-use crate::memory::{reserve_urgently, Need};
+use crate::memory::{Need, reserve_urgently};
 use crate::rdb::file::RangePiece;
-use crate::rdb::{estimated_size, load_value, part_encoder, try_dump, type_and_version, UNIT};
+use crate::rdb::{UNIT, estimated_size, load_value, part_encoder, try_dump, type_and_version};
 use crate::resp::Fault;
 use std::ops::RangeInclusive;
 

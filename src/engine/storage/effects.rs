@@ -9,10 +9,10 @@
 
 mod pages;
 
-pub(in crate::engine) use pages::{note_logged_reference, restore_effect, unlogged_page_bytes, PAGE_TABLES};
+pub(in crate::engine) use pages::{PAGE_TABLES, note_logged_reference, restore_effect, unlogged_page_bytes};
 
-use crate::engine::replication::Replication;
 use crate::engine::Engine;
+use crate::engine::replication::Replication;
 use crate::keyspace::{Effect, EffectReader, Words};
 use crate::persist::{LogBuffer, Persistence};
 use std::rc::Rc;
@@ -346,11 +346,11 @@ impl Engine {
         }
         if logs || self.replication.writes() {
             let (last, sent) = (self.effects.last, self.replication.written());
-            if let Some(client) = self.sessions.current().filter(|_| is_own) {
-                if let Some(session) = self.sessions.get_mut(client.session) {
-                    session.logged = (last, session.commands);
-                    session.written = sent;
-                }
+            if let Some(client) = self.sessions.current().filter(|_| is_own)
+                && let Some(session) = self.sessions.get_mut(client.session)
+            {
+                session.logged = (last, session.commands);
+                session.written = sent;
             }
         }
     }

@@ -124,7 +124,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
             return Err(Fault::Text(
                 "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to \
                  schedule a BGSAVE whenever possible.",
-            ))
+            ));
         }
         None if !queued => {
             begin_snapshot(&mut engine.persist, &mut engine.keyspace, &mut engine.replication, Reason::Save);
@@ -141,7 +141,7 @@ fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
     let queued = in_transaction(engine, &call);
     match engine.persist.snapshots.running() {
         Some(Reason::Rewrite) => {
-            return Err(Fault::Text("ERR Background append only file rewriting already in progress"))
+            return Err(Fault::Text("ERR Background append only file rewriting already in progress"));
         }
         None if !queued => {
             begin_snapshot(&mut engine.persist, &mut engine.keyspace, &mut engine.replication, Reason::Rewrite);

@@ -2,7 +2,7 @@
 
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
-use crate::persist::{Erase, Mode, Operation, Replies, Store, WriteError, MANIFEST};
+use crate::persist::{Erase, MANIFEST, Mode, Operation, Replies, Store, WriteError};
 use std::collections::BTreeMap;
 
 const STORE: Store = Store {

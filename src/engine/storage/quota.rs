@@ -4,8 +4,8 @@
 //! chooses a remedy: evict a quarter of the evictable keys or, if that has not helped and every key is evictable, clear
 //! the store first. If there is no remedy, it closes the connections whose replies would acknowledge dropped writes.
 
-use crate::engine::memory::{Cause, Choice};
 use crate::engine::Engine;
+use crate::engine::memory::{Cause, Choice};
 use crate::keyspace::{Keyspace, Victims};
 use crate::persist::{FailedAttempt, Remedy};
 

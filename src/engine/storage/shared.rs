@@ -16,8 +16,8 @@
 //! draft, the host may keep a savepoint across commits. It then replays those commits after a rollback.
 
 use crate::bytes::Rng;
-use crate::commands::spec::{flags, marks};
 use crate::commands::Size;
+use crate::commands::spec::{flags, marks};
 use crate::engine::clients::session::{Blocked, Session, Transaction};
 use crate::engine::command::call::OnWait;
 use crate::engine::command::replay::{Margin, Replayed};

@@ -1,8 +1,8 @@
 //! Test data: a key of every type that is too large for one frame, one piece or one migration command.
 
 use crate::bytes::Rng;
-use crate::engine::clients::session::OwnedArgs;
 use crate::engine::Engine;
+use crate::engine::clients::session::OwnedArgs;
 
 /// The keys that [`fill`] creates. Those named `large-…` have elements of more than 64 KiB.
 pub(crate) const KEYS: [&str; 15] = [

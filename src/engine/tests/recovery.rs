@@ -4,7 +4,7 @@ use super::engine;
 use super::large_values::{contents, fill, noise, run};
 use crate::bytes::Rng;
 use crate::engine::Engine;
-use crate::persist::{Damaged, Erase, Mode, Operation, Report, Store, CHUNKS, LOGS};
+use crate::persist::{CHUNKS, Damaged, Erase, LOGS, Mode, Operation, Report, Store};
 use crate::rdb::crc64;
 use std::collections::BTreeMap;
 

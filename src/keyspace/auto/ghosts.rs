@@ -8,7 +8,7 @@
 //! encoded   | number of buckets | for each page: index, mask, the buckets in the mask |    all u64, little-endian
 //! ```
 
-use crate::memory::{room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, room_for};
 
 const MAX_USES: u32 = 7;
 const REQUESTED: u64 = 8;

@@ -163,11 +163,7 @@ impl Auto {
 
     #[inline(always)]
     fn burst_limit(&self) -> u32 {
-        if self.evicted[0] | self.evicted[1] == 0 {
-            MAX_BURST_LEVEL
-        } else {
-            PROTECTED
-        }
+        if self.evicted[0] | self.evicted[1] == 0 { MAX_BURST_LEVEL } else { PROTECTED }
     }
 
     /// The access data after a use.

@@ -5,11 +5,11 @@
 //! Integers and short strings are stored inline. A body for another value may own memory, and must then be written
 //! exactly once.
 
-use super::{Stored, BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STORED, STREAM};
+use super::{BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STORED, STREAM, Stored};
 use crate::bytes::copy_bytes;
 use crate::bytes::number::parse_i64;
 use crate::keyspace::{Str, Value};
-use std::mem::{size_of, MaybeUninit};
+use std::mem::{MaybeUninit, size_of};
 
 /// A value that is ready to be written into a block.
 #[derive(Clone, Copy)]

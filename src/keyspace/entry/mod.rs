@@ -26,7 +26,7 @@ pub(super) use body::{Body, Scratch};
 pub use string::StringMut;
 
 use super::value::{StrRef, ValueRef};
-use super::{Str, Value, STORES_VALUES};
+use super::{STORES_VALUES, Str, Value};
 use crate::bytes::copy_bytes;
 use crate::memory::{Mover, Relocate};
 use crate::structures::dict::Keyed;
@@ -38,8 +38,8 @@ use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::Stream;
 use body::{length_size, read_length, write_bytes};
-use std::alloc::{alloc, dealloc, handle_alloc_error, realloc, Layout};
-use std::mem::{align_of, size_of, ManuallyDrop};
+use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
+use std::mem::{ManuallyDrop, align_of, size_of};
 use std::ptr::{self, NonNull};
 use stored::Stored;
 

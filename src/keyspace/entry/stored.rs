@@ -3,7 +3,7 @@
 
 use super::body::{Body, Scratch};
 use super::{Entry, NEVER, STORED};
-use crate::keyspace::stored::{Reference, Type, IS_BUILT};
+use crate::keyspace::stored::{IS_BUILT, Reference, Type};
 use crate::keyspace::{Value, ValueRef};
 
 /// The value part of an entry of kind [`STORED`].

@@ -2,8 +2,8 @@
 //! in the same allocation as its key, so a write may reallocate the entry. A string that is appended to or modified in
 //! place first moves to its own buffer, which can keep spare capacity.
 
-use super::body::{width, Body, Scratch};
-use super::{Entry, BUFFER};
+use super::body::{Body, Scratch, width};
+use super::{BUFFER, Entry};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::value::StrRef;
 

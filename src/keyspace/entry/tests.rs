@@ -1,8 +1,8 @@
 //! Tests of the memory layout of entries.
 
 use super::*;
-use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::bytes::Rng;
+use crate::bytes::number::{I64_TEXT, format_i64};
 use crate::structures::list::List;
 use crate::structures::list::{End, Fill};
 

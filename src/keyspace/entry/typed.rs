@@ -3,7 +3,7 @@
 
 use super::super::database::Place;
 use super::stored::not_loaded;
-use super::{Entry, StringMut, BUFFER, HASH, LIST, SET, SORTED_SET, STREAM};
+use super::{BUFFER, Entry, HASH, LIST, SET, SORTED_SET, STREAM, StringMut};
 use crate::keyspace::{Keys, StrRef, Value};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;

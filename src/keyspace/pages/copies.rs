@@ -3,8 +3,8 @@
 //! A copy is a flagged entry in its segment's hash table, so handlers read it like any other. Copies are dropped by the
 //! CLOCK algorithm: the segments take turns, and a copy that was used again survives one turn.
 
-use super::{order_of, Counts, PageTable, Traits};
-use crate::keyspace::database::{place, Place};
+use super::{Counts, PageTable, Traits, order_of};
+use crate::keyspace::database::{Place, place};
 use crate::keyspace::entry::{COPY, NEVER, REUSED};
 use crate::keyspace::{Entry, Handle, Keys, Keyspace, Order, SEGMENTS};
 use crate::memory::{copy_sparing, is_room_for, push_sparing, sparing};

@@ -25,7 +25,7 @@ pub use table::{Blob, Counts, PageTable, Traits};
 use super::segment_set::SegmentSet;
 use super::{Database, Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::bytes::key_slot;
-use crate::memory::{room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, room_for};
 use std::cell::{Cell, RefCell};
 
 /// The position after the last [`order_of`].
@@ -109,11 +109,7 @@ impl Database {
     /// The number of paged keys without a copy.
     #[inline]
     pub fn absent_keys(&self) -> usize {
-        if self.has_pages() {
-            (self.pages.counts.keys as usize).saturating_sub(self.pages.copies)
-        } else {
-            0
-        }
+        if self.has_pages() { (self.pages.counts.keys as usize).saturating_sub(self.pages.copies) } else { 0 }
     }
 
     /// The number of those that have a TTL.

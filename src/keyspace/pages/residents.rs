@@ -3,12 +3,12 @@
 //! A merge rewrites each page that gets a key, so it takes all that a segment has, and the segments take turns. A hot key
 //! goes too, and costs one read to come back.
 
-use super::{order_of, PageTable, ORDER_END};
+use super::{ORDER_END, PageTable, order_of};
 use crate::bytes::crc16::hash_tag;
 use crate::bytes::hash_bytes;
 use crate::keyspace::database::Place;
-use crate::keyspace::{position_of, Entry, Handle, Keyspace, Reference, MIN_STORED, SEGMENTS};
-use crate::memory::{room_for, RESERVE};
+use crate::keyspace::{Entry, Handle, Keyspace, MIN_STORED, Reference, SEGMENTS, position_of};
+use crate::memory::{RESERVE, room_for};
 use crate::structures::order::sort_by_key;
 
 /// The most keys of one merge, or of one step of a walk.

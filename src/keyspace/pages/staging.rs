@@ -4,7 +4,7 @@
 //! they record are therefore *set aside*, which is safe because a replay never reads them. The usual tables hold only staged
 //! keys, and a replay loads from those. After the log, each segment's staged keys return to memory, and its own table is put back.
 
-use super::{allocate_tables, DatabasePages, PageTable};
+use super::{DatabasePages, PageTable, allocate_tables};
 use crate::keyspace::{Keyspace, SEGMENTS};
 
 impl Keyspace {

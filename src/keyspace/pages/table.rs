@@ -10,10 +10,9 @@
 //! ```
 
 use super::{CopyInfo, TableError};
-use crate::bytes::as_arrays;
-use crate::keyspace::entry::NEVER;
 use crate::keyspace::Entry;
-use crate::memory::{copy_sparing, Mover, Relocate};
+use crate::keyspace::entry::NEVER;
+use crate::memory::{Mover, Relocate, copy_sparing};
 
 const HEADER_WORDS: usize = 21;
 const AMENDMENT_BYTES: usize = 8;
@@ -158,7 +157,7 @@ impl PageTable {
 
     /// The index and the value of each replaced word, oldest first.
     pub fn amendments(&self) -> impl Iterator<Item = (usize, u32)> + '_ {
-        let pairs = as_arrays(&self.amendments).iter().map(|&bytes| u64::from_le_bytes(bytes));
+        let pairs = self.amendments.as_chunks().0.iter().map(|&bytes| u64::from_le_bytes(bytes));
         pairs.map(|pair| (pair as u32 as usize, (pair >> 32) as u32))
     }
 
@@ -225,7 +224,7 @@ impl PageTable {
     /// Reads a table and its position off the front of `bytes`.
     pub fn decode(bytes: &mut &[u8]) -> Result<(usize, PageTable), TableError> {
         let (header, rest) = bytes.split_first_chunk::<{ 4 * HEADER_WORDS }>().ok_or(TableError::Corrupt)?;
-        let words = as_arrays(header);
+        let (words, _) = header.as_chunks();
         let word = |index: usize| u32::from_le_bytes(words[index]);
         let pair = |index: usize| u64::from(word(index + 1)) << 32 | u64::from(word(index));
         let (amendments, rest) = rest.split_at_checked(word(20) as usize).ok_or(TableError::Corrupt)?;

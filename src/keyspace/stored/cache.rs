@@ -5,10 +5,10 @@
 //! An `auto` policy also keeps the values that it ranks above one of the next few in the queue.
 
 use super::reference::{FRESH, REUSED};
-use super::{Reference, MIN_STORED};
-use crate::keyspace::database::{place, Place};
+use super::{MIN_STORED, Reference};
+use crate::keyspace::database::{Place, place};
 use crate::keyspace::{Entry, Keys, Keyspace, Value, ValueRef};
-use crate::memory::{push_sparing, sparing, Mover, Relocate};
+use crate::memory::{Mover, Relocate, push_sparing, sparing};
 use crate::structures::order::sort_by_key;
 use std::collections::VecDeque;
 

@@ -5,7 +5,7 @@
 
 use super::Reference;
 use crate::keyspace::{Keyspace, Value, ValueRef};
-use crate::memory::{push_sparing, Mover, Relocate};
+use crate::memory::{Mover, Relocate, push_sparing};
 use crate::structures::parts::{Address, StoredError};
 
 /// The most index pages and stored roots that one step reads.

@@ -30,7 +30,7 @@ pub use cache::Handle;
 pub use marking::LoadValue;
 pub use reclaim::SweepReader;
 pub(super) use reference::Type;
-pub use reference::{Reference, REFERENCE_BYTES};
+pub use reference::{REFERENCE_BYTES, Reference};
 
 use super::Counts;
 use crate::structures::parts::PartStore;

@@ -4,12 +4,12 @@
 //! A root's parts count as live while its key has them, twice if a copy shares them. Afterwards they are orphans. A wrong
 //! total therefore only moves a sweep, which counts again.
 
-use super::{Disk, Handle, Reference, StoredValues, IS_BUILT};
+use super::{Disk, Handle, IS_BUILT, Reference, StoredValues};
 use crate::keyspace::{Entry, Keys, Keyspace, ValueRef};
-use crate::memory::{push_sparing, Mover, Relocate};
+use crate::memory::{Mover, Relocate, push_sparing};
 use crate::structures::list::List;
 use crate::structures::parts::sorted::Flusher;
-use crate::structures::parts::{is_foldable, Blobs, PartStore, Pin, Root, Sizes, Splice};
+use crate::structures::parts::{Blobs, PartStore, Pin, Root, Sizes, Splice, is_foldable};
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::Stream;
 

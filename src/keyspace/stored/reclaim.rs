@@ -13,7 +13,7 @@
 use super::marking::{LoadValue, Marking};
 use super::{Disk, Reference, StoredValues};
 use crate::keyspace::{Blob, Database, Keyspace};
-use crate::memory::{push_sparing, room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, push_sparing, room_for};
 
 /// A sweep is due when the orphans have this fraction of the size of the live values.
 const ORPHAN_SHARE: u64 = 8;

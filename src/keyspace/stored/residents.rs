@@ -4,7 +4,7 @@
 //! A few values that must stay are listed instead of flagged, or every command in a full database would scan their segments.
 
 use super::scan::SparseScan;
-use super::{Handle, Reference, IS_BUILT};
+use super::{Handle, IS_BUILT, Reference};
 use crate::bytes::hash_bytes;
 use crate::keyspace::database::Place;
 use crate::keyspace::{Entry, Keyspace};

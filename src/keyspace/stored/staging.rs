@@ -3,7 +3,7 @@
 //! There is no log yet, so nothing in the store refers to a staged value, and a crash leaves the store's data as it was. A
 //! snapshot of the whole keyspace commits the staged values once loading has succeeded.
 
-use super::{Reference, StoredValues, IS_BUILT};
+use super::{IS_BUILT, Reference, StoredValues};
 use crate::keyspace::Keyspace;
 
 #[derive(Clone, Copy)]

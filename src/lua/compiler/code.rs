@@ -5,7 +5,7 @@
 //! reads a variable, and when.
 
 use super::lexer::{Lexer, Syntax};
-use crate::lua::function::{Code, Local, Op, Proto, CONSTANT, LIST_CHUNK};
+use crate::lua::function::{CONSTANT, Code, LIST_CHUNK, Local, Op, Proto};
 use crate::lua::table::Table;
 use crate::lua::value::Value;
 use std::rc::Rc;
@@ -703,13 +703,13 @@ impl Compiler<'_> {
     /// Emits `e .. other`, where `e` is in a register. A chain of concatenations becomes one instruction.
     pub fn concat(&mut self, e: &mut Expr, other: &mut Expr) -> Done {
         self.resolve_value(other)?;
-        if let (Place::Open(pc), Place::Register(first)) = (other.place, e.place) {
-            if self.at(pc).op == Op::Concat {
-                self.release_expr(e);
-                self.at(pc).b = first as u16;
-                e.place = other.place;
-                return Ok(());
-            }
+        if let (Place::Open(pc), Place::Register(first)) = (other.place, e.place)
+            && self.at(pc).op == Op::Concat
+        {
+            self.release_expr(e);
+            self.at(pc).b = first as u16;
+            e.place = other.place;
+            return Ok(());
         }
         self.put_next(other)?;
         self.arithmetic(Op::Concat, e, other)

@@ -319,11 +319,7 @@ impl<'a> Lexer<'a> {
                 b'.' => {
                     self.save();
                     if self.accept(b'.') {
-                        if self.accept(b'.') {
-                            Token::Dots
-                        } else {
-                            Token::Concat
-                        }
+                        if self.accept(b'.') { Token::Dots } else { Token::Concat }
                     } else if self.current().is_some_and(|byte| byte.is_ascii_digit()) {
                         return self.number();
                     } else {
@@ -380,11 +376,7 @@ impl<'a> Lexer<'a> {
             self.save();
             count += 1;
         }
-        if self.current() == Some(bracket) {
-            count
-        } else {
-            -count - 1
-        }
+        if self.current() == Some(bracket) { count } else { -count - 1 }
     }
 
     fn long_string(&mut self, level: i32, comment: bool) -> Result<(), Syntax> {

@@ -7,7 +7,7 @@ mod code;
 mod lexer;
 mod statements;
 
-use super::function::{pack_size, Op, Proto, LIST_CHUNK};
+use super::function::{LIST_CHUNK, Op, Proto, pack_size};
 use super::heap::{Fault, Heap};
 use super::value::Value;
 use code::{Builder, Compiler, Expr, Place};

@@ -1,6 +1,6 @@
 //! Parses statements. Each one is split into continuations wherever it contains an expression or a block.
 
-use super::code::{Block, Expr, Place, NO_JUMP};
+use super::code::{Block, Expr, NO_JUMP, Place};
 use super::lexer::{Syntax, Token};
 use super::{Done, Parser, Step};
 use crate::lua::function::Op;

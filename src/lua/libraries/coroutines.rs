@@ -4,7 +4,7 @@
 use super::{Native, Task};
 use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::Fault;
-use crate::lua::machine::{Machine, MAIN, MARGIN, WINDOW};
+use crate::lua::machine::{MAIN, MARGIN, Machine, WINDOW};
 use crate::lua::thread::{Status, Thread};
 use crate::lua::value::Value;
 

@@ -144,11 +144,7 @@ impl Directive {
 /// Converts a double to C's `unsigned long` the way x86 does.
 pub(super) fn unsigned(value: f64) -> u64 {
     const HALF: f64 = 9_223_372_036_854_775_808.0;
-    if value >= HALF {
-        integer(value - HALF) as u64 ^ 1 << 63
-    } else {
-        integer(value) as u64
-    }
+    if value >= HALF { integer(value - HALF) as u64 ^ 1 << 63 } else { integer(value) as u64 }
 }
 
 fn push_quoted(heap: &Heap, out: &mut Vec<u8>, text: &[u8]) -> Result<(), Fault> {

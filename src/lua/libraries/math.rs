@@ -1,7 +1,7 @@
 //! The `math` library and `os.clock`. `math.random` uses the drand48 generator as Redis does, so a seed yields the same
 //! sequence on every platform.
 
-use super::{integer, Run};
+use super::{Run, integer};
 use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::Fault;
 use crate::lua::machine::Machine;

@@ -196,11 +196,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<(), Fault> {
 /// Converts a number to an integer as a C cast does on x86: NaN and out-of-range values become `i64::MIN`.
 pub(crate) fn integer(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
-    if (-END..END).contains(&number) {
-        number as i64
-    } else {
-        i64::MIN
-    }
+    if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
 impl Machine {
@@ -251,11 +247,7 @@ impl Machine {
     /// The argument at a one-based position, or `nil` if it is missing.
     #[inline]
     pub(crate) fn argument(&self, arguments: Arguments, number: u32) -> Value {
-        if number <= arguments.count {
-            self.thread.stack[(arguments.function + number) as usize]
-        } else {
-            Value::NIL
-        }
+        if number <= arguments.count { self.thread.stack[(arguments.function + number) as usize] } else { Value::NIL }
     }
 
     /// Raises "bad argument #1 to 'name' (…)".

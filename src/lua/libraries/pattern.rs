@@ -374,11 +374,7 @@ impl Matcher {
 
     /// The number of captures. If `whole` is set and there are none, the entire match counts as one.
     pub fn count(&self, whole: bool) -> usize {
-        if self.level == 0 && whole {
-            1
-        } else {
-            self.level
-        }
+        if self.level == 0 && whole { 1 } else { self.level }
     }
 
     /// Returns a capture of the match `start..end`. Without captures, index 0 is the entire match.

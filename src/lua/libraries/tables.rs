@@ -38,11 +38,7 @@ fn item(machine: &Machine, table: Value, at: i32) -> Value {
 
 /// Keeps a function that has already moved items from being called again after a failed allocation.
 fn without_retry(fault: Fault) -> Fault {
-    if fault == Fault::Memory {
-        Fault::Exhausted
-    } else {
-        fault
-    }
+    if fault == Fault::Memory { Fault::Exhausted } else { fault }
 }
 
 /// Sets an item while rearranging a table.

@@ -6,7 +6,7 @@
 //! change that a patch cannot hold, such as a RENAME between segments.
 
 use super::patches::{Carried, FRAME_OVERHEAD};
-use super::{is_deferrable, positions, Journal, Note, OnDemand, PatchWriter, Patches};
+use super::{Journal, Note, OnDemand, PatchWriter, Patches, is_deferrable, positions};
 use crate::keyspace::{Change, Keyspace, SEGMENTS};
 use crate::memory::{Mover, Relocate};
 use crate::persist::manifest::{Chunk, Manifest};
@@ -257,7 +257,7 @@ impl OnDemand {
             }
         };
         let fates: Vec<Fate> = self.chunks.iter().zip(self.journal_sizes()).map(fate).collect();
-        for (chunk, _) in self.chunks.iter().zip(&fates).filter(|(_, &fate)| fate == Fate::Rewritten) {
+        for (chunk, _) in self.chunks.iter().zip(&fates).filter(|&(_, &fate)| fate == Fate::Rewritten) {
             self.value_reads.forget(chunk);
         }
         space.tracker.set_pinned(space.tracker.all(), false);

@@ -6,7 +6,7 @@
 //! can therefore be selected and concatenated freely.
 
 use crate::keyspace::SEGMENTS;
-use crate::memory::{leaving, RESERVE};
+use crate::memory::{RESERVE, leaving};
 use crate::persist::extended::is_extended_effect;
 use crate::persist::frame;
 use std::ops::Range;

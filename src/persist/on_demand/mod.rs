@@ -25,7 +25,7 @@ mod patches;
 mod value_reads;
 
 use super::manifest::{Chunk, Manifest};
-use crate::keyspace::{position_of, Entry, Keyspace, Summary, SEGMENTS};
+use crate::keyspace::{Entry, Keyspace, SEGMENTS, Summary, position_of};
 use std::ops::Range;
 
 pub(super) use checkpoint::Fate;
@@ -90,20 +90,12 @@ pub(crate) struct MaybeOnDemand(pub Option<OnDemand>);
 impl MaybeOnDemand {
     #[inline(always)]
     pub fn as_ref(&self) -> Option<&OnDemand> {
-        if IS_BUILT {
-            self.0.as_ref()
-        } else {
-            None
-        }
+        if IS_BUILT { self.0.as_ref() } else { None }
     }
 
     #[inline(always)]
     pub fn as_mut(&mut self) -> Option<&mut OnDemand> {
-        if IS_BUILT {
-            self.0.as_mut()
-        } else {
-            None
-        }
+        if IS_BUILT { self.0.as_mut() } else { None }
     }
 
     #[inline(always)]
@@ -197,7 +189,7 @@ impl OnDemand {
     }
 
     /// The keys of a loaded chunk.
-    pub fn entries<'a>(&self, index: usize, space: &'a Keyspace) -> impl Iterator<Item = &'a Entry> {
+    pub fn entries<'a>(&self, index: usize, space: &'a Keyspace) -> impl Iterator<Item = &'a Entry> + use<'a> {
         positions(&self.chunks[index], space).flat_map(|at| space.database(at / SEGMENTS).segment(at % SEGMENTS))
     }
 

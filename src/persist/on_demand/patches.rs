@@ -8,10 +8,10 @@
 
 use super::{OnDemand, Reader};
 use crate::memory::leaving;
-use crate::persist::frame::{self, Kind, HEAD};
-use crate::persist::manifest::{part_name, part_names, Manifest};
-use crate::persist::snapshot::Object;
 use crate::persist::CHUNKS;
+use crate::persist::frame::{self, HEAD, Kind};
+use crate::persist::manifest::{Manifest, part_name, part_names};
+use crate::persist::snapshot::Object;
 use std::ops::Range;
 
 /// Bytes that a frame adds to its records.

@@ -6,7 +6,7 @@
 
 use super::OnDemand;
 use crate::keyspace::Keyspace;
-use crate::memory::{sparing, Mover, Relocate};
+use crate::memory::{Mover, Relocate, sparing};
 use crate::persist::manifest::Chunk;
 use std::ops::Range;
 

@@ -11,8 +11,8 @@ use super::keys::KeyLoader;
 use super::replay::Replayer;
 use super::{Failure, Target, WINDOW};
 use crate::memory::room_for;
-use crate::persist::frame::Kind;
 use crate::persist::OnDemand;
+use crate::persist::frame::Kind;
 
 /// Why a chunk was not loaded. It stays unloaded, and loading it can be tried again.
 pub enum LoadError {

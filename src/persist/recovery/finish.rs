@@ -4,10 +4,10 @@
 //! interrupted, and picks object numbers that were never used. If data was discarded or evicted while loading, memory
 //! differs from the store, so the next snapshot must rewrite everything.
 
-use super::{log_number, Recovery, Report};
+use super::{Recovery, Report, log_number};
 use crate::keyspace::Keyspace;
 use crate::persist::manifest::{Chunk, Manifest};
-use crate::persist::{Persistence, CHUNKS, RESERVE};
+use crate::persist::{CHUNKS, Persistence, RESERVE};
 
 /// The state from which [`Persistence`] continues.
 pub(in crate::persist) struct Recovered {

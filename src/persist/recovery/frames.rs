@@ -6,7 +6,7 @@
 //! read twice: once for the checksum, and once for its contents.
 
 use crate::memory::sparing;
-use crate::persist::frame::{self, Kind, HEAD};
+use crate::persist::frame::{self, HEAD, Kind};
 use crate::rdb::crc64;
 
 /// Frames up to this size are buffered, and read only once.

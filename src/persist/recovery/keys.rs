@@ -7,10 +7,10 @@
 use super::evict::Evictor;
 use super::frames::Body;
 use super::{Failure, Target};
-use crate::keyspace::{Keyspace, Reference, Value, REFERENCE_BYTES, SEGMENTS};
+use crate::keyspace::{Keyspace, REFERENCE_BYTES, Reference, SEGMENTS, Value};
 use crate::memory::CompactableHeap;
-use crate::persist::{frame, VERSION};
-use crate::rdb::{types, Damage, Decoder, Input, Kind, Name, Reader};
+use crate::persist::{VERSION, frame};
+use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader, types};
 
 /// A key whose value has not been read completely.
 struct PartialKey {

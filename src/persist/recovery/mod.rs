@@ -19,11 +19,11 @@ mod shortage;
 
 use super::frame::{FrameError, Kind};
 use super::log::Header;
-use super::manifest::{part_names, Chunk, Found, Manifest};
-use super::on_demand::{Patches, IS_BUILT};
-use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
+use super::manifest::{Chunk, Found, Manifest, part_names};
+use super::on_demand::{IS_BUILT, Patches};
+use super::{CHUNKS, LOGS, MANIFEST, OnDemand, Store};
 use crate::keyspace::{Keyspace, Ledger, SEGMENTS};
-use crate::memory::{note_stored, CompactableHeap, Usage, SMALL_INSTANCE};
+use crate::memory::{CompactableHeap, SMALL_INSTANCE, Usage, note_stored};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
 use evict::Evictor;

@@ -1,7 +1,7 @@
 //! Recovers the page tables of `maxstorage` (see `keyspace::pages`). The pages themselves are read only for salvaging and staging.
 
 use super::shortage::Shortage;
-use super::{too_few_databases, Cause, Damaged, Failure, Recovery, Target};
+use super::{Cause, Damaged, Failure, Recovery, Target, too_few_databases};
 use crate::keyspace::{Keyspace, TableError};
 use crate::persist::MANIFEST;
 

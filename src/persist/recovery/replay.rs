@@ -8,8 +8,8 @@ use super::evict::{Evictor, LONG_NAME};
 use super::frames::Body;
 use super::{Failure, Target};
 use crate::memory::push_sparing;
-use crate::persist::frame::{self, Kind};
 use crate::persist::Note;
+use crate::persist::frame::{self, Kind};
 use crate::rdb::{Input, UNIT};
 use crate::resp::{Args, Span};
 

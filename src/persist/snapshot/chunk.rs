@@ -5,12 +5,12 @@
 //! any byte, and each part is handed out for writing as soon as it is full.
 
 use super::Object;
-use crate::keyspace::{Cut, Entry, Keyspace, Summary, REFERENCE_BYTES, SEGMENTS};
+use crate::keyspace::{Cut, Entry, Keyspace, REFERENCE_BYTES, SEGMENTS, Summary};
 use crate::memory::{leaving, reserve_urgently};
 use crate::persist::extended::is_extended_type;
 use crate::persist::frame::{self, Kind};
-use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk};
-use crate::rdb::{dump_in_pieces, types, Piece, SegmentCursor, Writer};
+use crate::persist::manifest::{Chunk, chunk_name, part_name, part_names};
+use crate::rdb::{Piece, SegmentCursor, Writer, dump_in_pieces, types};
 use std::ops::Range;
 
 /// A frame ends once it has this many bytes.
@@ -26,7 +26,7 @@ const FRAME_HEADER: usize = 24;
 const DUMP_FOOTER: usize = 10;
 
 /// The fields between a key and its value.
-fn metadata(entry: &Entry) -> impl serde::Serialize {
+fn metadata(entry: &Entry) -> impl serde::Serialize + use<> {
     (entry.expire_at(), entry.access())
 }
 

@@ -13,12 +13,12 @@
 //! never has a hole, and a failed write can be repeated.
 
 use super::spill::FrameBytes;
-use super::{Fsync, Settings, RETRY_MS};
+use super::{Fsync, RETRY_MS, Settings};
 use crate::keyspace::Disk;
-use crate::memory::{is_room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, is_room_for};
 use crate::persist::manifest::{names, part_name};
 use crate::persist::recovery::Recovered;
-use crate::persist::{LogBuffer, Operation, Store, Write, LOGS};
+use crate::persist::{LOGS, LogBuffer, Operation, Store, Write};
 use std::rc::Rc;
 
 /// The size of a log object in a store that cannot append. The last object of a frame may be almost twice as large.

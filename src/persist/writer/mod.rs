@@ -43,16 +43,16 @@ pub(super) use snapshots::CHUNK;
 pub(crate) use snapshotter::Reason;
 pub use spill::Spill;
 
+use super::Store;
 use super::manifest::Manifest;
 use super::on_demand::{MaybeOnDemand, Patches};
 use super::recovery::Recovered;
-use super::Store;
 use crate::keyspace::Keyspace;
 use crate::memory::{Mover, Relocate, Usage};
 use erasure::Erasure;
 use garbage::Garbage;
 use history::History;
-use log_writer::{LogWriter, LARGE_BUFFER};
+use log_writer::{LARGE_BUFFER, LogWriter};
 use postponement::Postponement;
 use queue::WriteQueue;
 use quota::Quota;

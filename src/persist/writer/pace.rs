@@ -10,7 +10,7 @@
 //!    snapshot at once. For any other store, writes are paused until the snapshot has been encoded.
 
 use super::history::Failure;
-use super::snapshotter::{Running, LARGE_SLICE, MAX_QUEUED};
+use super::snapshotter::{LARGE_SLICE, MAX_QUEUED, Running};
 use super::{Persistence, Reason};
 use crate::keyspace::{Cut, Keyspace, Lost, SEGMENTS};
 use crate::persist::snapshot::Slice;
@@ -65,11 +65,7 @@ impl Pace {
 
     /// The size of the largest key that a snapshot for a synchronous store copies.
     pub(super) fn copy_limit(&self) -> usize {
-        if self.urgent.len() < MAX_URGENT {
-            LARGE_KEY
-        } else {
-            usize::MAX
-        }
+        if self.urgent.len() < MAX_URGENT { LARGE_KEY } else { usize::MAX }
     }
 }
 

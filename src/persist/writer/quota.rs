@@ -13,10 +13,10 @@
 use super::garbage::Garbage;
 use super::history::Failure;
 use super::queue::Step;
-use super::{Fsync, Persistence, Reason, Settings, RETRY_MS};
+use super::{Fsync, Persistence, RETRY_MS, Reason, Settings};
 use crate::keyspace::Keyspace;
 use crate::memory::room_for;
-use crate::persist::{Operation, Store, Write, RESERVE};
+use crate::persist::{Operation, RESERVE, Store, Write};
 
 /// The size of an object of the reserve. A store that is smaller than this gets none.
 const RESERVE_BYTES: usize = 1 << 20;

@@ -15,7 +15,7 @@
 use super::history::Failure;
 use super::log_writer::LARGE_BUFFER;
 use super::queue::Step;
-use super::{Fsync, Persistence, Reason, LOG_PART};
+use super::{Fsync, LOG_PART, Persistence, Reason};
 use crate::keyspace::{Keyspace, STORES_VALUES};
 use crate::persist::{Action, Operation, Replies, Store, Write};
 

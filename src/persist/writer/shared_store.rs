@@ -5,9 +5,9 @@
 //! referring to it. Until then it is *leaving*. A writer reads the manifest before it replaces it, because the chunks
 //! of another writer's manifest must leave too.
 
+use super::Persistence;
 use super::history::Failure;
 use super::snapshotter::Phase;
-use super::Persistence;
 use crate::keyspace::Keyspace;
 use crate::persist::manifest::{Chunk, Found, Manifest};
 use crate::persist::{CHUNKS, MANIFEST};

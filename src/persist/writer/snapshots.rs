@@ -6,8 +6,8 @@
 
 use super::history::Failure;
 use super::queue::Step;
-use super::snapshotter::{Phase, Running, LARGE_SLICE};
-use super::{Dormancy, Persistence, Reason, RETRY_MS};
+use super::snapshotter::{LARGE_SLICE, Phase, Running};
+use super::{Dormancy, Persistence, RETRY_MS, Reason};
 use crate::keyspace::{Cut, Keyspace};
 use crate::memory::largest_stored;
 use crate::persist::manifest::Manifest;

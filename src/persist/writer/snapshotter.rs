@@ -11,7 +11,7 @@ use crate::keyspace::{Cut, Keyspace};
 use crate::memory::{Mover, Relocate};
 use crate::persist::manifest::Manifest;
 use crate::persist::snapshot::{Object, Plan};
-use crate::persist::{Operation, Store, Write, MANIFEST};
+use crate::persist::{MANIFEST, Operation, Store, Write};
 
 /// The bytes that one tick encodes, which takes about a millisecond.
 const SLICE: usize = 48 << 10;

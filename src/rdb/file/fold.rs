@@ -5,7 +5,7 @@
 
 use crate::keyspace::StoredValues;
 use crate::rdb::StoredError;
-use crate::structures::parts::{next_step, Root, Sizes, Step};
+use crate::structures::parts::{Root, Sizes, Step, next_step};
 
 /// Runs all steps that a root needs. Its parts count as live, unless it `is_beside` the keyspace that owns the store. After an
 /// error, the root is intact and the call can be repeated.

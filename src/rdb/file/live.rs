@@ -5,7 +5,7 @@
 //! while it is being written.
 
 use super::super::parts::reserve_piece;
-use super::super::{crc64, estimated_size, load_value, pages, part_encoder, Progress, StoredError, Writer, UNIT};
+use super::super::{Progress, StoredError, UNIT, Writer, crc64, estimated_size, load_value, pages, part_encoder};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS, STORES_VALUES};

@@ -30,7 +30,7 @@ mod tests;
 mod write;
 
 pub use live::{ExportError, LiveWriter};
-pub use range::{RangePiece, END_POSITION};
+pub use range::{END_POSITION, RangePiece};
 pub use read::{FileReader, Report};
 pub use write::FileWriter;
 

@@ -6,9 +6,9 @@
 use super::super::pages::walk_within;
 use super::super::parts::reserve_piece;
 use super::super::stored::StoredBytes;
-use super::super::{estimated_size, Progress, StoredError, Writer};
+use super::super::{Progress, StoredError, Writer, estimated_size};
 use super::ops;
-use crate::keyspace::{order_of, Entry, Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{Entry, Keyspace, ORDER_END, SEGMENTS, SLOT_SHIFT, order_of};
 use crate::memory::{copy_sparing, push_sparing};
 use crate::structures::order::sort_by_key;
 use std::ops::{Range, RangeInclusive};

@@ -6,13 +6,13 @@
 //!
 //! With `maxstorage`, a large list, stream or sorted set moves to the store as it arrives: see `fold.rs`.
 
-use super::super::skip::{metadata_class, Skipper};
-use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
-use super::super::{versions, FOOTER, NEWEST, UNIT};
+use super::super::skip::{Skipper, metadata_class};
+use super::super::{Damage, Decoder, Input, Kind, Name, Reader, crc64, dump, read::module_name, seal, types};
+use super::super::{FOOTER, NEWEST, UNIT, versions};
 use super::fold::{fold, orphan, written_bytes};
-use super::{ops, MAGIC, VALKEY_MAGIC};
+use super::{MAGIC, VALKEY_MAGIC, ops};
 use crate::bytes::number::I64_TEXT;
-use crate::keyspace::{Changes, Expiry, Keyspace, StoredValues, Value, STORES_VALUES};
+use crate::keyspace::{Changes, Expiry, Keyspace, STORES_VALUES, StoredValues, Value};
 use crate::memory::{can_allocate_block, sparing};
 use crate::structures::parts::Root;
 
@@ -225,11 +225,7 @@ impl FileReader {
         (self.offset, self.needed) = (self.offset + start as u64, reader.needed());
         input.consume(start, wanted as usize);
         self.input = input;
-        if is_truncated {
-            Ok(None)
-        } else {
-            Err(damage)
-        }
+        if is_truncated { Ok(None) } else { Err(damage) }
     }
 
     /// Leaves the parts of an incomplete value to a sweep, because the rest of the file will not be read.
@@ -434,11 +430,7 @@ impl FileReader {
             }
             space.stored.request_sweep();
         }
-        if is_wanted {
-            Ok(())
-        } else {
-            Err(Damage::new(self.key_offset, Kind::DuplicateKey))
-        }
+        if is_wanted { Ok(()) } else { Err(Damage::new(self.key_offset, Kind::DuplicateKey)) }
     }
 
     /// Stores the current key, unless it is empty or has expired. Returns false if it is an unwanted duplicate.

@@ -1,7 +1,7 @@
 //! Tests of RDB files: built byte by byte from the published format, written by [`FileWriter`], and corrupted.
 
 use super::super::tests::{any_value, every_encoding, shown, string};
-use super::super::{crc64, dump, open, restore, types, Damage, Kind, Writer, NEWEST};
+use super::super::{Damage, Kind, NEWEST, Writer, crc64, dump, open, restore, types};
 use super::*;
 use crate::bytes::Rng;
 use crate::keyspace::{Expiry, Keyspace, Order, Policy, Used};

@@ -5,9 +5,9 @@
 //! once padded to the announced length.
 
 use super::super::libraries::write_libraries;
-use super::super::{crc64, stream, version_for, Piece, SegmentCursor, Writer, WRITTEN, WRITTEN_FIELDS};
-use super::{ops, MAGIC, VALKEY_MAGIC};
-use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, ValueRef, SEGMENTS};
+use super::super::{Piece, SegmentCursor, WRITTEN, WRITTEN_FIELDS, Writer, crc64, stream, version_for};
+use super::{MAGIC, VALKEY_MAGIC, ops};
+use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, SEGMENTS, ValueRef};
 use crate::memory::can_reserve;
 
 /// The size of the trailer: the EOF opcode and the checksum.

@@ -9,9 +9,8 @@
 //! A page covers the orders up to those of the next one. Its ID is 0 once all its records are dead and it is deleted.
 
 use super::record::Record;
-use super::{read, Kind, Outcome};
-use crate::bytes::as_arrays;
-use crate::keyspace::{Blob, Keyspace, PageTable, ORDER_END};
+use super::{Kind, Outcome, read};
+use crate::keyspace::{Blob, Keyspace, ORDER_END, PageTable};
 use crate::rdb::StoredError;
 use std::ops::Range;
 
@@ -71,18 +70,18 @@ impl Directory {
     }
 
     fn parse(mut bytes: Vec<u8>, table: &PageTable) -> Option<Self> {
-        let (count, words) = as_arrays(&bytes).split_last()?;
+        let (count, words) = bytes.as_chunks().0.split_last()?;
         let pages = u32::from_le_bytes(*count) as usize;
         let records = words.len().checked_sub(pages.checked_mul(PAGE_WORDS)?)?;
         for (index, word) in table.amendments() {
-            bytes.chunks_exact_mut(4).nth(index)?.copy_from_slice(&word.to_le_bytes());
+            bytes.as_chunks_mut::<4>().0.get_mut(index)?.copy_from_slice(&word.to_le_bytes());
         }
         (pages > 0).then_some(Directory { bytes, records, pages })
     }
 
     #[inline(always)]
     fn word(&self, index: usize) -> u32 {
-        u32::from_le_bytes(as_arrays(&self.bytes)[index])
+        u32::from_le_bytes(self.bytes.as_chunks().0[index])
     }
 
     fn pair(&self, index: usize) -> u64 {
@@ -113,7 +112,7 @@ impl Directory {
 
     /// The number of the page that covers an order.
     pub(super) fn page_of(&self, order: u64) -> usize {
-        let pages = as_arrays::<PAGE_INFO_BYTES>(&self.bytes[4 * self.records..]);
+        let (pages, _) = self.bytes[4 * self.records..].as_chunks::<PAGE_INFO_BYTES>();
         pages
             .partition_point(|&[a, b, c, d, ..]| u64::from(u32::from_le_bytes([a, b, c, d])) <= order)
             .saturating_sub(1)
@@ -121,7 +120,7 @@ impl Directory {
 
     /// The words of a page's records. The last byte of each is its fingerprint.
     pub(super) fn words(&self, page: &PageInfo) -> &[[u8; 4]] {
-        &as_arrays(&self.bytes)[page.records.clone()]
+        &self.bytes.as_chunks().0[page.records.clone()]
     }
 
     pub(super) fn live_count(&self, page: &PageInfo) -> usize {
@@ -156,14 +155,16 @@ impl Directory {
     }
 
     /// The live records in the result of [`Directory::read_page`].
-    pub(super) fn live<'a>(&'a self, page: &PageInfo, mut bytes: &'a [u8]) -> impl Iterator<Item = Live<'a>> {
+    pub(super) fn live<'a>(&'a self, page: &PageInfo, mut bytes: &'a [u8]) -> impl Iterator<Item = Live<'a>> + use<'a> {
         let mut indexes = page.records.clone();
-        std::iter::from_fn(move || loop {
-            let index = indexes.next()?;
-            let record = Record::take(&mut bytes)?;
-            let word = self.word(index);
-            if word >> 24 != 0 {
-                return Some(Live { record, index, access: word & 0xFF_FFFF });
+        std::iter::from_fn(move || {
+            loop {
+                let index = indexes.next()?;
+                let record = Record::take(&mut bytes)?;
+                let word = self.word(index);
+                if word >> 24 != 0 {
+                    return Some(Live { record, index, access: word & 0xFF_FFFF });
+                }
             }
         })
     }

@@ -2,7 +2,7 @@
 //! in the store until it ends, so this needs no memory for the writes in between.
 
 use super::directory::Directory;
-use super::{describe, Outcome};
+use super::{Outcome, describe};
 use crate::keyspace::{Cut, Entry, Keyspace, PageTable, SEGMENTS};
 use crate::rdb::segment::reserve;
 use crate::rdb::{Piece, SegmentCursor, StoredError, Writer};
@@ -66,10 +66,10 @@ impl CutPages {
                     if entry.reference().is_none() {
                         header(writer, &entry);
                         writer.value(entry.value());
-                    } else if let Some(piece) = self.value.write_entry((space, cut, &entry), writer, limit, header) {
-                        if piece != Piece::Partial || self.value.is_inside_value() {
-                            return Ok(piece);
-                        }
+                    } else if let Some(piece) = self.value.write_entry((space, cut, &entry), writer, limit, header)
+                        && (piece != Piece::Partial || self.value.is_inside_value())
+                    {
+                        return Ok(piece);
                     }
                     self.record = live.index + 1;
                 }

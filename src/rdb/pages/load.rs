@@ -1,11 +1,11 @@
 //! Makes copies of paged keys: for a command, or for expiration, eviction and the deletion of slots, which then treat them
 //! like any other keys. Their segment must be loaded. No function makes room, so each can be repeated after a shortage.
 
+use super::Outcome;
 use super::directory::{Directory, Live};
 use super::walk::{slot_mask, slots_of};
-use super::Outcome;
 use crate::bytes::SlotSet;
-use crate::keyspace::{order_of, position_of, CopyInfo, Keyspace, Victims, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{CopyInfo, Keyspace, SEGMENTS, SLOT_SHIFT, Victims, order_of, position_of};
 use crate::rdb::StoredError;
 
 /// The names of the keys that a call has loaded.

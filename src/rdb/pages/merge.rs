@@ -3,10 +3,10 @@
 //! A merge writes a new directory, and new versions of the pages that get a key or have many dead records. It changes
 //! nothing in memory until all are stored. The old versions stay in the store until the log has the new page table.
 
-use super::directory::{Directory, Live, PageInfo, PAGE_INFO_BYTES};
+use super::directory::{Directory, Live, PAGE_INFO_BYTES, PageInfo};
 use super::record::Record;
-use super::{write, Outcome, CHECKSUM};
-use crate::keyspace::{Blob, CopyInfo, Counts, Entry, Keyspace, Moves, PageTable, ORDER_END, SEGMENTS, SLOT_SHIFT};
+use super::{CHECKSUM, Outcome, write};
+use crate::keyspace::{Blob, CopyInfo, Counts, Entry, Keyspace, Moves, ORDER_END, PageTable, SEGMENTS, SLOT_SHIFT};
 use crate::memory::{copy_sparing, push_sparing, room_for, sparing};
 use crate::rdb::StoredError;
 

@@ -17,8 +17,8 @@ mod salvage;
 mod walk;
 
 pub(super) use export::CutPages;
-pub use load::{load_due, load_key, load_slots, load_victims, load_where, Victim};
-pub use merge::{compact, merge, release_dead_pages, MAX_NAME_BYTES};
+pub use load::{Victim, load_due, load_key, load_slots, load_victims, load_where};
+pub use merge::{MAX_NAME_BYTES, compact, merge, release_dead_pages};
 pub use record::restore_payload;
 pub use salvage::discard_corrupt;
 pub use walk::{

@@ -10,11 +10,10 @@
 //! ```
 
 use super::Outcome;
-use crate::bytes::as_arrays;
 use crate::keyspace::{Entry, Keyspace, Reference, Str, StrRef, Traits, Value, ValueRef};
-use crate::memory::{can_allocate_block, UNCHECKED};
+use crate::memory::{UNCHECKED, can_allocate_block};
 use crate::rdb::stored::{original_limits, reference_payload, restore_encoding};
-use crate::rdb::{crc64, seal, Kind, Reader, StoredError, Writer};
+use crate::rdb::{Kind, Reader, StoredError, Writer, crc64, seal};
 
 const HEADER: usize = 17;
 
@@ -113,12 +112,12 @@ impl<'a> Record<'a> {
 
     #[inline(always)]
     pub(super) fn order(self) -> u32 {
-        u32::from_le_bytes(as_arrays(self.header)[1])
+        u32::from_le_bytes(self.header.as_chunks().0[1])
     }
 
     /// When the key expires, or `i64::MAX`.
     pub(super) fn deadline(self) -> i64 {
-        i64::from_le_bytes(as_arrays(self.header)[1])
+        i64::from_le_bytes(self.header.as_chunks().0[1])
     }
 
     /// When the key or the first of its fields expires.

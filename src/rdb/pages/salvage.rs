@@ -1,7 +1,7 @@
 //! Discards corrupt pages for `recover: "salvage"`, so that their segments can be written again.
 
-use super::directory::{Directory, PageInfo};
 use super::Outcome;
+use super::directory::{Directory, PageInfo};
 use crate::keyspace::{Counts, Keyspace, PageTable, SEGMENTS};
 use crate::rdb::StoredError;
 

@@ -1,13 +1,13 @@
 //! Visits paged keys without keeping them in memory, for KEYS, SCAN, exports and sweeps.
 
-use super::directory::{Directory, PageInfo};
 use super::Outcome;
+use super::directory::{Directory, PageInfo};
 use crate::bytes::SlotSet;
 use crate::keyspace::ValueRef;
-use crate::keyspace::{Entry, Keyspace, Reference, ORDER_END, SEGMENTS, SLOT_SHIFT};
-use crate::memory::{note_shortage, Need, RESERVE};
+use crate::keyspace::{Entry, Keyspace, ORDER_END, Reference, SEGMENTS, SLOT_SHIFT};
+use crate::memory::{Need, RESERVE, note_shortage};
 use crate::rdb::StoredError;
-use crate::rdb::{describe_unreadable, load_value, VALUES_TOO_LARGE};
+use crate::rdb::{VALUES_TOO_LARGE, describe_unreadable, load_value};
 use crate::resp::Fault;
 use crate::structures::cursor;
 use crate::structures::dict::CURSOR_BITS;

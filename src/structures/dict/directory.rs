@@ -13,8 +13,8 @@
 //!         A    B
 //! ```
 
-use super::{full_capacity, item_hash, place, plan_growth, rebuild, relocate, shrink, take_any, Growth, Keyed};
 use super::{CURSOR_BITS, MAX_RANDOM_PROBES, SEGMENT_ITEMS, TAG_BITS};
+use super::{Growth, Keyed, full_capacity, item_hash, place, plan_growth, rebuild, relocate, shrink, take_any};
 use crate::bytes::Rng;
 use crate::memory::Mover;
 use hashbrown::HashTable;

@@ -2,7 +2,7 @@
 //! the antimeridian, and distances are measured from the centroid of its vertices.
 
 use super::search::{cells_around, covering_steps};
-use super::{asin, cos, distance, sin, Cell, Edges, Point, DEGREE, LATITUDE, LONGITUDE};
+use super::{Cell, DEGREE, Edges, LATITUDE, LONGITUDE, Point, asin, cos, distance, sin};
 use std::f64::consts::{FRAC_PI_2, PI};
 
 /// A polygon to search in.
@@ -61,7 +61,7 @@ impl Polygon {
     }
 
     /// The cells that cover the polygon, in the order in which they are searched.
-    pub fn cells(&self) -> impl Iterator<Item = Cell> {
+    pub fn cells(&self) -> impl Iterator<Item = Cell> + use<> {
         let bounds = self.bounds();
         let corners = [bounds.west, bounds.east]
             .into_iter()

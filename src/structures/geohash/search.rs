@@ -1,7 +1,7 @@
 //! Searches by radius or box: chooses up to nine cells that cover the area, and tests whether a candidate point from
 //! those cells is inside it.
 
-use super::{cos, distance, latitude_distance, min_distance, Cell, Edges, Point, DEGREE, EARTH_RADIUS, STEPS};
+use super::{Cell, DEGREE, EARTH_RADIUS, Edges, Point, STEPS, cos, distance, latitude_distance, min_distance};
 
 /// The shape of a search area. Lengths are in the caller's unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -93,7 +93,7 @@ impl Area {
 
     /// The cells that cover the area, in search order, starting with the center cell. The same cell may appear twice in
     /// a row when cells are so large that they wrap around the earth.
-    pub fn cells(&self) -> impl Iterator<Item = Cell> {
+    pub fn cells(&self) -> impl Iterator<Item = Cell> + use<> {
         let edges = self.edges();
         let radius = match self.shape {
             Shape::Circle { radius } => radius,

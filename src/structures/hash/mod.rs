@@ -18,16 +18,16 @@ mod tests;
 mod timed_tests;
 mod timed;
 
+use super::Limits;
 use super::block::PackedBox;
 use super::dict::{self, Keyed};
 use super::listpack::{self, Item, Listpack};
 pub use super::pair::LATEST;
-use super::pair::{Pair, MAX_COPIED};
+use super::pair::{MAX_COPIED, Pair};
 use super::stream::{IdMap, StreamId};
-use super::Limits;
 use crate::bytes::Rng;
 use crate::memory::{Mover, Need, Relocate};
-use table::{is_visible, Table};
+use table::{Table, is_visible};
 
 /// A map from field to value. See the module documentation for its encodings.
 #[derive(Clone, Debug)]
@@ -533,7 +533,7 @@ impl<'a> Iter<'a> {
     /// [`Iterator::next`] for hot loops, with the listpack case inlined.
     #[inline(always)]
     pub fn take_one(&mut self) -> Option<(Item<'a>, Item<'a>)> {
-        match &mut self.0 .0 {
+        match &mut self.0.0 {
             Walk::Pack(pack) if cfg!(feature = "fast-paths") => Some((pack.take_one()?, pack.take_one()?)),
             _ => self.next(),
         }

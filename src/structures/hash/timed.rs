@@ -3,7 +3,7 @@
 //! An expiration time is an integer, 0 for none. Fields with a TTL come first, earliest first, so expired fields always
 //! form a prefix. The bytes are the same as in Redis. All operations are O(bytes).
 
-use super::{Put, LATEST};
+use super::{LATEST, Put};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by_key;
 
@@ -29,7 +29,7 @@ fn push(pack: &mut Listpack, name: Item, value: Item, at: i64) {
 /// Whether every field of an untrusted listpack has a value and a valid expiration time.
 pub(super) fn is_valid(pack: &Listpack) -> bool {
     let expiries = pack.iter().skip(WIDTH - 1).step_by(WIDTH);
-    pack.len() % WIDTH == 0
+    pack.len().is_multiple_of(WIDTH)
         && expiries.map(|item| item.as_i64()).all(|at| at.is_some_and(|at| (0..=LATEST).contains(&at)))
 }
 

@@ -3,7 +3,7 @@
 //! and multiplications are in Redis' order, so that the same registers give the same number.
 
 use super::{REGISTERS, ZERO_BITS};
-use crate::bytes::vector::{unrolled, Vector};
+use crate::bytes::vector::{Vector, unrolled};
 
 /// 1 / (2 ln 2).
 const ALPHA: f64 = 0.721_347_520_444_481_7;
@@ -51,11 +51,7 @@ impl Histogram {
         z += all * sigma(self.0[0] as f64 / all);
         let estimate = (ALPHA * all * all / z).round();
         // Matches C's conversion of an out-of-range number, as occurs when all registers are too high.
-        if estimate < i64::MAX as f64 {
-            estimate as u64
-        } else {
-            1 << 63
-        }
+        if estimate < i64::MAX as f64 { estimate as u64 } else { 1 << 63 }
     }
 }
 

@@ -9,7 +9,7 @@
 //! How runs are split and merged when a register changes is also part of the format: two servers that run the same
 //! commands must hold the same bytes. If the last run lacks its second byte, that byte is read as 0.
 
-use super::{densify, invalidate, raise as raise_dense, Corrupted, HEADER, REGISTERS};
+use super::{Corrupted, HEADER, REGISTERS, densify, invalidate, raise as raise_dense};
 
 /// Longest run of zeros in one byte.
 const MAX_SHORT_ZERO_RUN: usize = 64;
@@ -139,11 +139,7 @@ pub(super) fn walk(bytes: &[u8], mut visit: impl FnMut(usize, usize, u8)) -> Res
         visit(first, run.registers(), run.value());
         first += run.registers();
     }
-    if first == REGISTERS {
-        Ok(())
-    } else {
-        Err(Corrupted)
-    }
+    if first == REGISTERS { Ok(()) } else { Err(Corrupted) }
 }
 
 /// A run before the most recent change, from which the search for a higher register can start.
@@ -236,17 +232,16 @@ fn join(bytes: &mut Vec<u8>, mut at: usize) {
             return;
         }
         let run = Run::read(bytes, at);
-        if let (Run::Value(value, count), Some(next)) = (run, bytes.get(at + 1)) {
-            if next & 0x80 != 0 {
-                if let Run::Value(other, more) = Run::read(bytes, at + 1) {
-                    if value == other && count + more <= MAX_VALUE_RUN {
-                        bytes[at + 1] = value_run(value, count + more);
-                        bytes.remove(at);
-                        // The merged run may merge with the next one too.
-                        continue;
-                    }
-                }
-            }
+        if let (Run::Value(value, count), Some(next)) = (run, bytes.get(at + 1))
+            && next & 0x80 != 0
+            && let Run::Value(other, more) = Run::read(bytes, at + 1)
+            && value == other
+            && count + more <= MAX_VALUE_RUN
+        {
+            bytes[at + 1] = value_run(value, count + more);
+            bytes.remove(at);
+            // The merged run may merge with the next one too.
+            continue;
         }
         at += run.size();
     }

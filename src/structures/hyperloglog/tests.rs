@@ -70,7 +70,7 @@ fn absorbing_with_a_cursor_writes_the_same_bytes_as_without() {
         }
         let mut slow = bytes.clone();
         absorb(&mut bytes, &wanted, 3000).expect("a sound value");
-        for (index, &value) in wanted.iter().enumerate().filter(|(_, &value)| value > 0) {
+        for (index, &value) in wanted.iter().enumerate().filter(|&(_, &value)| value > 0) {
             if is_dense(&slow) {
                 raise(&mut slow[HEADER..], index, value);
             } else {

@@ -4,10 +4,10 @@
 //! length u32 | capacity u32 | extra | items
 //! ```
 
-use super::{attempt_inlined, Error, Result};
+use super::{Error, Result, attempt_inlined};
 use crate::bytes::copy_bytes;
-use crate::memory::{allocated, note_element, Mover};
-use std::alloc::{alloc, dealloc, realloc, Layout};
+use crate::memory::{Mover, allocated, note_element};
+use std::alloc::{Layout, alloc, dealloc, realloc};
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 use std::ptr::{self, NonNull};
@@ -42,13 +42,7 @@ unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> 
         #[inline(always)]
         || {
             // SAFETY: guaranteed by the caller.
-            moved = unsafe {
-                if block.is_null() {
-                    alloc(new)
-                } else {
-                    realloc(block, old, new.size())
-                }
-            };
+            moved = unsafe { if block.is_null() { alloc(new) } else { realloc(block, old, new.size()) } };
             !moved.is_null()
         },
     )?;

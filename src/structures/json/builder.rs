@@ -1,6 +1,6 @@
 //! Assembles nodes from the tokens of JSON text, which come from the splitter or from serde_json.
 
-use super::{push, Error, Node, Result, MAX_DEPTH};
+use super::{Error, MAX_DEPTH, Node, Result, push};
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 /// A container that is being filled doubles, but by at most this many items.

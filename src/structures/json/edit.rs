@@ -8,7 +8,7 @@ use super::node::name_size;
 use super::object::Member;
 use super::path::Targets;
 use super::print::quoted_length;
-use super::{grow, push, Document, Error, Node, Object, Result, Size, MAX_DEPTH, MAX_TEXT};
+use super::{Document, Error, MAX_DEPTH, MAX_TEXT, Node, Object, Result, Size, grow, push};
 
 /// The reverse of one change.
 enum Undo {

@@ -25,11 +25,11 @@ mod unescape;
 pub use edit::{Editor, Journal};
 pub use node::{Node, Number, Size};
 pub use object::Object;
-pub use parse::{parse, Parser};
+pub use parse::{Parser, parse};
 pub use print::{Cursor, Printer, Style};
 pub use split::Splitter;
 
-use crate::memory::{sparing, Mover, Relocate};
+use crate::memory::{Mover, Relocate, sparing};
 use std::cell::Cell;
 
 /// The maximum nesting depth of arrays and objects. It is serde_json's limit, and therefore RedisJSON's.

@@ -5,8 +5,8 @@
 //! name ID   page << 14 | offset                     a name that is longer than a page has one to itself
 //! ```
 
-use super::block::Block;
 use super::Result;
+use super::block::Block;
 use crate::memory::Mover;
 
 const OFFSET_BITS: u32 = 14;

@@ -8,7 +8,7 @@
 //! Removing a member moves the last one into its place, as in RedisJSON. Its name stays until [`Object::tidy`], so a
 //! removal can be undone without allocating.
 
-use super::names::{stored_size, Names, LONG};
+use super::names::{LONG, Names, stored_size};
 use super::paged::Paged;
 use super::{Node, Result};
 use crate::bytes::{hash_bytes, same};

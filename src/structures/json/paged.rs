@@ -1,8 +1,8 @@
 //! A vector in pages of bounded size. A large array, object or string therefore never needs contiguous memory or a copy
 //! of itself, neither when it grows nor when it is loaded.
 
-use super::block::Block;
 use super::Result;
+use super::block::Block;
 use crate::memory::Mover;
 use std::ops::{Index, IndexMut};
 

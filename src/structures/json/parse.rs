@@ -1,7 +1,7 @@
 //! Parses JSON text that is complete. [`Splitter`] reads valid text, and serde_json describes the errors, as in RedisJSON.
 
 use super::builder::Builder;
-use super::{invalid, Error, Node, Result, Splitter};
+use super::{Error, Node, Result, Splitter, invalid};
 use serde::de;
 
 /// serde_json may copy a token of up to this many bytes, which the allocator's reserve covers.
@@ -10,8 +10,8 @@ const MAX_TOKEN: usize = 32 << 10;
 /// Whether the text has a string or a run of digits that exceeds [`MAX_TOKEN`].
 fn has_long_token(text: &[u8]) -> bool {
     // A quote without a backslash before it ends any token, and most documents have one every few bytes.
-    let has_quote = |part: &[u8]| part.windows(2).any(|pair| pair[1] == b'"' && pair[0] != b'\\');
-    if text.chunks_exact(MAX_TOKEN / 2).all(has_quote) {
+    let has_quote = |part: &[u8; MAX_TOKEN / 2]| part.windows(2).any(|pair| pair[1] == b'"' && pair[0] != b'\\');
+    if text.as_chunks().0.iter().all(has_quote) {
         return false;
     }
     let (mut start, mut at, mut is_in_string) = (0, 0, false);

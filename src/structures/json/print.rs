@@ -1,6 +1,6 @@
 //! Writes values as JSON text, either whole or in pieces.
 
-use super::{grow, Node};
+use super::{Node, grow};
 use crate::bytes::number::format_i64;
 use crate::bytes::vector::Vector;
 use crate::bytes::{append_array, append_inlined};

@@ -6,7 +6,7 @@
 use super::builder::Builder;
 use super::print::{escapes_in, next_escape};
 use super::unescape::unescape;
-use super::{invalid, Node, Result};
+use super::{Node, Result, invalid};
 use crate::bytes::number::parse_i64;
 use crate::bytes::vector::Vector;
 

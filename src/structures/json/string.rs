@@ -2,7 +2,7 @@
 
 use super::block::Block;
 use super::paged::Paged;
-use super::{grow, Node, Result};
+use super::{Node, Result, grow};
 use crate::bytes::short::copy_inlined;
 use std::borrow::Cow;
 use std::cmp::Ordering;

@@ -1,7 +1,7 @@
 //! Decodes the escapes of a JSON string.
 
 use super::print::next_escape;
-use super::{grow, invalid, Result};
+use super::{Result, grow, invalid};
 use crate::bytes::{append_array, append_inlined};
 
 /// Validates the text between the quotes of a string, and returns its bytes. Only a string with escapes uses `buffer`.

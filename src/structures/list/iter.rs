@@ -2,7 +2,7 @@
 
 use super::End;
 use crate::structures::listpack::{self, Item, Listpack};
-use crate::structures::parts::{not_unfolded, Node};
+use crate::structures::parts::{Node, not_unfolded};
 use std::collections::VecDeque;
 
 /// Iterator over a list's elements in one direction; see [`List::iter_from`](super::List::iter_from).

@@ -205,13 +205,12 @@ impl List {
     /// replacement, `bytes` is the size of the new element. Call this once per command, before its pushes, inserts or
     /// sets, because Redis chooses the encoding from the total.
     pub fn make_room(&mut self, bytes: usize, count: usize, fill: Fill) {
-        if let Form::Pack(pack) = &self.form {
-            if fill.exceeded(pack.byte_len().saturating_add(bytes), pack.len().saturating_add(count))
+        if let Form::Pack(pack) = &self.form
+            && (fill.exceeded(pack.byte_len().saturating_add(bytes), pack.len().saturating_add(count))
                 || pack.len().saturating_add(count) > PACK_ENTRIES
-                || !pack.fits(bytes, count)
-            {
-                self.make_quicklist();
-            }
+                || !pack.fits(bytes, count))
+        {
+            self.make_quicklist();
         }
     }
 
@@ -219,10 +218,10 @@ impl List {
     /// command that removes or replaces elements.
     #[inline]
     pub fn shrink(&mut self, fill: Fill) {
-        if let Form::Quick(quick) = &mut self.form {
-            if let Some(pack) = quick.take_lone_pack(|bytes, entries| fill.is_within_half(bytes, entries)) {
-                self.form = Form::Pack(pack);
-            }
+        if let Form::Quick(quick) = &mut self.form
+            && let Some(pack) = quick.take_lone_pack(|bytes, entries| fill.is_within_half(bytes, entries))
+        {
+            self.form = Form::Pack(pack);
         }
     }
 

@@ -2,10 +2,10 @@
 //!
 //! A node at either end gets backlens when it is pushed to or popped from. Inner nodes omit them to save memory.
 
-use super::{discard_pack, peek_pack, remove_from_pack, End, Fill, Iter};
-use crate::memory::{note_element, Mover, Relocate};
+use super::{End, Fill, Iter, discard_pack, peek_pack, remove_from_pack};
+use crate::memory::{Mover, Relocate, note_element};
 use crate::structures::listpack::{Item, Listpack, Needle};
-use crate::structures::parts::{not_unfolded, Node, Part, Totals};
+use crate::structures::parts::{Node, Part, Totals, not_unfolded};
 use std::collections::VecDeque;
 
 /// The encoding overhead per element, as Redis estimates it.
@@ -91,14 +91,10 @@ const SKIP_BATCH: usize = 32;
 /// The sum of some nodes' counts.
 #[inline]
 fn sum(counts: &[u32]) -> usize {
-    let eights = counts.chunks_exact(8);
-    let rest: u32 = eights.remainder().iter().sum();
+    let (eights, rest) = counts.as_chunks();
     // Unrolled by hand, because the engine is optimized for size and the compiler would not unroll it.
-    let add = |sum: u32, part: &[u32]| match *part {
-        [a, b, c, d, e, f, g, h] => sum + (a + b + (c + d)) + (e + f + (g + h)),
-        _ => sum,
-    };
-    eights.fold(rest, add) as usize
+    let add = |sum: u32, &[a, b, c, d, e, f, g, h]: &[u32; 8]| sum + (a + b + (c + d)) + (e + f + (g + h));
+    eights.iter().fold(rest.iter().sum(), add) as usize
 }
 
 /// A deque of nodes, with cached element counts.

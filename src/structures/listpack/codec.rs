@@ -112,11 +112,7 @@ pub(super) fn hop(bytes: &[u8], at: usize, has_backlens: bool) -> usize {
 /// The total size of an entry of `size` bytes, including its backlen if it has one.
 #[inline(always)]
 pub(super) fn framed(size: usize, has_backlens: bool) -> usize {
-    if size < 128 {
-        size + has_backlens as usize
-    } else {
-        framed_long(size, has_backlens)
-    }
+    if size < 128 { size + has_backlens as usize } else { framed_long(size, has_backlens) }
 }
 
 #[cold]
@@ -129,11 +125,7 @@ fn framed_long(size: usize, has_backlens: bool) -> usize {
 #[inline(always)]
 pub(super) fn short_text(bytes: &[u8], at: usize) -> Option<&[u8]> {
     let first = bytes[at];
-    if first & 0xC0 == 0x80 {
-        bytes.get(at + 1..at + 1 + (first & 63) as usize)
-    } else {
-        None
-    }
+    if first & 0xC0 == 0x80 { bytes.get(at + 1..at + 1 + (first & 63) as usize) } else { None }
 }
 
 /// The entry at `at` and its size, without a backlen.

@@ -1,6 +1,6 @@
 //! `Item`: a decoded listpack entry, which is either bytes or an integer that represents its decimal string.
 
-use crate::bytes::number::{format_i64, parse_i64, push_i64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, format_i64, parse_i64, push_i64};
 
 /// One entry. An integer entry is equivalent to its decimal string, and reads as those digits.
 #[derive(Clone, Copy, Debug)]

@@ -28,7 +28,7 @@ use crate::bytes::same;
 use crate::memory::{Mover, Relocate};
 use crate::structures::order::sort_by;
 use buffer::Buffer;
-use codec::{back_step, backlen_size, decode, framed, hop, short_text, step, Encoded, END};
+use codec::{END, Encoded, back_step, backlen_size, decode, framed, hop, short_text, step};
 pub use item::{Item, Needle};
 
 /// Size of the header in Redis' format.

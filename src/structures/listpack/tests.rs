@@ -13,7 +13,7 @@ pub(in crate::structures) fn text(rng: &mut Rng) -> Vec<u8> {
             value.to_string().into_bytes()
         }
         5 => (rng.below(9000) as i64 - 4500).to_string().into_bytes(),
-        6 => (rng.next_u64() as i64 >> rng.below(64)).to_string().into_bytes().into_iter().chain([b'x']).collect(),
+        6 => (rng.next_u64() as i64 >> rng.below(64)).to_string().into_bytes().into_iter().chain(*b"x").collect(),
         7 if rng.below(8) == 0 => {
             vec![rng.next_u64() as u8; [4095, 4096, 16_375, 16_376, 16_377, 16_378, 16_379, 20_000][rng.below(8)]]
         }
@@ -119,16 +119,19 @@ fn behaves_as_a_deque() {
                 let found = pack.find(pack.first(), &sought, skip);
                 let expected = model.iter().step_by(skip + 1).position(|entry| *entry == sought);
                 assert_eq!(found, expected.map(|at| pack.seek((at * (skip + 1)) as i64).unwrap()));
-                assert!(pack
-                    .iter_from(pack.seek(index as i64))
-                    .map(|item| item.to_vec())
-                    .eq(model.iter().skip(index).cloned()));
+                assert!(
+                    pack.iter_from(pack.seek(index as i64))
+                        .map(|item| item.to_vec())
+                        .eq(model.iter().skip(index).cloned())
+                );
                 if index < model.len() {
-                    assert!(pack.rev_from(pack.seek(index as i64)).map(|item| item.to_vec()).eq(model
-                        .iter()
-                        .take(index + 1)
-                        .rev()
-                        .cloned()));
+                    assert!(
+                        pack.rev_from(pack.seek(index as i64)).map(|item| item.to_vec()).eq(model
+                            .iter()
+                            .take(index + 1)
+                            .rev()
+                            .cloned())
+                    );
                 }
             }
         }

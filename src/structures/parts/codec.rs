@@ -9,7 +9,7 @@
 use super::{Node, Part, PartStore, Piece, PieceRef};
 use crate::memory::note_element;
 use crate::structures::listpack::Listpack;
-use crate::structures::stream::{StreamId, HUGE_NODE};
+use crate::structures::stream::{HUGE_NODE, StreamId};
 
 const PACK: u64 = 0;
 const PLAIN: u64 = 1;

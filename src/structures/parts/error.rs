@@ -1,7 +1,7 @@
 //! The failures of reading and writing the store, and the replies for them.
 
 use super::Built;
-use crate::memory::{note_shortage, Need};
+use crate::memory::{Need, note_shortage};
 use crate::resp::{Fault, MAX_QUOTED_BYTES};
 
 /// Why a value was not stored or loaded.

@@ -33,14 +33,14 @@ mod store;
 mod tests;
 
 pub use codec::{put_number, take_number};
-pub use error::{describe_unreadable, ForKey, PartError, Read, StoredError};
-pub use fold::{is_foldable, next_step, Sizes, Step};
+pub use error::{ForKey, PartError, Read, StoredError, describe_unreadable};
+pub use fold::{Sizes, Step, is_foldable, next_step};
 pub use part::{Address, Part};
-pub use root::{replay_splice, Root, Splice, Totals, WHOLE};
+pub use root::{Root, Splice, Totals, WHOLE, replay_splice};
 pub use store::{Blobs, Found, Hold, PartStore, Pin};
 
 use super::listpack::Listpack;
-use super::stream::{node, StreamId};
+use super::stream::{StreamId, node};
 use crate::memory::{Mover, Relocate};
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@ use super::codec::{put_number, take_number};
 use super::sorted::{Extras, Key, Run};
 use super::{Built, Kind, Node, PartStore, Piece, PieceRef, Read, StoredError};
 use crate::memory::{Mover, Relocate};
-use crate::structures::stream::{node, StreamId};
+use crate::structures::stream::{StreamId, node};
 use serde::{Deserialize, Serialize};
 use std::rc::Rc;
 
@@ -58,10 +58,10 @@ impl std::fmt::Debug for Part {
 
 impl Relocate for Part {
     fn relocate(&mut self, mover: &mut Mover) {
-        mover.vector(&mut self.0 .0.bases);
-        mover.vector(&mut self.0 .0.removed);
-        mover.bytes(&mut self.0 .0.extras.prefix);
-        mover.bytes(&mut self.0 .0.extras.edits);
+        mover.vector(&mut self.0.0.bases);
+        mover.vector(&mut self.0.0.removed);
+        mover.bytes(&mut self.0.0.extras.prefix);
+        mover.bytes(&mut self.0.0.extras.edits);
         mover.boxed(&mut self.0);
     }
 }
@@ -130,8 +130,8 @@ impl Part {
 
     /// Its bytes in a snapshot, an index page or a splice.
     pub fn encode(&self) -> Vec<u8> {
-        let out = Vec::with_capacity(self.max_encoded_size());
-        let mut out = postcard::to_extend(self.summary(), out).expect("a Vec takes everything");
+        let mut out = Vec::with_capacity(self.max_encoded_size());
+        postcard::to_extend(self.summary(), &mut out).expect("a Vec takes everything");
         if self.kind().is_sorted() {
             let Extras { lead, prefix, edits, .. } = &self.summary().extras;
             put_number(&mut out, *lead);
@@ -163,12 +163,12 @@ impl Part {
     }
 
     fn summary(&self) -> &Summary {
-        &self.0 .0
+        &self.0.0
     }
 
     /// Its store.
     pub fn store(&self) -> &PartStore {
-        &self.0 .1
+        &self.0.1
     }
 
     /// The type of its collection.
@@ -197,12 +197,12 @@ impl Part {
     }
 
     pub(super) fn set_bound(&mut self, low: Key) {
-        let extras = &mut self.0 .0.extras;
+        let extras = &mut self.0.0.extras;
         (extras.lead, extras.prefix) = (low.lead, low.member.into());
     }
 
     pub(super) fn set_extras(&mut self, extras: Extras) {
-        self.0 .0.extras = extras;
+        self.0.0.extras = extras;
     }
 
     /// The edits that a sorted set's part buffers.
@@ -217,7 +217,7 @@ impl Part {
 
     /// Replaces them by a [`Run`].
     pub fn set_edits(&mut self, edits: Box<[u8]>) {
-        let extras = &mut self.0 .0.extras;
+        let extras = &mut self.0.0.extras;
         (extras.balance, extras.edits) = (Run::new(&edits).balance(), edits);
     }
 
@@ -271,13 +271,13 @@ impl Part {
 
     /// Buffers the removal of a stream's entry, which must be in it. Returns false if that has happened before.
     pub fn remove_id(&mut self, id: StreamId) -> bool {
-        let removed = &mut self.0 .0.removed;
+        let removed = &mut self.0.0.removed;
         removed.binary_search(&id).map_err(|at| removed.insert(at, id)).is_err()
     }
 
     /// Buffers the removal of a list's elements at ascending offsets.
     pub fn remove_offsets(&mut self, offsets: &mut dyn Iterator<Item = u64>) {
-        let removed = &mut self.0 .0.removed;
+        let removed = &mut self.0.0.removed;
         let mut earlier = std::mem::take(removed).into_iter().peekable();
         let mut skipped = 0;
         for offset in offsets {
@@ -343,7 +343,7 @@ fn remove_from_stream(pieces: &mut [Piece], mut removed: &[StreamId]) {
     for (base, node) in pieces.iter_mut().rev() {
         let (earlier, own) = removed.split_at(removed.partition_point(|id| id < base));
         match node {
-            Node::Part(part) => part.0 .0.removed = own.to_vec(),
+            Node::Part(part) => part.0.0.removed = own.to_vec(),
             Node::Pack(pack) if !own.is_empty() => {
                 let action = |id, _| if own.binary_search(&id).is_ok() { node::Mark::Delete } else { node::Mark::Keep };
                 node::mark(*base, pack, action);

@@ -10,7 +10,7 @@
 //! A sorted set has only parts, which are the same in a replay. In place of the first element, it has the range of its pieces.
 
 use super::codec::{self, put_number, take_number};
-use super::{Kind, Node, Part, PartStore, Piece, PieceRef, Read, Sizes, StoredError, IS_BUILT};
+use super::{IS_BUILT, Kind, Node, Part, PartStore, Piece, PieceRef, Read, Sizes, StoredError};
 use crate::memory::room_for;
 use crate::structures::sorted_set::SortedSet;
 use std::ops::Range;

@@ -4,9 +4,9 @@
 //! stored part:  pieces (see `codec.rs`) | their XXH3 hash, XOR the part's ID, u64 LE
 //! ```
 
-use super::{codec, Address, Built, Kind, PartError, Piece, PieceRef, Read, StoredError};
+use super::{Address, Built, Kind, PartError, Piece, PieceRef, Read, StoredError, codec};
 use crate::bytes::xxh3::xxh3_128;
-use crate::memory::{can_reserve, promised, room_for, UNCHECKED};
+use crate::memory::{UNCHECKED, can_reserve, promised, room_for};
 use crate::structures::listpack::Listpack;
 use crate::structures::ordered::OrderedMap;
 use crate::structures::stream::StreamId;
@@ -96,7 +96,7 @@ pub struct Hold(PartStore);
 
 impl Drop for Pin {
     fn drop(&mut self) {
-        let shared = &self.0 .0;
+        let shared = &self.0.0;
         shared.is_pinning.set(false);
         shared.found.take();
         shared.pinned_bytes.set(0);
@@ -110,7 +110,7 @@ impl Drop for Pin {
 
 impl Drop for Hold {
     fn drop(&mut self) {
-        let holds = &self.0 .0.holds;
+        let holds = &self.0.0.holds;
         holds.set(holds.get() - 1);
     }
 }

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::bytes::Rng;
+use crate::structures::Limits;
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 use crate::structures::stream::{Log, NodeLimits, Order, References, Trim};
-use crate::structures::Limits;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;

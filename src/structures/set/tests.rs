@@ -25,7 +25,7 @@ fn agrees_with_a_btree_set_in_every_encoding() {
         let mut model: BTreeSet<Vec<u8>> = BTreeSet::new();
         for step in 0..3_000 {
             let number = rng.below(span);
-            let member = if step > texts_from && number % 7 == 0 {
+            let member = if step > texts_from && number.is_multiple_of(7) {
                 format!("{}member:{number}", "x".repeat(number % 70))
             } else {
                 (number as i64 - 50).to_string()

@@ -7,10 +7,10 @@
 
 use super::members::Members;
 use super::parts::Trees;
-use super::tree::{Cursor, Entry, Subtree, Tree, LEAF};
+use super::tree::{Cursor, Entry, LEAF, Subtree, Tree};
 use super::{Change, LexBound, ScoreBound};
 use crate::memory::{Mover, Relocate};
-use crate::structures::parts::{Totals, IS_BUILT};
+use crate::structures::parts::{IS_BUILT, Totals};
 use std::cmp::Ordering;
 
 /// A sorted set in the large encoding.

@@ -9,7 +9,7 @@
 //! separately.
 
 use crate::bytes::hash_bytes;
-use crate::memory::{note_element, Mover, Relocate};
+use crate::memory::{Mover, Relocate, note_element};
 use crate::structures::cursor;
 use hashbrown::HashTable;
 use std::mem::size_of;

@@ -18,11 +18,11 @@ mod tree;
 
 use crate::bytes::Rng;
 use crate::memory::{Mover, Relocate};
+use crate::structures::Limits;
 use crate::structures::block::PackedBox;
 use crate::structures::listpack::{self, Item, Listpack};
-use crate::structures::Limits;
 use large::Large;
-use small::{read_score, Small};
+use small::{Small, read_score};
 
 /// The result of an insert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 //! within the size limits is still faster than a tree.
 
 use super::{Change, LexBound, ScoreBound};
-use crate::bytes::number::{integral, parse_f64, push_f64, I64_TEXT};
+use crate::bytes::number::{I64_TEXT, integral, parse_f64, push_f64};
 use crate::memory::{Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack};
 use std::cmp::Ordering;
@@ -28,7 +28,7 @@ impl Small {
 
     /// Wraps an untrusted listpack, if its scores are numbers and its entries are sorted.
     pub fn from_listpack(mut pack: Listpack) -> Option<Self> {
-        if pack.len() % 2 != 0 {
+        if !pack.len().is_multiple_of(2) {
             return None;
         }
         let mut entries = pack.iter();
@@ -38,10 +38,10 @@ impl Small {
                 Item::Int(value) => value as f64,
                 Item::Bytes(text) => parse_f64(text)?,
             };
-            if let Some((other, lower)) = before {
-                if score < lower || score == lower && compare(other, member.bytes(&mut [0; I64_TEXT])).is_ge() {
-                    return None;
-                }
+            if let Some((other, lower)) = before
+                && (score < lower || score == lower && compare(other, member.bytes(&mut [0; I64_TEXT])).is_ge())
+            {
+                return None;
             }
             before = Some((member, score));
         }

@@ -44,11 +44,7 @@ fn score(rng: &mut Rng) -> f64 {
 
 fn bound(rng: &mut Rng) -> ScoreBound {
     let score = score(rng);
-    if rng.below(2) == 0 {
-        ScoreBound::Inclusive(score)
-    } else {
-        ScoreBound::Exclusive(score)
-    }
+    if rng.below(2) == 0 { ScoreBound::Inclusive(score) } else { ScoreBound::Exclusive(score) }
 }
 
 fn owned(set: &SortedSet, start: usize, count: usize, reverse: bool) -> Vec<(Vec<u8>, f64)> {
@@ -91,7 +87,7 @@ fn run_random_operations(seed: u64, limits: &Limits, space: usize, operations: u
     let (mut set, mut model) = (SortedSet::new(), Model::default());
     for operation in 0..operations {
         // Long phases of growth and decline, so that sets become large and then empty again.
-        let growing = (operation / (operations / 6 + 1)) % 2 == 0;
+        let growing = (operation / (operations / 6 + 1)).is_multiple_of(2);
         match rng.below(10) {
             0..=5 if growing => {
                 let (member, score) = (member(&mut rng, space), score(&mut rng));
@@ -152,10 +148,10 @@ fn run_random_operations(seed: u64, limits: &Limits, space: usize, operations: u
     let copy = set.clone();
     while !set.is_empty() {
         assert!(set.take(0, false, |_, _| ()));
-        if set.len() % 50 == 0 {
-            if let Form::Large(large) = &set.form {
-                large.check();
-            }
+        if set.len() % 50 == 0
+            && let Form::Large(large) = &set.form
+        {
+            large.check();
         }
     }
     check(&copy, &model, &mut rng);
@@ -202,7 +198,7 @@ fn the_tree_keeps_its_invariants_in_any_insertion_order() {
         while set.len() > 10 {
             let rank = set.len() / 3 + rng.below(set.len() / 3);
             set.take(rank, false, |_, _| ());
-            if set.len() % 500 == 0 {
+            if set.len().is_multiple_of(500) {
                 let Form::Large(large) = &set.form else { panic!("a large set") };
                 large.check();
             }

@@ -477,8 +477,7 @@ impl Tree {
 
     /// Inserts a new node after the one on the path of `place`, whose count still includes the new node's entries.
     fn insert_child(&mut self, place: &Place, mut child: u32, mut count: u32, mut separator: Entry) {
-        for level in 0..self.height {
-            let (node, slot) = place.steps[level];
+        for &(node, slot) in &place.steps[..self.height] {
             let inner = self.inner_mut(node);
             let at = slot as usize + 1;
             inner.counts[slot as usize] -= count;
@@ -710,9 +709,5 @@ fn pair<T>(arena: &mut [Option<Box<T>>], a: usize, b: usize) -> (&mut T, &mut T)
     let (low, high) = arena.split_at_mut(a.max(b));
     let (low, high) = (low[a.min(b)].as_deref_mut(), high[0].as_deref_mut());
     let (low, high) = (low.expect("a live node"), high.expect("a live node"));
-    if a < b {
-        (low, high)
-    } else {
-        (high, low)
-    }
+    if a < b { (low, high) } else { (high, low) }
 }

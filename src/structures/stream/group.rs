@@ -9,7 +9,7 @@
 
 use super::id::StreamId;
 use super::ids::IdMap;
-use crate::memory::{note_element, room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, note_element, room_for};
 use std::collections::BinaryHeap;
 
 /// The minimum batch size for a search through the pending entries. A batch of this size fits in the allocator's

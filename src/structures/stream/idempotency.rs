@@ -7,7 +7,7 @@
 use super::id::StreamId;
 use super::ids::IdMap;
 use crate::bytes::xxh3::xxh3;
-use crate::memory::{allocated, note_element, Mover, Relocate};
+use crate::memory::{Mover, Relocate, allocated, note_element};
 use std::collections::VecDeque;
 
 /// How long idempotency IDs are remembered, and how many.
@@ -79,7 +79,7 @@ impl Producer {
     }
 }
 
-fn same_hash<'m, V>(map: &'m IdMap<V>, name: &[u8]) -> impl Iterator<Item = (StreamId, &'m V)> {
+fn same_hash<'m, V>(map: &'m IdMap<V>, name: &[u8]) -> impl Iterator<Item = (StreamId, &'m V)> + use<'m, V> {
     // The map's keys are not stream IDs: `ms` holds the hash, and `seq` tells collisions apart.
     let hash = xxh3(name);
     map.iter_from(StreamId::new(hash, 0)).take_while(move |(key, _)| key.ms == hash)

@@ -148,10 +148,10 @@ impl<V> IdMap<V> {
             if chunk.capacity() > 4 * left {
                 chunk.shrink_to(2 * left);
             }
-            if self.chunks.get(index + 1).is_some_and(|next| next.len() <= CHUNK / 4) {
-                if let Some(next) = self.chunks.remove(index + 1) {
-                    self.chunks[index].extend(next);
-                }
+            if self.chunks.get(index + 1).is_some_and(|next| next.len() <= CHUNK / 4)
+                && let Some(next) = self.chunks.remove(index + 1)
+            {
+                self.chunks[index].extend(next);
             }
         }
         if self.chunks.capacity() > 4 * self.chunks.len() + 16 {

@@ -5,9 +5,9 @@ use super::id::StreamId;
 use super::ids::IdMap;
 use super::node::{self, Entry, Mark};
 use super::parts::References;
-use crate::memory::{note_element, Mover, Relocate};
+use crate::memory::{Mover, Relocate, note_element};
 use crate::structures::listpack::Listpack;
-use crate::structures::parts::{not_unfolded, Kind, Node, PieceRef, Read, Totals};
+use crate::structures::parts::{Kind, Node, PieceRef, Read, Totals, not_unfolded};
 use std::cell::Cell;
 
 /// A node above this size holds a very large entry. It keeps its backlens, because removing them would copy it.
@@ -264,11 +264,7 @@ impl Log {
                 let marked = node::mark(base, pack, |id, deleted| {
                     let stop = trim.is_done(left, id);
                     left -= u64::from(!stop && !deleted);
-                    if stop {
-                        Mark::Stop
-                    } else {
-                        Mark::Delete
-                    }
+                    if stop { Mark::Stop } else { Mark::Delete }
                 });
                 self.len -= marked.min(self.len);
                 removed += marked;

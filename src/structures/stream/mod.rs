@@ -19,7 +19,7 @@ pub use group::{Consumer, ConsumerId, Delivery, Group};
 pub use id::{IdText, Seq, StreamId};
 pub use idempotency::{Idempotency, Producer, Record, Retention};
 pub(in crate::structures) use ids::IdMap;
-pub use log::{Log, NodeLimits, Trim, HUGE_NODE};
+pub use log::{HUGE_NODE, Log, NodeLimits, Trim};
 pub use node::{Entry, Fields};
 pub use parts::{Order, References};
 

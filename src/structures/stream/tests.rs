@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::bytes::Rng;
-use crate::structures::listpack::{tests::text, Listpack};
+use crate::structures::listpack::{Listpack, tests::text};
 use std::collections::BTreeMap;
 
 const LIMITS: NodeLimits = NodeLimits { bytes: 4096, entries: 100 };

@@ -50,10 +50,14 @@ test("the module contains no code of omitted subsystems, nor large parts of the 
   const linked = readFileSync(join(root, "target/slim/wasm32-unknown-unknown/release/cachelet.wasm"));
   const names = decode(linked).functions.map(({ name }) => name);
   assert.ok(names.some((name) => name.includes("8cachelet10structures")));
-  const unwanted =
-    /8cachelet(?:3lua|3rdb6stream|10structures6stream(?:3log|4node)|8commands7streams|10structures4json)|10serde_json|flt2dec|dec2flt|5btree/;
+  const omitted = /8cachelet(?:3lua|3rdb6stream|10structures6stream(?:3log|4node)|8commands7streams|10structures4json)/;
+  const libraries = /10serde_json|flt2dec|dec2flt|5btree/;
+  // The first crate in a name defines the function. The compiler merges equal instances of a generic function such as
+  // `Vec::push`, and keeps the type arguments of any one of them.
+  const isOurs = (name) => /Cs[^_]+_(8cachelet)?/.exec(name)?.[1] !== undefined;
+  assert.ok(names.filter(isOurs).length > 1000);
   assert.deepEqual(
-    names.filter((name) => unwanted.test(name)),
+    names.filter((name) => libraries.test(name) || (isOurs(name) && omitted.test(name))),
     [],
   );
 });

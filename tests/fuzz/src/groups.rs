@@ -1,7 +1,7 @@
 //! Fuzzes the protocols between servers: replication, the cluster bus and Sentinel. A working group gets unusual
 //! commands, corrupt messages and broken connections. No engine may trap, and each must still reply.
 
-use super::commands::{run_words, Input};
+use super::commands::{Input, run_words};
 use super::network::{Corruption, Network, Options};
 use cachelet::catalog;
 use cachelet::engine::{Engine, Setup};

@@ -1,7 +1,7 @@
 //! JSON paths and documents: any bytes give an error or a result, and edits at the matches keep a document consistent.
 
-use cachelet::structures::json::path::{follow, Path};
-use cachelet::structures::json::{parse, Document, Editor, Journal, Node, Splitter};
+use cachelet::structures::json::path::{Path, follow};
+use cachelet::structures::json::{Document, Editor, Journal, Node, Splitter, parse};
 
 const DOCUMENT: &[u8] = br#"{"a":[1,2.5,"ab",{"a":null,"b":[[true]]}],"b":{"a":"a long string","c":{}},"p":"^a|b+"}"#;
 

@@ -1,7 +1,7 @@
 //! A bounded heap for one thread: the WebAssembly build's allocator and accounting, over a fixed region of memory.
 //! Other threads, and this one outside [`within`], use the system allocator.
 
-use cachelet::memory::{Chunked, CompactableHeap, Counted, Heap, Usage, RESERVE};
+use cachelet::memory::{Chunked, CompactableHeap, Counted, Heap, RESERVE, Usage};
 use dlmalloc::Dlmalloc;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::{Cell, UnsafeCell};

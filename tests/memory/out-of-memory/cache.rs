@@ -1,6 +1,6 @@
 //! A full cache with an allkeys policy accepts every write, however the sizes of the values change.
 
-use super::{arena, Host};
+use super::{Host, arena};
 use cachelet::bytes::Rng;
 
 /// A number of values, and their minimum and maximum size.

@@ -331,7 +331,7 @@ pub fn say(seed: u64, words: &[Vec<u8>]) {
     SAID.set(text);
 }
 
-extern "C" {
+unsafe extern "C" {
     fn signal(number: i32, handler: extern "C" fn(i32)) -> usize;
     #[cfg(unix)]
     fn alarm(seconds: u32) -> u32;

@@ -1,6 +1,6 @@
 //! Slot migration while allocations fail. A failed call must be reported, and must never lose or truncate a key.
 
-use crate::{arena, words, NOW};
+use crate::{NOW, arena, words};
 use cachelet::bytes::{Rng, SlotSet};
 use cachelet::cluster::SlotMap;
 use cachelet::engine::{Engine, Setup};

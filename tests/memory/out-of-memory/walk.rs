@@ -1,7 +1,7 @@
 //! Walking the heap while the list of its blocks is allocated in that same heap.
 
 use crate::arena;
-use cachelet::memory::{room_for, Stretch};
+use cachelet::memory::{Stretch, room_for};
 
 #[test]
 fn a_stretch_lists_every_block_wherever_its_own_list_is_allocated() {

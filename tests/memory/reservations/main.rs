@@ -4,9 +4,9 @@
 
 use cachelet::commands::FAMILIES;
 use cachelet::engine::{Engine, SessionId, Setup};
-use cachelet::memory::{audit, promise, Usage, RESERVE};
+use cachelet::memory::{RESERVE, Usage, audit, promise};
 use cachelet::persist::{Mode, Store};
-use cachelet::resp::{split_inline, Args, Span};
+use cachelet::resp::{Args, Span, split_inline};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
@@ -32,13 +32,13 @@ thread_local! {
 }
 
 #[link(wasm_import_module = "test")]
-extern "C" {
+unsafe extern "C" {
     fn fail(message: *const u8, length: usize);
 }
 
 /// Passes panic messages to `run.mjs`.
-#[no_mangle]
-extern "C" fn report_panics() {
+#[unsafe(no_mangle)]
+unsafe extern "C" fn report_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let message = panic.to_string();
         // SAFETY: the host only reads these bytes.
@@ -164,8 +164,8 @@ fn run(line: &str, enlarged: &[u8], failures: &mut Vec<String>) {
     }
 }
 
-#[no_mangle]
-extern "C" fn test_every_argument_of_every_data_command_can_be_large() {
+#[unsafe(no_mangle)]
+unsafe extern "C" fn test_every_argument_of_every_data_command_can_be_large() {
     let examples: Vec<_> =
         include_str!("../../../js/reference/examples.txt").lines().filter_map(|line| line.split_once(": ")).collect();
     let mut failures = Vec::new();
@@ -177,8 +177,8 @@ extern "C" fn test_every_argument_of_every_data_command_can_be_large() {
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-#[no_mangle]
-extern "C" fn test_wide_commands_and_large_values_stay_within_their_reservations() {
+#[unsafe(no_mangle)]
+unsafe extern "C" fn test_wide_commands_and_large_values_stay_within_their_reservations() {
     let mut failures = Vec::new();
     for case in include_str!("cases.txt").split("\n\n").skip(1) {
         run(&case.trim().replace('\n', " ; "), b"", &mut failures);
@@ -186,8 +186,8 @@ extern "C" fn test_wide_commands_and_large_values_stay_within_their_reservations
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-#[no_mangle]
-extern "C" fn test_an_estimate_that_is_too_small_is_reported() {
+#[unsafe(no_mangle)]
+unsafe extern "C" fn test_an_estimate_that_is_too_small_is_reported() {
     audit::report_with(|_, bytes| EXCESS.set(bytes));
     for estimate in [LARGE, 0] {
         promise(estimate);

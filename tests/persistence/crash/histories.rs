@@ -1,7 +1,7 @@
 //! Seeded write commands of every family, and a digest of the keyspace.
 
 use cachelet::bytes::number::I64_TEXT;
-use cachelet::bytes::{hash_bytes, Rng};
+use cachelet::bytes::{Rng, hash_bytes};
 use cachelet::engine::Engine;
 use cachelet::keyspace::ValueRef;
 use cachelet::rdb;

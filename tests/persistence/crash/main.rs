@@ -12,7 +12,7 @@ use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};
 use cachelet::persist::{Erase, Mode, ReadResult, Report, Store, WriteError};
 use disk::{Crash, Disk};
-use histories::{digest, History, State};
+use histories::{History, State, digest};
 
 /// A store that appends like files, one with small objects and no append, and an eventually consistent one.
 const STORES: [Store; 3] = [

@@ -1,7 +1,7 @@
 //! An engine that loads on demand must behave like one that holds everything, across checkpoints, failures and crashes.
 
 use super::disk::{Crash, Disk};
-use super::histories::{call, digest, state, words, History};
+use super::histories::{History, call, digest, state, words};
 use super::{Life, STORES};
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};

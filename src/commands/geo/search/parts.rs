@@ -1,6 +1,6 @@
 //! Searches a sorted set in parts, by copying the members that the search can return. It then runs on that copy.
 
-use super::{distinct, has_ties, Match, Search};
+use super::{Match, Search, distinct, has_ties};
 use crate::commands::gather::Top;
 use crate::commands::sorted_sets::estimate;
 use crate::memory::Need;

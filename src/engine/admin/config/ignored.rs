@@ -2,7 +2,7 @@
 //! spells out dozens of them. Nor is a value that asks for what Cachelet does anyway.
 
 use super::table::{at, find, is_kept};
-use super::{setting, Config};
+use super::{Config, setting};
 
 /// Shows a warning to the developer of an application. It must not call the engine.
 pub type Warn = Box<dyn Fn(&str)>;

@@ -3,7 +3,7 @@
 //! `docs/configuration.md` gives the reason for each, and a test compares that list with this one.
 
 use super::kinds::{Kind, Kind::*, Value};
-use super::table::{parameter, Parameter};
+use super::table::{Parameter, parameter};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::engine::Engine;

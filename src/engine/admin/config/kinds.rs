@@ -1,8 +1,8 @@
 //! The types of configuration values: parsing them, and formatting them for CONFIG GET.
 
 use crate::bytes::number::parse_i64;
-use crate::engine::features::pubsub::{NOTIFY_KEYEVENT, NOTIFY_KEYSPACE};
 use crate::engine::OutputLimit;
+use crate::engine::features::pubsub::{NOTIFY_KEYEVENT, NOTIFY_KEYSPACE};
 use crate::keyspace::Class;
 use std::borrow::Cow;
 
@@ -227,7 +227,7 @@ fn show_events(flags: u32) -> String {
 const CLIENT_CLASSES: [&str; 3] = ["normal", "slave", "pubsub"];
 
 fn parse_output_limits(words: &[&[u8]]) -> Result<Value, Cow<'static, str>> {
-    if words.len() % 4 != 0 {
+    if !words.len().is_multiple_of(4) {
         return Err("Wrong number of arguments in buffer limit configuration.".into());
     }
     let mut limits = [None; 3];
@@ -257,7 +257,7 @@ fn show_output_limits(limits: &[Option<OutputLimit>; 3]) -> String {
 
 fn parse_save_points(words: &[&[u8]]) -> Result<Value, Cow<'static, str>> {
     let invalid = "Invalid save parameters";
-    if words.len() % 2 != 0 {
+    if !words.len().is_multiple_of(2) {
         return Err(invalid.into());
     }
     let points = words.chunks(2).map(|pair| {

@@ -22,11 +22,11 @@ use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::engine::host::services::{Host, HostError, NoHost, Setting};
 use crate::engine::{Call, Engine, EngineHandler};
-use crate::resp::{split_inline, Fault};
+use crate::resp::{Fault, split_inline};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use kinds::Value;
 use std::borrow::Cow;
-use table::{all, at, find, is_kept, DebugAllowed, Parameter, Secrecy};
+use table::{DebugAllowed, Parameter, Secrecy, all, at, find, is_kept};
 
 /// A log line with control characters is copied, and so is cut at the length at which Redis cuts every line.
 const MAX_CLEANED_LOG_LINE: usize = 1024;
@@ -322,11 +322,11 @@ impl Engine {
         (at(index).apply)(self, &value);
         self.memory.note_encoding_limits(&self.keyspace.limits);
         // Client classes that the value does not mention keep their limits.
-        if let Value::OutputLimits(given) = &mut value {
-            if let Value::OutputLimits(held) = self.config.value(index) {
-                for (given, held) in given.iter_mut().zip(held) {
-                    *given = given.or(held);
-                }
+        if let Value::OutputLimits(given) = &mut value
+            && let Value::OutputLimits(held) = self.config.value(index)
+        {
+            for (given, held) in given.iter_mut().zip(held) {
+                *given = given.or(held);
             }
         }
         self.config.set_value(index, value);
@@ -384,7 +384,7 @@ fn failed(name: &[u8], why: &str) -> Fault {
 fn set(engine: &mut Engine, mut call: Call) -> Handled {
     engine.make_room_for_text(engine.config.text_bytes() + engine.acl.default_user_bytes())?;
     let args = call.args;
-    if args.len() % 2 != 0 {
+    if !args.len().is_multiple_of(2) {
         return Err(Fault::Syntax);
     }
     // Look up all names, then parse all values, then apply them. This reports the same error as Redis.
@@ -397,11 +397,11 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
                 chosen.push((name, (index, parameter), args.at(at + 1)))
             }
             Some(_) if [&b"dbfilename"[..], b"dir"].contains(&&lower[..]) => {
-                return Err(failed(name, "can't set protected config"))
+                return Err(failed(name, "can't set protected config"));
             }
             Some(_) => return Err(failed(name, "can't set immutable config")),
             None => {
-                return Err(Fault::naming("ERR Unknown option or number of arguments for CONFIG SET - '", name, "'"))
+                return Err(Fault::naming("ERR Unknown option or number of arguments for CONFIG SET - '", name, "'"));
             }
         }
         if !names.insert(lower) {

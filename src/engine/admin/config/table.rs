@@ -1,13 +1,13 @@
 //! The configuration parameters that have an effect. Each row gives a name, a type, a default and the function that
 //! applies a value to the engine. Parameters without effect are in [`super::kept`] and [`super::later`].
 
-use super::kept::{are_percentiles, KEPT};
+use super::kept::{KEPT, are_percentiles};
 use super::kinds::{Kind, Value};
 use super::later::LATER;
 use super::maxstorage;
 use crate::cluster::{is_address, is_hostname};
-use crate::engine::host::services::HostError;
 use crate::engine::Engine;
+use crate::engine::host::services::HostError;
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
 

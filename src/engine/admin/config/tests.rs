@@ -69,7 +69,10 @@ fn set_changes_all_or_nothing_with_the_errors_of_redis() {
             "CONFIG SET failed (possibly related to argument 'maxclients') - argument must be between 1 and 4294967295 \
              inclusive",
         ),
-        ("hz 20 databases 3", "CONFIG SET failed (possibly related to argument 'databases') - can't set immutable config"),
+        (
+            "hz 20 databases 3",
+            "CONFIG SET failed (possibly related to argument 'databases') - can't set immutable config",
+        ),
         ("hz 20 port 3", "CONFIG SET failed (possibly related to argument 'port') - can't set immutable config"),
         (
             "hz 20 maxmemory 1.5k",

@@ -2,10 +2,10 @@
 
 use super::sketch::{Key, Sketch};
 use crate::bytes::SlotSet;
-use crate::bytes::{key_slot, Rng};
-use crate::commands::spec::{flags, Spec};
-use crate::memory::{allocated, Mover};
-use crate::resp::{bulk_size, Args};
+use crate::bytes::{Rng, key_slot};
+use crate::commands::spec::{Spec, flags};
+use crate::memory::{Mover, allocated};
+use crate::resp::{Args, bulk_size};
 
 /// The indexes of the metrics. CPU is counted in nanoseconds, and NET in bytes.
 pub(super) const CPU: usize = 0;

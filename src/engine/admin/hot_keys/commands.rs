@@ -1,12 +1,12 @@
 //! The HOTKEYS command.
 
-use super::collection::{Collection, Options, CPU, NET};
+use super::collection::{CPU, Collection, NET, Options};
 use super::sketch::{Entry, Sketch};
-use super::{seed_of, MAX_COUNT};
-use crate::bytes::crc16::SLOTS;
+use super::{MAX_COUNT, seed_of};
 use crate::bytes::SlotSet;
+use crate::bytes::crc16::SLOTS;
 use crate::cluster::{Cluster, ME};
-use crate::commands::{int_in, Handled, Options as Words, Outcome};
+use crate::commands::{Handled, Options as Words, Outcome, int_in};
 use crate::engine::{Call, Engine, EngineHandler, Stopwatch};
 use crate::resp::{Fault, Reply};
 

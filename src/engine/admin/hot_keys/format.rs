@@ -8,10 +8,10 @@
 //!
 //! Each number is a little-endian u64.
 
-use super::collection::{Collection, Options, Totals, CPU, NET};
+use super::collection::{CPU, Collection, NET, Options, Totals};
 use super::sketch::{Key, MAX_NAME_BYTES};
-use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
+use crate::bytes::crc16::SLOTS;
 use crate::memory::room_for;
 
 const VERSION: u64 = 1;

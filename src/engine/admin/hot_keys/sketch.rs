@@ -6,8 +6,8 @@
 //! exact as long as the key's set has had room.
 
 use crate::bytes::xxh3::xxh3;
-use crate::bytes::{hash_bytes, key_slot, Rng};
-use crate::memory::{allocated, copy_sparing, room_for, Mover};
+use crate::bytes::{Rng, hash_bytes, key_slot};
+use crate::memory::{Mover, allocated, copy_sparing, room_for};
 
 const SETS: usize = 64;
 const WAYS: usize = 16;

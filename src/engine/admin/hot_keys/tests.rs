@@ -1,9 +1,9 @@
 //! Tests of the sketch, and of collections that are stored or moved.
 
 use super::sketch::{Key, Sketch};
-use crate::bytes::{key_slot, Rng, SlotSet};
-use crate::engine::tests::{ask, engine};
+use crate::bytes::{Rng, SlotSet, key_slot};
 use crate::engine::Engine;
+use crate::engine::tests::{ask, engine};
 use std::cell::RefCell;
 
 thread_local! {

@@ -3,7 +3,7 @@
 //! The timings come from the stopwatch in [`super::slowlog`]. Without a stopwatch, nothing is recorded.
 
 use super::{Metrics, Section};
-use crate::bytes::decimal::{parse_decimal, Fixed};
+use crate::bytes::decimal::{Fixed, parse_decimal};
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Command, Engine, EngineHandler};
@@ -342,7 +342,7 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
         reply.bulk(b"histogram_usec");
         reply.map(counts.iter().filter(|&&count| count > 0).count());
         let mut sum = 0;
-        for (bucket, count) in counts.iter().enumerate().filter(|(_, &count)| count > 0) {
+        for (bucket, count) in counts.iter().enumerate().filter(|&(_, &count)| count > 0) {
             sum += count;
             reply.int(bucket_end(bucket) / 1000);
             reply.int(sum as i64);

@@ -13,9 +13,9 @@ use crate::bytes::number::parse_i64;
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
 use crate::engine::admin::monitor::REDACTED;
-use crate::engine::clients::session::{address, Session};
+use crate::engine::clients::session::{Session, address};
 use crate::engine::{Call, Command, Engine, EngineHandler};
-use crate::memory::{allocated, RecentLog};
+use crate::memory::{RecentLog, allocated};
 use crate::resp::{Args, Fault};
 
 crate::commands! {
@@ -286,10 +286,12 @@ impl Metrics {
         self.latency.note_command(command, nanos, now);
         let threshold = self.slowlog.threshold;
         let slow = threshold >= 0 && micros >= threshold as u64;
-        if slow && self.slowlog.limit > 0 && !command.spec.has(flags::SKIP_SLOWLOG) {
-            if let Some(session) = session {
-                self.log_slow(session, command, args, micros, now);
-            }
+        if slow
+            && self.slowlog.limit > 0
+            && !command.spec.has(flags::SKIP_SLOWLOG)
+            && let Some(session) = session
+        {
+            self.log_slow(session, command, args, micros, now);
         }
     }
 

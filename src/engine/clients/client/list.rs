@@ -2,7 +2,7 @@
 
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::clients::session::{address, Purpose, UserId};
+use crate::engine::clients::session::{Purpose, UserId, address};
 use crate::engine::{Call, Engine, Session, SessionId};
 use crate::resp::Fault;
 use crate::structures::order::sort_by_key;

@@ -7,7 +7,7 @@ mod limits;
 mod list;
 pub(in crate::engine) mod pause;
 
-use super::connection::{is_printable, BAD_CLIENT_NAME};
+use super::connection::{BAD_CLIENT_NAME, is_printable};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, EngineHandler, ReplyMode};

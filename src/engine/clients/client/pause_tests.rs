@@ -2,9 +2,9 @@
 
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;
-use crate::engine::tests::simulation::{call, Net};
-use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
+use crate::engine::tests::simulation::{Net, call};
+use crate::engine::tests::{ask, engine, text};
 
 /// Writes in its first time slice and again in a later one.
 const LONG_SCRIPT: &str =
@@ -30,8 +30,7 @@ fn finish_script(engine: &mut Engine) {
 #[test]
 fn expired_keys_read_as_missing_and_are_deleted_after_the_pause() {
     let writes = ["SET k abc", "SADD k a", "ZADD k 1 a", "RPUSH k a", "HSET k a 1", "XADD k * a 1", "PFADD k a"];
-    let reads =
-        "GET k,MGET k,EXISTS k,TTL k,TYPE k,TOUCH k,DUMP k,KEYS *,SCAN 0 COUNT 9999,RANDOMKEY,LCS k k,BITCOUNT k,\
+    let reads = "GET k,MGET k,EXISTS k,TTL k,TYPE k,TOUCH k,DUMP k,KEYS *,SCAN 0 COUNT 9999,RANDOMKEY,LCS k k,BITCOUNT k,\
         BITFIELD_RO k GET u8 0,SINTER k k,SUNION k,SDIFF k,SINTERCARD 1 k,SRANDMEMBER k,ZUNION 1 k,ZINTER 1 k,\
         ZRANGE k 0 -1,LRANGE k 0 -1,SORT_RO k ALPHA,HGETALL k,HRANDFIELD k,XREAD STREAMS k 0,XINFO STREAM k,\
         OBJECT ENCODING k,MEMORY USAGE k,WATCH k";

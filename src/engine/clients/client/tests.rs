@@ -1,7 +1,7 @@
 //! Tests of the CLIENT command, and of the limits on connections and their buffers.
 
-use crate::engine::tests::{ask, engine, text};
 use crate::engine::OutputLimit;
+use crate::engine::tests::{ask, engine, text};
 
 #[test]
 fn client_info_has_the_fields_of_redis_in_order() {

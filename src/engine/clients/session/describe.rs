@@ -14,11 +14,7 @@ const FIXED_BUFFER_BYTES: usize = 16 << 10;
 
 /// Formats an address. An empty one, as for an in-process client, becomes Redis' placeholder for an unknown address.
 pub(in crate::engine) fn address(address: &str) -> &str {
-    if address.is_empty() {
-        "?:0"
-    } else {
-        address
-    }
+    if address.is_empty() { "?:0" } else { address }
 }
 
 impl Session {

@@ -15,7 +15,7 @@ mod state;
 pub(in crate::engine) use describe::address;
 pub(in crate::engine) use follower::{End, Follower, FollowerStage, Sending};
 pub use limits::{OutputLimit, SessionLimits};
-pub(in crate::engine) use link::{Link, Purpose, LINK_WAIT};
+pub(in crate::engine) use link::{LINK_WAIT, Link, Purpose};
 pub(in crate::engine) use memory::registration_bytes;
 pub use registry::Sessions;
 pub(in crate::engine) use state::{Blocked, ClientRef, ClusterFlags, OwnedArgs, Tracks, Transaction};

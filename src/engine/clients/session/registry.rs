@@ -3,7 +3,7 @@
 //! It also adds up their memory, and finds the sessions that exceed a limit on output, memory or idle time. The engine
 //! closes those. Session IDs are reused, so a [`ClientRef`] identifies a client that may disconnect meanwhile.
 
-use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, LINK_WAIT, NOBODY};
+use super::{ClientRef, HostBuffer, LINK_WAIT, Link, NOBODY, Purpose, Session, SessionId, SessionLimits};
 use crate::memory::{is_room_for, list_growth};
 use crate::resp::Reply;
 use crate::structures::order::sort_by_key;

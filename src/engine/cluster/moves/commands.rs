@@ -1,9 +1,9 @@
 //! The client commands for slot migration: CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS.
 
-use super::{id_of, Move, Stage, HOLD_TIMEOUT_MS};
+use super::{HOLD_TIMEOUT_MS, Move, Stage, id_of};
 use crate::bytes::number::parse_i64;
-use crate::bytes::{sha1_hex, SlotSet};
-use crate::cluster::{flag, NodeId, ME};
+use crate::bytes::{SlotSet, sha1_hex};
+use crate::cluster::{ME, NodeId, flag};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::clients::session::LINK_WAIT;
 use crate::engine::cluster::{read_slot, require, require_mut};

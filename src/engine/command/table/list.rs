@@ -3,8 +3,8 @@
 
 use super::{Command, EngineHandler, Run, SLOTS};
 use crate::bytes::constant::{compare, find};
-use crate::commands::spec::Declared;
 use crate::commands::DataHandler;
+use crate::commands::spec::Declared;
 use std::cmp::Ordering;
 
 /// More commands than this would make lookups slow. Double [`SLOTS`] to raise it.

@@ -8,7 +8,7 @@
 use crate::engine::clients::session::Blocked;
 use crate::engine::command::call::OnWait;
 use crate::engine::{Engine, SessionId, Sessions, Waits};
-use crate::resp::{join, Fault, Reply};
+use crate::resp::{Fault, Reply, join};
 
 impl Waits {
     /// The next blocked session that has timed out. The caller must unblock it before calling this again.

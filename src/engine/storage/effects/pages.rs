@@ -5,7 +5,7 @@
 
 use super::EffectStream;
 use crate::engine::Table;
-use crate::keyspace::{Entry, Keyspace, Words, REFERENCE_BYTES, STORES_VALUES};
+use crate::keyspace::{Entry, Keyspace, REFERENCE_BYTES, STORES_VALUES, Words};
 use crate::persist::Persistence;
 use crate::rdb::pages::restore_payload;
 use crate::rdb::restore_reference;

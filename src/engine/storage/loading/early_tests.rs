@@ -6,7 +6,7 @@ use crate::engine::tests::large_values::{contents, noise, run};
 use crate::engine::tests::recovery::{Disk, SMALL_OBJECTS};
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
-use crate::persist::{Damaged, Mode, Recovery, Report, CHUNKS};
+use crate::persist::{CHUNKS, Damaged, Mode, Recovery, Report};
 
 const KEYS: usize = 3000;
 

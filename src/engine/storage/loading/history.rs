@@ -5,8 +5,8 @@
 //! the earliest expiration time of a chunk (a part of the stored snapshot), which spare a later start from loading it.
 
 use crate::commands::spec::{flags, marks};
-use crate::engine::command::table::Command;
 use crate::engine::Loading;
+use crate::engine::command::table::Command;
 use crate::keyspace::{Keyspace, Order};
 use crate::memory::{Mover, Relocate};
 use crate::persist::{Note, Persistence};

@@ -17,7 +17,7 @@ use crate::engine::replication::ErrorBehavior;
 use crate::engine::residency::NotLoaded;
 use crate::engine::storage::effects::note_logged_reference;
 use crate::engine::{Engine, Loading, Table};
-use crate::keyspace::{position_of, Effect, Keyspace, Words};
+use crate::keyspace::{Effect, Keyspace, Words, position_of};
 use crate::memory::room_for;
 use crate::persist::{Failure, Note, Persistence};
 use crate::resp::{Args, Fault, Span};

@@ -4,8 +4,8 @@ mod network;
 mod tests;
 mod workload;
 
-pub(crate) use network::{Network, Options, Server, LOOPBACK};
-pub(in crate::engine) use workload::{call, Workload};
+pub(crate) use network::{LOOPBACK, Network, Options, Server};
+pub(in crate::engine) use workload::{Workload, call};
 
 use super::{ask, engine, text};
 use crate::bytes::Rng;

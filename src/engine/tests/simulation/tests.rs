@@ -1,7 +1,7 @@
 //! Checks that each fault takes effect. Otherwise the simulations would pass without testing anything.
 
 use super::network::Corruption;
-use super::{engine, with_client, Net, Options};
+use super::{Net, Options, engine, with_client};
 
 /// Server 0 sends its next command to server 1, and passes the reply to its client.
 const RELAY: &str = "DEBUG LINK host 1 ECHO abc";

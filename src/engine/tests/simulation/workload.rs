@@ -2,7 +2,7 @@
 //!
 //! Every write appends a unique number to one list. Afterwards the list must hold exactly the acknowledged numbers.
 
-use crate::bytes::{sha1_hex, Rng};
+use crate::bytes::{Rng, sha1_hex};
 use crate::engine::clients::session::OwnedArgs;
 use crate::engine::tests::{ask, text};
 use crate::engine::{Engine, SessionId};

@@ -4,7 +4,7 @@
 //! many alternatives the state follows. The cache has a fixed capacity, so the steps that a path takes do not depend on
 //! the free memory.
 
-use crate::structures::json::{grow, push, Result};
+use crate::structures::json::{Result, grow, push};
 
 /// The cache is cleared when it reaches this many states, or `MAX_INSTRUCTIONS` instructions in total.
 const MAX_STATES: usize = 512;

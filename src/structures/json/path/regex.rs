@@ -4,9 +4,9 @@
 //! The syntax is the common part of Rust's regex crate, which RedisJSON uses: `.`, classes, `\d \w \s \b` and their
 //! negations, `^ $ \A \z`, groups, `|`, `* + ? {n,m}` and the flags `i`, `m` and `s`.
 
-use super::automaton::{Automaton, MATCH};
 use super::MAX_NESTING;
-use crate::structures::json::{grow, push, Error, Result};
+use super::automaton::{Automaton, MATCH};
+use crate::structures::json::{Error, Result, grow, push};
 use std::cell::RefCell;
 
 /// The maximum number of instructions in a compiled pattern.

@@ -4,9 +4,9 @@
 //! stops at a limit that is linear in the size of the document. The count does not depend on memory layout, so a
 //! replica accepts every path that its master accepted.
 
-use super::direct::{follow, ShortLocation};
+use super::direct::{ShortLocation, follow};
 use super::{Condition, Operator, Path, Regex, Step, Term, Test};
-use crate::structures::json::{grow, push, Document, Error, Node, Number, Result};
+use crate::structures::json::{Document, Error, Node, Number, Result, grow, push};
 use crate::structures::order::sort_indices;
 use std::cmp::Ordering;
 

@@ -1,9 +1,9 @@
 //! Parses paths. The grammar is in the parent module.
 
-use super::{is_legacy, Condition, Operator, Regex, Step, Term, Test, MAX_NESTING};
+use super::{Condition, MAX_NESTING, Operator, Regex, Step, Term, Test, is_legacy};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_i64;
-use crate::structures::json::{grow, push, urgently, Error, Node, Result};
+use crate::structures::json::{Error, Node, Result, grow, push, urgently};
 use std::borrow::Cow;
 
 const OPERATORS: [(&str, Operator); 7] = [

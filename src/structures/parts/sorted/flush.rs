@@ -1,6 +1,6 @@
 //! Writes the parts of a sorted set: leaves from records, and the replacements of a part whose edits move down.
 
-use super::{distribute, part_of, part_of_mut, records_of, Builder, Extras, Key, Record, Run};
+use super::{Builder, Extras, Key, Record, Run, distribute, part_of, part_of_mut, records_of};
 use crate::memory::push_sparing;
 use crate::structures::parts::{Kind, Node, Part, PartStore, Piece, PieceRef, Read, Sizes};
 use crate::structures::stream::StreamId;

@@ -12,8 +12,8 @@ mod run;
 mod score;
 
 pub use flush::Flusher;
-pub use read::{count_before, find, visit, Direction};
-pub use run::{hash_of, Builder, Key, Record, Run, HASH_BITS, RECORD_BYTES};
+pub use read::{Direction, count_before, find, visit};
+pub use run::{Builder, HASH_BITS, Key, RECORD_BYTES, Record, Run, hash_of};
 
 use super::{Node, Part, Piece, Read};
 

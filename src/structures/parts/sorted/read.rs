@@ -1,6 +1,6 @@
 //! Reads a tree together with the edits that are buffered on the way to its leaves.
 
-use super::{hash_of, part_of, records_of, route, Key, Record, Run};
+use super::{Key, Record, Run, hash_of, part_of, records_of, route};
 use crate::structures::parts::{Kind, Part, Piece, Read};
 
 /// The order in which records are visited.

@@ -147,7 +147,7 @@ impl<'a> Run<'a> {
 
     /// The number of its additions, less that of its removals.
     pub fn balance(self) -> i64 {
-        let removals = self.ends.chunks_exact(WORD).filter(|end| end[WORD - 1] >= 0x80).count();
+        let removals = self.ends.as_chunks::<WORD>().0.iter().filter(|end| end[WORD - 1] >= 0x80).count();
         self.len() as i64 - 2 * removals as i64
     }
 

@@ -9,11 +9,11 @@ mod write;
 use super::large::Large;
 use super::{Form, SortedSet};
 use crate::bytes::hash_bytes;
-use crate::memory::{room_for, Mover, Relocate};
+use crate::memory::{Mover, Relocate, room_for};
 use crate::structures::block::PackedBox;
 use crate::structures::order::sort_indices;
-use crate::structures::parts::sorted::{Run, RECORD_BYTES};
-use crate::structures::parts::{Kind, Node, Part, PartStore, Piece, PieceRef, Read, Root, Totals, IS_BUILT, WHOLE};
+use crate::structures::parts::sorted::{RECORD_BYTES, Run};
+use crate::structures::parts::{IS_BUILT, Kind, Node, Part, PartStore, Piece, PieceRef, Read, Root, Totals, WHOLE};
 use crate::structures::stream::StreamId;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -190,11 +190,7 @@ impl SortedSet {
 
 /// The size of a part's edits, or 0 if they are few. Merging a few long members would write a leaf for each.
 fn busy_edit_bytes(edits: Run) -> usize {
-    if edits.len() < BUSY_EDITS {
-        0
-    } else {
-        edits.size()
-    }
+    if edits.len() < BUSY_EDITS { 0 } else { edits.size() }
 }
 
 /// The indexes below `count` in some order. `None` without memory.

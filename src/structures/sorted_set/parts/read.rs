@@ -2,7 +2,7 @@
 
 use super::Trees;
 use crate::structures::listpack::Item;
-use crate::structures::parts::sorted::{self, hash_of, Direction, Key, Record};
+use crate::structures::parts::sorted::{self, Direction, Key, Record, hash_of};
 use crate::structures::parts::{Kind, Read};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 

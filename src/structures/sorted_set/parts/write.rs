@@ -4,7 +4,7 @@ use super::{busy_edit_bytes, sorted_indexes};
 use crate::bytes::xxh3::{xxh3, xxh3_128};
 use crate::memory::{push_sparing, room_for};
 use crate::structures::listpack::Item;
-use crate::structures::parts::sorted::{self, hash_of, Builder, Flusher, Record, Run, HASH_BITS};
+use crate::structures::parts::sorted::{self, Builder, Flusher, HASH_BITS, Record, Run, hash_of};
 use crate::structures::parts::{Kind, Piece, Read};
 use crate::structures::sorted_set::{SortedSet, Span};
 

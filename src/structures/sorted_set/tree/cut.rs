@@ -3,7 +3,7 @@
 //! Subtrees that lie entirely within the range are detached. They stay in the arenas, unreachable from the root, until
 //! they are freed incrementally, one leaf at a time.
 
-use super::{Entry, Tree, FANOUT, LEAF, NONE};
+use super::{Entry, FANOUT, LEAF, NONE, Tree};
 
 /// A detached subtree: its root and its number of inner levels.
 #[derive(Clone, Copy)]
