@@ -4,6 +4,4 @@ export function dial(): never {
   throw new Error("this platform has no TCP sockets. Use a ws:// or wss:// URL, or the dial option");
 }
 
-export function openFallback(): never {
-  throw new Error("this platform has no WebSocket");
-}
+export const openInNode = undefined;

@@ -1,4 +1,5 @@
-// A WebSocket client, which Node 20 lacks: RFC 6455 over Node's HTTP client, without extensions.
+// A WebSocket client with back-pressure and pings, which the global one lacks: RFC 6455 over Node's HTTP client,
+// without extensions.
 import { createHash, randomBytes } from "node:crypto";
 import { type IncomingMessage, request as plain } from "node:http";
 import { request as secure } from "node:https";
@@ -197,8 +198,8 @@ export function connectWebSocket(
   });
 }
 
-/** Connects for `openWebSocket()` if there is no global WebSocket. `send` may be used once `opened` has been called. */
-export function openFallback(
+/** Connects for `openWebSocket()`. `send` may be used once `opened` has been called. */
+export function openInNode(
   url: string,
   protocols: string[],
   events: { message(bytes: Uint8Array): void; closed(cause: Error): void },

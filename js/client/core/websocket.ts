@@ -51,14 +51,20 @@ export function openWebSocket(url: string, protocols: string[], events: WebSocke
     waiting.forEach(send);
   };
   const connect = async () => {
-    const open = typeof WebSocket === "function" ? openGlobal : (await import("#websocket")).openFallback;
+    const open = (prefersOwnClient() && (await import("#websocket")).openInNode) || openGlobal;
     if (!isClosed) socket = open(url, protocols, { message, closed }, opened);
   };
   connect().catch(closed);
   return { send, close };
 }
 
+/** Node's WebSocket reports a close frame only when the TCP connection ends, and workerd can leave that open. */
+function prefersOwnClient(): boolean {
+  return typeof WebSocket !== "function" || globalThis.navigator?.userAgent?.startsWith("Node.js") === true;
+}
+
 function openGlobal(url: string, protocols: string[], events: WebSocketEvents, opened: () => void): WebSocketStream {
+  if (typeof WebSocket !== "function") throw new Error("this platform has no WebSocket");
   const socket = new WebSocket(url, protocols);
   socket.binaryType = "arraybuffer";
   socket.addEventListener("open", opened);
