@@ -98,6 +98,10 @@ class Lane {
 /** Every command is a method that promises its reply: see {@link Commands} and {@link Waiting}. */
 export interface AsyncClient<B = string> extends Promised<Omit<Commands<B>, keyof Waiting>>, Promised<Waiting<B>> {}
 
+// Unless this type has a name, TypeScript 7.1 infers `unknown` for `R`.
+/** What the callback of `transaction()` returns: a transaction to run, or nothing. */
+type Filled<R> = Promise<{ exec(): Promise<R> } | undefined | null | void>;
+
 /**
  * A client that promises replies, over an engine in this program or elsewhere. A command is on its way, in order,
  * when its method returns. Commands that wait do so on sessions of their own, in the database selected when they
@@ -344,7 +348,7 @@ export class AsyncClient<B = string> {
    */
   async transaction<R>(
     keys: Many,
-    work: (client: AsyncClient<B>, multi: AsyncMulti<B>) => Promise<{ exec(): Promise<R> } | undefined | null | void>,
+    work: (client: AsyncClient<B>, multi: AsyncMulti<B>) => Filled<R>,
     { tries = 32 }: { tries?: number } = {},
   ): Promise<R | null> {
     const client = new AsyncClient<B>(this.#executor.borrow ? await this.#executor.borrow() : this.#executor.client(), this.#isBinary).trace(this.#tracer?.hook);
