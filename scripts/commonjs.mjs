@@ -49,7 +49,7 @@ async function toCommonJs(source, original) {
   const { code } = await transform(unbundled, {
     format: "cjs",
     platform: "node",
-    target: "node20",
+    target: "node26",
     charset: "utf8",
     // `cachelet/remote` loads its clients on demand, which must work in Jest too.
     supported: { "dynamic-import": !/[\\/]remote[\\/]/.test(original) },

@@ -3,25 +3,16 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { install } from "./apt.mjs";
-import { condaInstall } from "./conda.mjs";
 import { denokv } from "./denokv.mjs";
 import { redisJsonModule } from "./redis-json.mjs";
 import { redisProgram, referenceServer, SERVERS, variable } from "./servers.mjs";
 import { Advice, ask, findAll, say } from "./shell.mjs";
-
-/** Node 22.19 or later, which Wrangler and Cloudflare's plugins require. Returns its path. */
-export async function recentNode() {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  if (major > 22 || (major === 22 && minor >= 19)) return process.execPath;
-  return join(await condaInstall("nodejs-22.22.3", ["nodejs=22.22.3"], "Run the tests with Node 22.19 or later."), "node");
-}
 
 const known = {
   ...Object.fromEntries(Object.keys(SERVERS).map((name) => [`${name}-server`, { fetch: () => referenceServer(name) }])),
   "redis-cli": { fetch: () => referenceServer("redis").then(() => redisProgram("redis-cli")) },
   "redis-json": { fetch: redisJsonModule },
   denokv: { fetch: denokv },
-  "recent-node": { fetch: recentNode },
   python: { programs: ["python3"], works: (path) => ask(path, ["-m", "pip", "--version"]) !== null, packages: ["python3-pip"], megabytes: 20 },
   cxx: { programs: ["c++", "g++", "clang++"], packages: ["g++"], megabytes: 200 },
   lua: { programs: ["lua5.1"], packages: ["lua5.1"], megabytes: 1 },

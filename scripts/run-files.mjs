@@ -48,7 +48,8 @@ async function runFile(path) {
   const start = performance.now();
   const buffered = [];
   let passed = true;
-  for await (const event of run({ files: [path], timeout: Number(timeout) })) {
+  // The `timeout` option limits each test, but not a file that hangs outside its tests.
+  for await (const event of run({ files: [path], signal: AbortSignal.timeout(Number(timeout)) })) {
     if (event.type === "test:fail" && !event.data.todo) passed = false;
     // These are the totals of this one file. The reporter prints those of all files.
     if (event.type === "test:diagnostic" && !event.data.file) continue;

@@ -21,7 +21,7 @@ jobs:
     # The tests install Debian packages, and mount small file systems as root to fill them. `--init` reaps the
     # processes that they kill.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --init --shm-size 1g --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     steps:
       - uses: actions/checkout@v6
@@ -29,7 +29,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       # It downloads the reference servers.
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -16,7 +16,7 @@ concurrency:
 
 env:
   # Clippy's warnings and the size of the engine depend on the version. The other workflows name it too.
-  RUST_VERSION: 1.95.0
+  RUST_VERSION: 1.100.1
 
 jobs:
   test:
@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - name: Select Rust
         shell: bash
         run: |

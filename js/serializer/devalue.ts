@@ -1,5 +1,5 @@
 // The parts of devalue that the serializer uses. The build bundles the library into this module, because it is an ES
-// module, which the CommonJS copy of this package could not load in Node 20.
+// module, which the CommonJS copy of this package could not load under Jest.
 import * as devalue from "devalue";
 
 type Converters = Record<string, (value: never) => unknown>;

@@ -31,7 +31,7 @@ export function withSharedInput(accepted: Socket): Socket {
     return true;
   };
   Object.assign(accepted, { _handle: null });
-  const socket = new Socket({ handle, onread: { buffer, callback } } as SocketConstructorOpts);
+  const socket = new Socket({ handle, onread: { buffer, callback } } as unknown as SocketConstructorOpts);
   // The server counts the accepted socket, and waits for it when it closes.
   return socket.once("close", () => accepted.destroy());
 }

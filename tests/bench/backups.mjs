@@ -94,7 +94,7 @@ export function run() {
     directory: join(import.meta.dirname, "backups"),
     classes: ["Stored"],
     r2Buckets: ["BACKUPS"],
-    durableObjectsPersist: option("STORE"),
+    resourcePersistencePath: option("STORE"),
     production: {
       except: { memory: "its garbage collections would add to the CPU times, so it is sampled separately" },
     },

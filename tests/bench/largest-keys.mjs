@@ -3,14 +3,11 @@
 //
 //   node tests/bench/largest-keys.mjs
 import { join } from "node:path";
-import WebSocket from "ws";
 import { Inspector } from "../../www/server/inspector.js";
 import { LargestScan } from "../../www/server/largest-scan.js";
 import { Link } from "../../www/server/link.js";
 import { TOKEN } from "./largest-keys/data.mjs";
 import { option, withWorkerd } from "./maxstorage/workerd.mjs";
-
-globalThis.WebSocket ??= WebSocket;
 
 const KEYS = Number(option("KEYS", 200_000));
 const KEYS_PER_FILL = 5_000;

@@ -104,7 +104,7 @@ export async function run() {
   const storage = mkdtempSync(join(folder, ".storage-"));
   const names = Object.keys(SETUPS);
   const options = {
-    defaultPersistRoot: storage,
+    resourcePersistencePath: storage,
     production: { except: { all: "its checks would add to the measurements" } },
     workers: names.map((name) => ({
       name,

@@ -18,7 +18,7 @@ import { measureShards } from "./sessions/shards.mjs";
 const WORKER = {
   directory: join(import.meta.dirname, "sessions"),
   classes: ["Plain", "Stored", "Shard"],
-  durableObjectsPersist: option("STORE"),
+  resourcePersistencePath: option("STORE"),
   production: { except: { memory: "its garbage collections would add to the CPU times" } },
 };
 

@@ -107,9 +107,8 @@ export default {
   const miniflare = startWorker(worker, {
     production: { except: { all: "its checks would add to the measurements" } },
     durableObjects: { CACHE: "Cache" },
-    durableObjectsPersist: join(folder, "objects"),
+    resourcePersistencePath: join(folder, "storage"),
     kvNamespaces: ["KV"],
-    kvPersist: join(folder, "kv"),
   });
   try {
     const get = async (path) => (await miniflare.dispatchFetch(`http://worker${path}`)).json();
@@ -118,7 +117,7 @@ export default {
     return { "Durable Object": object, "Workers KV": await get("/kv") };
   } finally {
     await miniflare.dispose();
-    for (const name of ["objects", "kv"]) rmSync(join(folder, name), { recursive: true, force: true });
+    rmSync(join(folder, "storage"), { recursive: true, force: true });
   }
 }
 

@@ -15,12 +15,10 @@ const SUITES = {
 export function suitesIn(browser) {
   const words = process.argv.slice(2);
   const suites = Object.keys(SUITES).filter((name) => words.length === 0 || words.includes(name));
-  // Node 20 needs this flag for WebSocket.
-  const options = globalThis.WebSocket ? [] : ["--experimental-websocket"];
   for (const suite of suites) {
     const begun = performance.now();
     const file = fileURLToPath(new URL(SUITES[suite], import.meta.url));
-    const { status } = spawnSync(process.execPath, [...options, file], {
+    const { status } = spawnSync(process.execPath, [file], {
       stdio: "inherit",
       env: { ...process.env, CACHELET_BROWSER: browser },
     });

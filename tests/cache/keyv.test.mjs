@@ -54,7 +54,8 @@ for (const [version, create] of Object.entries(VERSIONS)) {
     const HOUR_MS = 3_600_000;
     await keyv.set("single", 1, HOUR_MS + 0.5);
     await keyv.setMany([{ key: "batch", value: 1, ttl: HOUR_MS }]);
-    for (const ttl of [undefined, 0, Infinity, Number.MAX_VALUE]) {
+    // For a TTL of zero, Keyv 6 deletes the key instead of passing it to the store.
+    for (const ttl of [undefined, ...(version === "Keyv 6" ? [] : [0]), Infinity, Number.MAX_VALUE]) {
       await keyv.set("forever", 1, HOUR_MS);
       assert.equal(await keyv.set("forever", 1, ttl), true);
       assert.equal(db.pttl("keyv/n:forever"), -1);

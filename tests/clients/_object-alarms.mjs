@@ -154,7 +154,7 @@ export function alarmTests(object) {
     test("is unaffected by a TTL beyond the latest time that Cloudflare accepts", async () => {
       const stub = scheduled();
       await stub.call("SET", "a", "1", "PXAT", Date.UTC(2300, 0));
-      await assert.rejects(stub.steps(["setAlarm", Date.UTC(2300, 0)]), /2189/);
+      await assert.rejects(stub.steps(["setAlarm", Date.UTC(2300, 0)]), /dates after/);
       const at = await stub.steps(["set", 60_000]);
       assert.equal((await stub.state()).real, at);
     });

@@ -229,9 +229,8 @@ async function start() {
     port,
     bindings: { TOKEN },
     durableObjects: { CACHE: "Cache", SCHEDULED: "Scheduled", CONFIGURED: "Configured" },
-    durableObjectsPersist: join(root, "objects"),
+    resourcePersistencePath: join(root, "storage"),
     kvNamespaces: ["KV"],
-    kvPersist: join(root, "kv"),
   });
   await miniflare.ready;
 }

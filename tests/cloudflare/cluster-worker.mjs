@@ -57,7 +57,7 @@ export function scenarioRunner(name, source, classes, { unbound = [], modules = 
       modules: [...bundle.modules, ...modules],
       durableObjects: classes,
       additionalUnboundDurableObjects: unbound.map((className) => ({ className, useSQLite: true })),
-      durableObjectsPersist: root,
+      resourcePersistencePath: root,
       ...options,
     });
     await miniflare.ready;

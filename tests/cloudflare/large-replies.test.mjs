@@ -68,7 +68,7 @@ before(async () => {
   };
   worker = startWorker(bundle, {
     production: {},
-    durableObjectsPersist: directory,
+    resourcePersistencePath: directory,
     workers: ["caller", "object", "shards"].map((name) => ({ name, durableObjects })),
   });
   await run("fill");

@@ -335,7 +335,7 @@ before(async () => {
     port,
     bindings: { TOKEN },
     durableObjects: { CACHE: "Cache" },
-    durableObjectsPersist: root,
+    resourcePersistencePath: root,
   });
   await miniflare.ready;
 });

@@ -94,7 +94,7 @@ test("a key that exceeds the Worker's memory fails with the name of the command 
 
 test("so does an import that runs out of subrequests", async () => {
   const options = { durableObjects: { CACHE: "Cache" }, r2Buckets: ["BACKUPS"], production: { plan: "free" } };
-  const worker = startWorker(bundle, { ...options, handleRuntimeStdio() {} });
+  const worker = startWorker(bundle, { ...options, handleStructuredLogs() {} });
   try {
     const post = async (path, body) =>
       (await fetch(new URL(path, await worker.ready), { method: "POST", body })).json();

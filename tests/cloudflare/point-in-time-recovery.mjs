@@ -139,7 +139,7 @@ export async function startRecoverableWorker() {
   const live = join(root, "live");
   const worker = startWorker(await bundleWorker(SOURCE), {
     durableObjects: { CACHE: "Cache", TIMED: "Timed" },
-    durableObjectsPersist: live,
+    resourcePersistencePath: live,
     compatibilityFlags: ["unsafe_module"],
   });
   const url = await worker.ready;

@@ -16,7 +16,7 @@ function launch(production = {}) {
   return startWorker(bundle, {
     production,
     // The violations are expected, so keep them out of the log.
-    handleRuntimeStdio() {},
+    handleStructuredLogs() {},
     workers: [
       { name: "site", durableObjects, ...bindings, outboundService: "site" },
       { name: "objects", durableObjects, compatibilityFlags: ["experimental"] },

@@ -84,8 +84,8 @@ const scenarios = {
       same((await limiter.limit("ada")).success, true);
       calls.length = 0;
       same((await limiter.limit("ada")).success, true);
-      // The script was stored under the SHA-1 that the library knows.
-      same(calls, [["HELLO", "EVALSHA"]]);
+      // The library uses EVALSHA only with Upstash's own hosts.
+      same(calls, [["HELLO", "EVAL"]]);
       await env.CACHE.getByName("limits").restart().catch(() => {});
       same((await limiter.limit("ada")).success, false);
     }

@@ -12,9 +12,6 @@ import { sleep } from "../support/wait.mjs";
 const executablePath = process.env.CACHELET_FIREFOX ?? find("firefox-esr", "firefox");
 if (!executablePath) throw new Error("Firefox is not installed (Debian: apt-get install firefox-esr)");
 
-const { WebSocket } = globalThis;
-if (!WebSocket) throw new Error("this Node has no WebSocket: node --experimental-websocket");
-
 const off = [
   "app.normandy.enabled",
   "app.shield.optoutstudies.enabled",

@@ -71,9 +71,8 @@ const bundle = await bundleWorker(source, { directory: folder });
 const start = () =>
   startWorker(bundle, {
     durableObjects: { CACHE: "Cache" },
-    durableObjectsPersist: join(root, "objects"),
+    resourcePersistencePath: join(root, "storage"),
     kvNamespaces: ["KV"],
-    kvPersist: join(root, "kv"),
   });
 
 let miniflare = start();

@@ -1,5 +1,5 @@
 // Installs, type-checks and runs the projects under examples/, as a user who copies them would.
-// needs: chromium, recent-node
+// needs: chromium
 import { strict as assert } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -23,11 +23,9 @@ import { stripVTControlCharacters } from "node:util";
 import { root } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
-import { served, shell, useRecentNode } from "./projects/projects.test.mjs";
+import { served, shell } from "./projects/projects.test.mjs";
 import { until } from "../support/wait.mjs";
 import { testBrowserExample } from "./browser-example.mjs";
-
-await useRecentNode();
 
 const LOCKED = "tests/packaging/example-dependencies";
 const shared = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-example-dependencies-")));

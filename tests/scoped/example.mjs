@@ -101,7 +101,7 @@ export async function startExample() {
     worker = startWorker(bundle, {
       port,
       durableObjects: { CACHE: "Cache" },
-      durableObjectsPersist: join(directory, "storage"),
+      resourcePersistencePath: join(directory, "storage"),
       compatibilityFlags: ["unsafe_module"],
       bindings: { CACHELET_TOKEN: SECRET },
       serviceBindings: { RECORD_AND_SERVE: recordAndServe },

@@ -9,23 +9,16 @@
 // CACHELET_PLANT       doubled-incr or stale-read: plants a fault in the pages, so the test must fail
 // needs: chromium
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { randomOf } from "../cloudflare/slot-migration/world.mjs";
+import { startBrowser } from "./tabs-browser.mjs";
 import { CLEARINGS, Round } from "./tabs-round.mjs";
 
 const COMMANDS = Number(process.env.CACHELET_OPERATIONS ?? 1_000_000);
 const MIN_ROUNDS = Number(process.env.CACHELET_ROUNDS ?? 6);
-
-// The Firefox driver needs WebSocket, which Node 20 has only behind a flag.
-if (process.env.CACHELET_BROWSER === "firefox" && !globalThis.WebSocket) {
-  const args = ["--experimental-websocket", import.meta.filename];
-  process.exit(spawnSync(process.execPath, args, { stdio: "inherit" }).status ?? 1);
-}
-const { startBrowser } = await import("./tabs-browser.mjs");
 
 const total = { rounds: 0, commands: 0, writes: 0, unanswered: 0, rejected: {}, faults: {} };
 /** Each is reported at the end, so that one run shows all of them. */

@@ -47,11 +47,10 @@ let bundle;
 export async function start(kind, folder, seed) {
   bundle ??= await bundleWorker(source);
   const miniflare = startWorker(bundle, {
-    handleRuntimeStdio: (stdout, stderr) => (stdout.resume(), stderr.resume()),
+    handleStructuredLogs() {},
     durableObjects: { CACHE: "Cache" },
-    durableObjectsPersist: join(folder, "objects"),
+    resourcePersistencePath: join(folder, "storage"),
     kvNamespaces: ["KV"],
-    kvPersist: join(folder, "kv"),
   });
   const url = `http://worker/${kind === "durable-object" ? "object" : "kv"}?seed=${seed}`;
   let isKilled = false;

@@ -5,7 +5,6 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node
 import { createServer } from "node:http";
 import { extname, join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { recentNode } from "../../../scripts/needs.mjs";
 import { filesBelow, root } from "../../../scripts/shell.mjs";
 
 const TYPES = { ".html": "text/html", ".js": "text/javascript", ".wasm": "application/wasm", "": "application/json" };
@@ -29,7 +28,7 @@ export async function buildPage(folder, entry, dist = join(root, "dist")) {
   cpSync(join(root, "node_modules/idb-keyval"), join(folder, "node_modules/idb-keyval"), { recursive: true });
   const head = `<link rel="icon" href="data:,"><script type="module" src="/${entry}"></script>`;
   writeFileSync(join(folder, "index.html"), `<!doctype html><html><head>${head}</head><body></body></html>`);
-  execFileSync(await recentNode(), [installVite(), "build"], { cwd: folder });
+  execFileSync(process.execPath, [installVite(), "build"], { cwd: folder });
   const compress = (file) => gzipSync(readFileSync(join(folder, "dist", file)), { level: 9 });
   const files = new Map(filesBelow(join(folder, "dist")).map((file) => [`/${file}`, compress(file)]));
   return files.set("/api/products", gzipSync(PRODUCTS));

@@ -278,7 +278,7 @@ describe("cachelet proxy", { concurrency: 2 }, () => {
   });
 
   test("a cluster's socket names the limit on subrequests", async (t) => {
-    const free = await startDeployment({ production: { plan: "free" }, handleRuntimeStdio() {} });
+    const free = await startDeployment({ production: { plan: "free" }, handleStructuredLogs() {} });
     t.after(() => assert.rejects(free.worker.dispose(), /the limit is 1000/));
     const proxy = await startProxy(t, [free.url("cluster/free")]);
     const repeat = async (...args) => {

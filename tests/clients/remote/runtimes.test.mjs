@@ -2,13 +2,12 @@
 // needs: redis-server, openssl
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { root } from "../../../scripts/shell.mjs";
 import { installed } from "../../js/package.mjs";
-import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 import { certify } from "../../support/certificates.mjs";
 import { folder, servedRedis } from "../_redis.mjs";
 import { freePort } from "../_server.mjs";
@@ -70,12 +69,12 @@ test("Deno", () => {
 });
 
 test("workerd", async (t) => {
+  // Miniflare reads this variable once, when it is loaded.
+  t.mock.property(process, "env", { ...process.env, NODE_EXTRA_CA_CERTS: authority });
+  const { bundleWorker, startWorker } = await import("../../support/workerd.mjs");
   const bundle = await bundleWorker(`${source()}\nexport default { fetch: async () => new Response(await run()) };`);
   const worker = startWorker(bundle, {
     compatibilityFlags: ["nodejs_compat"],
-    outboundService: {
-      network: { allow: ["local"], tlsOptions: { trustedCertificates: [readFileSync(authority, "utf8")] } },
-    },
   });
   t.after(() => worker.dispose());
   const response = await worker.dispatchFetch("http://worker/");

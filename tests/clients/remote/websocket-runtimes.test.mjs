@@ -53,7 +53,7 @@ async function checkProcess(name, program, ...args) {
 
 describe("runtimes", { concurrency: true }, () => {
   test("Node without a global WebSocket", () => checkProcess("own", process.execPath, "--no-experimental-websocket"));
-  test("Node with a global WebSocket", () => checkProcess("global", process.execPath, "--experimental-websocket"));
+  test("Node with a global WebSocket", () => checkProcess("global", process.execPath));
   test("Deno", () =>
     checkProcess(
       "deno",
@@ -67,7 +67,6 @@ describe("runtimes", { concurrency: true }, () => {
     const bundle = await bundleWorker(`${source()}\nexport default { fetch: async () => new Response(await run()) };`);
     const worker = startWorker(bundle, {
       compatibilityDate: "2025-01-01",
-      outboundService: { network: { allow: ["local"] } },
     });
     t.after(() => worker.dispose());
     check(await (await worker.dispatchFetch("http://worker/")).text());

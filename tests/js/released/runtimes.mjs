@@ -62,7 +62,7 @@ export async function withWorker(entry, { state, bindings }, use) {
     bindings,
     durableObjects: Object.fromEntries(classes.map((name) => [name.toUpperCase(), name])),
     kvNamespaces: ["KV"],
-    ...(state && { durableObjectsPersist: join(state, "objects"), kvPersist: join(state, "kv") }),
+    ...(state && { resourcePersistencePath: state }),
   });
   try {
     return await use(async (path, body, headers) => {

@@ -18,7 +18,7 @@ export async function startObjects(t) {
     startWorker(modules, {
       bindings,
       durableObjects: { CACHE: "Cache" },
-      durableObjectsPersist: directory,
+      resourcePersistencePath: directory,
     });
   let miniflare = start();
   t.after(async () => {

@@ -23,7 +23,7 @@ test.it("has finished", () => console.log("PONG 1"));
     packages: {
       cacheable: "2.6.0",
       keyv: "5.6.0",
-      keyv6: "npm:keyv@6.2.0",
+      keyv6: "npm:keyv@6.3.0",
       typescript: "7.0.2",
       unstorage: "1.17.6",
       unstorage2: "npm:unstorage@2.0.0-beta.0",

@@ -78,8 +78,7 @@ betterAuth({ secondaryStorage: betterAuthStorage(await openSlim()) });`,
 
 const start = (kind) =>
   startWorker(bundle, {
-    durableObjectsPersist: join(folder, kind, "objects"),
-    d1Persist: join(folder, kind, "d1"),
+    resourcePersistencePath: join(folder, kind),
     workers: ["a", "b"].map((name) => ({
       name,
       routes: [`${name}/*`],

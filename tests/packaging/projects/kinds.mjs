@@ -98,7 +98,7 @@ test("counts", async () => {
     run: "vitest run",
   },
   "typescript 5 with node10": {
-    packages: { typescript: "5.9.3", "@types/node": "20.19.43" },
+    packages: { typescript: "5.9.3", "@types/node": "26.6.13" },
     files: {
       "package.json": { type: "commonjs" },
       "main.ts": `import { openSync } from "cachelet";
@@ -121,7 +121,6 @@ console.log(db.ping() + " " + db.get("a"));
   },
   "cloudflare's vite plugin": {
     packages: { vite: "7.3.8", "@cloudflare/vite-plugin": "1.72.0", wrangler: "4.173.1" },
-    needsRecentNode: true,
     files: {
       "vite.config.js":
         'import { cloudflare } from "@cloudflare/vite-plugin";\nexport default { plugins: [cloudflare({ inspectorPort: false })] };\n',

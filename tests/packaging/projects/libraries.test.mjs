@@ -1,6 +1,5 @@
 // Tests the libraries of docs/libraries.md that are not development dependencies. Each is installed in an empty project,
 // and gets a server of its own. The programs with the assertions are in libraries/.
-// needs: recent-node
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +9,7 @@ import { connect } from "cachelet/remote";
 import { startServer } from "../../clients/_server.mjs";
 import { until } from "../../support/wait.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
-import { install, served, shell, useRecentNode } from "./projects.test.mjs";
+import { install, served, shell } from "./projects.test.mjs";
 
 const IOREDIS = { ioredis: "5.11.1" };
 const UPSTASH = { "@upstash/redis": "1.41.1" };
@@ -27,7 +26,6 @@ const PROGRAMS = {
   "resumable-stream": { "resumable-stream": "2.2.13", redis: "6.4.0" },
 };
 
-await useRecentNode();
 Object.assign(process.env, {
   ASTRO_TELEMETRY_DISABLED: "1",
   ASTRO_DISABLE_UPDATE_CHECK: "true",

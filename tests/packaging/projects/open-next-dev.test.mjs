@@ -1,5 +1,4 @@
 // Runs Better Auth in `next dev`, with its Durable Object in the second Worker of docs/open-next.md.
-// needs: recent-node
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

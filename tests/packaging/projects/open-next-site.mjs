@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync, realpathSync, renameSync, rmSync,
 import { tmpdir } from "node:os";
 import { dirname, extname, join } from "node:path";
 import { filesBelow } from "../../../scripts/shell.mjs";
-import { install, shell, useRecentNode } from "./projects.test.mjs";
+import { install, shell } from "./projects.test.mjs";
 
 const PACKAGES = {
   "@opennextjs/cloudflare": "1.20.18",
-  "@types/node": "22.19.0",
+  "@types/node": "26.6.13",
   "@types/react": "19.3.4",
   // This OpenNext cannot run Next.js 16.5.3, which loads a manifest with a dynamic require().
   next: "16.4.6",
@@ -33,7 +33,6 @@ export function write(folder, files) {
 
 /** Returns the folder of an installed project. CACHELET_PROJECT names one to reuse and keep. */
 export async function createSite(packages = {}) {
-  await useRecentNode();
   const folder = process.env.CACHELET_PROJECT ?? realpathSync(mkdtempSync(join(tmpdir(), "cachelet-open-next-")));
   if (!process.env.CACHELET_PROJECT) process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   for (const name of ["app", "pages"]) rmSync(join(folder, name), { recursive: true, force: true });

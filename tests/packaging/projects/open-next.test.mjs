@@ -1,6 +1,5 @@
 // A Next.js site, built by OpenNext, runs in three isolates of workerd that share one NextCacheObject. It is deployed twice:
 // first with cache interception, and then with "use cache" and the read cache.
-// needs: recent-node
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
@@ -151,7 +150,7 @@ async function start(bundle) {
     serviceBindings: { WORKER_SELF_REFERENCE: name },
     durableObjects: { NEXT_CACHE: { className: "NextCacheObject", scriptName: "one" } },
   }));
-  workerd = startWorker(bundle, { workers, durableObjectsPersist: storage });
+  workerd = startWorker(bundle, { workers, resourcePersistencePath: storage });
 }
 
 async function request(isolate, path, body) {

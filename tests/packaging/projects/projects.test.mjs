@@ -2,7 +2,7 @@
 // `node tests/packaging/projects/projects.test.mjs [word...]`. Prints the time from the empty folder to the first reply, and the
 // bytes that a site emits and downloads. CACHELET_TARBALL is the path of another packed package to install, for
 // comparisons.
-// needs: chromium, recent-node
+// needs: chromium
 import { spawn } from "node:child_process";
 import {
   createReadStream,
@@ -18,8 +18,7 @@ import {
 } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, extname, join, normalize } from "node:path";
-import { recentNode } from "../../../scripts/needs.mjs";
+import { dirname, extname, join, normalize } from "node:path";
 import { filesBelow } from "../../../scripts/shell.mjs";
 import { launch } from "../../js/chromium.mjs";
 import { installed } from "../../js/package.mjs";
@@ -44,11 +43,6 @@ const CLOUDFLARE_OFFLINE = {
   WRANGLER_SEND_ERROR_REPORTS: "false",
   WRANGLER_SEND_METRICS: "false",
 };
-
-/** Makes later commands run in a Node that Cloudflare's tools support. */
-export async function useRecentNode() {
-  process.env.PATH = dirname(await recentNode()) + delimiter + process.env.PATH;
-}
 
 /** Tests the named kinds of project, and counts passes and failures. */
 export async function tryAll(names) {
@@ -78,8 +72,7 @@ export async function tryAll(names) {
 
 /** Resolves to the text that the project reports, and for a page also to its sizes. */
 async function project(kind, folder, browser) {
-  const { packages, files, build, run, serve, site, check, needsRecentNode } = kind;
-  if (needsRecentNode) await useRecentNode();
+  const { packages, files, build, run, serve, site, check } = kind;
   for (const [file, content] of Object.entries({ "package.json": {}, ...files })) {
     const text = file === "package.json" ? { name: "stranger", private: true, type: "module", ...content } : content;
     mkdirSync(dirname(join(folder, file)), { recursive: true });

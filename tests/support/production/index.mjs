@@ -3,11 +3,9 @@
 // This file adds the code in isolate/ to each Worker, and turns the violations that it prints into test failures.
 import assert from "node:assert/strict";
 import { join, posix } from "node:path";
-import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
 import { buildSync } from "esbuild";
-import { Miniflare } from "miniflare";
-import { exposeMemoryStatistics } from "./v8-flags.mjs";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 
 /**
  * @typedef {object} ProductionOptions
@@ -27,7 +25,11 @@ const SUBREQUEST_LIMITS = { free: 1000, paid: 10_000 };
 const EXTERNAL_LIMITS = { free: 50, paid: 10_000 };
 const PARTS = ["memory", "subrequests", "depth", "clock", "all"];
 
-exposeMemoryStatistics(RUNTIME_MODULE);
+/** V8's gc() and getV8Statistics() measure memory in the middle of a request. The inspector cannot. */
+const V8_FLAGS = "--expose-gc --expose-statistics";
+
+/** @param {any} options Miniflare's options, in the flat form of its version 4. */
+const startMiniflare = (options) => new Miniflare(convertV4MiniflareOptions(options));
 
 /** @param {object} settings */
 function bundleRuntime(settings) {
@@ -93,7 +95,7 @@ export function startInProduction(options, { plan = "paid", regionLatencyMs = 0,
     assert(PARTS.includes(part), `Production mode has no part "${part}"`);
     assert(typeof reason === "string" && reason !== "", `State the reason for turning off "${part}"`);
   }
-  if (except.all) return new Miniflare(options);
+  if (except.all) return startMiniflare(options);
 
   const limits = { maxSubrequests: SUBREQUEST_LIMITS[plan], maxExternal: EXTERNAL_LIMITS[plan] };
   const runtime = bundleRuntime({ ...limits, regionLatencyMs, except, violationPrefix: VIOLATION_PREFIX });
@@ -102,17 +104,16 @@ export function startInProduction(options, { plan = "paid", regionLatencyMs = 0,
   const workers = originals.map((worker) => instrument(worker, classesOf(worker, originals), runtime));
   /** @type {Set<string>} */
   const violations = new Set();
-  const miniflare = new Miniflare({
+  process.env.MINIFLARE_WORKERD_V8_FLAGS = V8_FLAGS;
+  const miniflare = startMiniflare({
     ...(options.workers ? { ...options, workers } : workers[0]),
-    handleRuntimeStdio(stdout, stderr) {
-      options.handleRuntimeStdio?.(stdout, stderr);
-      for (const stream of [stdout, stderr]) {
-        createInterface(stream).on("line", (line) => {
-          if (line.includes(CODE_CACHE_WARNING)) return;
-          if (line.includes(VIOLATION_PREFIX)) violations.add(line);
-          if (!options.handleRuntimeStdio) console[stream === stdout ? "log" : "error"](line);
-        });
-      }
+    /** @param {import("miniflare").WorkerdStructuredLog} log */
+    handleStructuredLogs(log) {
+      const { level, message } = log;
+      if (message.includes(CODE_CACHE_WARNING)) return;
+      if (message.includes(VIOLATION_PREFIX)) violations.add(message);
+      if (options.handleStructuredLogs) options.handleStructuredLogs(log);
+      else console[level === "error" || level === "warn" ? "error" : "log"](message);
     },
   });
 
