@@ -1,7 +1,7 @@
 import { openShared } from "cachelet/deno";
 import { cache, session, type SessionEnv } from "cachelet/hono";
 import { Hono } from "hono";
-import { getConnInfo } from "hono/deno";
+import { getConnInfo } from "@hono/deno";
 
 const REQUESTS_PER_MINUTE = 30;
 
