@@ -33,8 +33,7 @@ const runCli = (token, args, input = "") =>
   });
 
 test("an unreachable server is not blamed on a missing token", async () => {
-  // The standard WebSocket, which Node has from version 22, hides the reason.
-  const message = typeof WebSocket === "function" ? /check the URL/ : /ECONNREFUSED [\d.:]+$/;
+  const message = /ECONNREFUSED [\d.:]+$/;
   await assert.rejects(connect(`ws://127.0.0.1:${await freePort()}`), { message });
 });
 
