@@ -213,6 +213,9 @@ for (const cause of ["a null token", "a call of signOut()"])
       await start();
       await connectLive({ offline: true, session });
       follow("cart");
+      // Chromium holds the promise of evaluate() weakly, and loses its result if the engine's start causes a garbage
+      // collection among the same microtasks.
+      await new Promise((resolve) => setTimeout(resolve));
     };
 
     site.engine = "silent";
