@@ -18,8 +18,13 @@ export const isSelected = (description) => words.every((word) => description.inc
  * @param {boolean} [options.isDeterministic] Whether a cell with documented errors must report one. This proves that
  *   the injections interrupt something.
  * @param {string[]} [options.events] The events to run. Default: all.
+ * @param {number} [options.concurrency] How many scenarios of a batch run at once. Default: all.
  */
-export async function testMatrix(batches, runBatch, { isDeterministic = true, events = EVENTS } = {}) {
+export async function testMatrix(
+  batches,
+  runBatch,
+  { isDeterministic = true, events = EVENTS, concurrency = Infinity } = {},
+) {
   const { client } = batches[0];
   const results = [];
   // One batch at a time: a busy workerd delays its timers, which would stretch the timeouts of a silence batch.
@@ -29,7 +34,9 @@ export async function testMatrix(batches, runBatch, { isDeterministic = true, ev
       isSelected(`${client} ${feature} ${event} ${injection} ${name}`),
     );
     if (scenarios.length === 0 || !events.includes(event)) continue;
-    const outcomes = await runBatch({ ...batch, scenarios });
+    const outcomes = [];
+    for (let at = 0; at < scenarios.length; at += concurrency)
+      outcomes.push(...(await runBatch({ ...batch, scenarios: scenarios.slice(at, at + concurrency) })));
     results.push(...scenarios.map((scenario, index) => ({ event, injection, ...scenario, ...outcomes[index] })));
   }
 

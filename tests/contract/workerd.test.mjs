@@ -25,15 +25,9 @@ async function ask(path, argument = null) {
  */
 const MAX_CONCURRENT_SCENARIOS = 14;
 
-async function runBatch({ scenarios, ...batch }) {
-  const outcomes = [];
-  for (let at = 0; at < scenarios.length; at += MAX_CONCURRENT_SCENARIOS)
-    outcomes.push(...(await ask("/run", { ...batch, scenarios: scenarios.slice(at, at + MAX_CONCURRENT_SCENARIOS) })));
-  return outcomes;
-}
-
 try {
-  for (const batches of await ask("/plan")) await testMatrix(batches, runBatch);
+  for (const batches of await ask("/plan"))
+    await testMatrix(batches, (batch) => ask("/run", batch), { concurrency: MAX_CONCURRENT_SCENARIOS });
 
   const extra = (name, body) => isSelected(name) && test(name, body);
   await extra("object: a client that was given a stub reports a restart instead of hanging", async () => {
