@@ -26,6 +26,20 @@ export function engineSizes(db) {
   return { wasm: db.instance.door.memory, engine: infoField(db, "memory", "used_memory") };
 }
 
+/**
+ * Returns false if an automatic rewrite has just begun, which can happen between any two commands.
+ * @param {Cachelet} db
+ */
+function beginRewrite(db) {
+  try {
+    db.call("BGREWRITEAOF");
+    return true;
+  } catch (error) {
+    if (!String(error).includes("rewriting already in progress")) throw error;
+    return false;
+  }
+}
+
 /** @param {Cachelet} db */
 export async function compactLog(db) {
   const busy = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress"];
@@ -38,7 +52,7 @@ export async function compactLog(db) {
   await finish();
   // A compaction is reported as complete before the old log is deleted. The second one waits for that.
   for (let round = 0; round < 2; round++) {
-    db.call("BGREWRITEAOF");
+    while (!beginRewrite(db)) await finish();
     await finish();
   }
 }
