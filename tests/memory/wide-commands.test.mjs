@@ -154,7 +154,27 @@ test("the cases cover every data command that takes a list", () => {
   assert.deepEqual(missing, []);
 });
 
-const wideTest = sampledTest(/^[MH]SETEX.* EX/, /^XADD/);
+test("a wide MSETNX that changes nothing evicts only for its request, as an unknown command does", async () => {
+  const pairs = expand("[k# v]", { count: 40_000, padding: 0 });
+  async function evictedBy(command) {
+    const db = await open({ memoryLimit: MEMORY_LIMIT, seed: 1, now: () => 1e12, storage: memory() });
+    try {
+      db.set("k1", "old");
+      await fillWithEvictableKeys(db);
+      const before = db.dbsize();
+      await attempt(db, command).catch((error) => assert.match(error.message, /unknown command/));
+      assert.equal(db.get("k1"), "old");
+      return before - db.dbsize();
+    } finally {
+      await db.close();
+    }
+  }
+  const forRequest = await evictedBy(["UNKNOWN", ...pairs]);
+  const forWrite = await evictedBy(["MSETNX", ...pairs]);
+  assert.ok(forWrite <= 1.25 * forRequest, `${forWrite} keys, against ${forRequest} for the request`);
+});
+
+const wideTest = sampledTest(/^MSET /, /^[MH]SETEX.* EX/, /^XADD/);
 
 const VARIANTS = [
   { padding: 0, events: "" },

@@ -147,8 +147,13 @@ impl Engine {
 
     /// Finds the memory that a handler uses before it stores anything.
     fn secure_for_validation(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
+        // A dry run builds only the lists of the real run, and a command such as MSET has none. Keys that are evicted
+        // for a list stay evicted if the write is then refused.
+        let mut real_run = Need::default();
+        command.spec.add_stored(&mut real_run, args, self.memory.has_long_forms);
+        let longest_list = real_run.large_pieces().sum::<usize>().max(UNCHECKED);
         let mut need = Need::default();
-        need.piece(LISTED * args.len());
+        need.piece((LISTED * args.len()).min(longest_list));
         self.add_names(&mut need, id, command.spec, args, true);
         self.secure(&need, Eviction::sparing(command, args))
     }
