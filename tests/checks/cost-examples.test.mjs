@@ -19,6 +19,13 @@ test("each total is the result of its calculation", () => {
     assert.equal(dollars(calculation), dollars(total), calculation);
 });
 
+test("the rate limiter's calculation uses the measured rows per decision", () => {
+  const measured = tablesOf("docs/benchmarks.md").find(({ heading }) => heading === "Rate limiter");
+  const rows = Number(measured.rows[0][measured.columns.indexOf("Rows written")]);
+  const [, calculation] = examples.find(({ heading }) => heading === "Rate limiter").rows[0];
+  assert.ok(calculation.includes(`100 × ${rows.toFixed(2)} `), `${calculation} does not use ${rows}`);
+});
+
 test("the README shows the totals of each example", () => {
   const { columns, rows } = tablesOf("README.md").find((table) => table.columns[0] === "Workload");
   assert.deepEqual(
