@@ -26,8 +26,21 @@ const GEO_AREA = `((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitud
 /** The options that say what trimming a stream does with pending entries. */
 const REFERENCES = "OneOf<{ keepref: boolean; delref: boolean; acked: boolean }>";
 
+/** Redis declares the conditions of EXPIRE as alternatives, but accepts XX together with GT or LT. */
+const expiring = (time, optionsName) => ({
+  shape: ". . nx xx gt lt",
+  options: "OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ nx: boolean; gt: boolean; lt: boolean }>",
+  signatures: [{ params: ["key: Arg", `${time}: Integer`, `options?: ${optionsName}`] }],
+});
+
 /** Grammars that no rule fits: parameters by hand. */
 const special = {
+  expire: expiring("seconds", "ExpireOptions"),
+  expireat: expiring("unixTimeSeconds", "ExpireatOptions"),
+  pexpire: expiring("milliseconds", "PexpireOptions"),
+  pexpireat: expiring("unixTimeMilliseconds", "PexpireatOptions"),
+  // Redis declares the increment as an integer, but accepts any score.
+  zincrby: { shape: "", signatures: [{ params: ["key: Arg", "increment: Double", "member: Arg"] }] },
   "client|kill": {
     shape: "? id- type- user- addr- laddr- skipme- maxage-",
     options: "{ id?: Integer; type?: Arg; user?: Arg; addr?: Arg; laddr?: Arg; skipme?: Word<\"YES\" | \"NO\">; maxage?: Integer }",
@@ -71,6 +84,7 @@ const special = {
     options: "{ idle?: Integer }",
     signatures: [
       { params: ["key: Arg", "group: Arg"], reply: "[int bytes? bytes? [[bytes bytes]]?]" },
+      { params: ["key: Arg", "group: Arg", "start: Arg", "end: Arg", "count: Integer", "options: XpendingOptions"], reply: "[[bytes bytes int int]]" },
       { params: ["key: Arg", "group: Arg", "start: Arg", "end: Arg", "count: Integer", "consumer?: Arg", "options?: XpendingOptions"], reply: "[[bytes bytes int int]]" },
     ],
   },

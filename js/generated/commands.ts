@@ -1679,6 +1679,7 @@ export interface Commands<B = string> {
    */
   xpending: [
     (key: Arg, group: Arg) => [number, B | null, B | null, [B, B][] | null],
+    (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, options: XpendingOptions) => [B, B, number, number][],
     (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, consumer?: Arg, options?: XpendingOptions) => [B, B, number, number][],
   ];
   /**
@@ -1749,7 +1750,7 @@ export interface Commands<B = string> {
    * Adds to the score of a member, which starts from 0. O(log N). `ZINCRBY`
    * @example db.zincrby("board", 2.5, "ann");
    */
-  zincrby: (key: Arg, increment: Integer, member: Arg) => number;
+  zincrby: (key: Arg, increment: Double, member: Arg) => number;
   /**
    * Returns the intersection of sorted sets, aggregating their scores. O(N K + M log M), N being the members of the smallest of K inputs, M those in the reply. `ZINTER`
    * @example db.zinter(["z", "y"], { withscores: true });
@@ -2043,10 +2044,10 @@ export type CopyOptions = { db?: Integer; replace?: boolean };
 export type DelexOptions = OneOf<{ ifeq: Arg; ifne: Arg; ifdeq: Arg; ifdne: Arg }>;
 
 /** Options of EXPIRE. */
-export type ExpireOptions = OneOf<{ nx: boolean; xx: boolean; gt: boolean; lt: boolean }>;
+export type ExpireOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ nx: boolean; gt: boolean; lt: boolean }>;
 
 /** Options of EXPIREAT. */
-export type ExpireatOptions = OneOf<{ nx: boolean; xx: boolean; gt: boolean; lt: boolean }>;
+export type ExpireatOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ nx: boolean; gt: boolean; lt: boolean }>;
 
 /** Options of FLUSHALL. */
 export type FlushallOptions = OneOf<{ async: boolean; sync: boolean }>;
@@ -2148,10 +2149,10 @@ export type MemoryUsageOptions = { samples?: Integer };
 export type MsetexOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; keepttl: boolean }>;
 
 /** Options of PEXPIRE. */
-export type PexpireOptions = OneOf<{ nx: boolean; xx: boolean; gt: boolean; lt: boolean }>;
+export type PexpireOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ nx: boolean; gt: boolean; lt: boolean }>;
 
 /** Options of PEXPIREAT. */
-export type PexpireatOptions = OneOf<{ nx: boolean; xx: boolean; gt: boolean; lt: boolean }>;
+export type PexpireatOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ nx: boolean; gt: boolean; lt: boolean }>;
 
 /** Options of RESTORE. */
 export type RestoreOptions = { replace?: boolean; absttl?: boolean; idletime?: Integer; freq?: Integer };

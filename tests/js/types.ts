@@ -34,6 +34,14 @@ export async function replies(db: Cachelet, flag: boolean, options: SetOptions):
   is<Record<string, string>>()(db.hgetall("h"));
   is<(string | null)[]>()(db.mget("a", ["b", "c"]));
   is<number[]>()(db.hexpire("h", 10, ["a", "b"], { gt: true }));
+  is<number>()(db.expire("k", 10, { xx: true, gt: true }));
+  is<number>()(db.pexpireat("k", 10, { nx: true }));
+  // @ts-expect-error NX excludes the other conditions.
+  db.expire("k", 10, { nx: true, gt: true });
+  // @ts-expect-error GT excludes LT.
+  db.expire("k", 10, { gt: true, lt: true });
+  is<number>()(db.zincrby("z", "+inf", "m"));
+  is<[string, string, number, number][]>()(db.xpending("x", "g", "-", "+", 10, { idle: 1000 }));
   is<(string | null)[]>()(db.hgetex("h", "a", { persist: true }));
   is<number>()(db.hsetex("h", { a: 1 }, { fnx: true, ex: 10 }));
   is<number>()(db.msetex({ a: 1, b: 2 }, { nx: true, px: 10 }));
