@@ -175,6 +175,11 @@ describe("selfcheck", { concurrency: true }, () => {
       output: `${guarded.origin}/ returned status 401: Missing or invalid token\n`,
     });
     assert.match((await guarded.check("typo")).output, /^Unknown check "typo"/);
+    const twoLines = await node([CHECK_SCRIPT, guarded.origin], { SELFCHECK_TOKEN: `${TOKEN}\nx` }).result;
+    assert.deepEqual(twoLines, { code: 2, output: "SELFCHECK_TOKEN must be one line of ASCII characters\n" });
+    const { host, port } = new URL(guarded.origin);
+    for (const address of [host, `localhost:${port}`])
+      assert.match((await node([CHECK_SCRIPT, address]).result).output, /is not an https:\/\/ or http:\/\/ URL/);
     assert.equal((await guarded.act("usage")).objects, 0);
 
     for (const bindings of [{}, { SELFCHECK_TOKEN: "short" }]) {

@@ -22,6 +22,8 @@ export function selectChecks(names: string[]): readonly CheckName[] {
 async function send({ url, token }: Deployment, method: string, path: string): Promise<string> {
   const isPrivate = url.protocol === "https:" || LOOPBACK_HOSTS.includes(url.hostname);
   if (!isPrivate) throw new Error(`${url} would expose the token. Use https`);
+  // fetch() would quote an invalid header in its error.
+  if (/[^\x20-\x7e]/.test(token)) throw new Error("SELFCHECK_TOKEN must be one line of ASCII characters");
   const response = await fetch(new URL(path, url), {
     method,
     headers: { authorization: `Bearer ${token}` },
@@ -69,9 +71,10 @@ export function reportError(error: Error): void {
 }
 
 async function main([address = "", ...names]: string[]): Promise<void> {
-  const url = URL.parse(address);
   const token = process.env.SELFCHECK_TOKEN;
-  if (!url || !token) throw new Error("Usage: SELFCHECK_TOKEN=... npm run check -- URL [CHECK...]");
+  if (!address || !token) throw new Error("Usage: SELFCHECK_TOKEN=... npm run check -- URL [CHECK...]");
+  const url = URL.parse(address);
+  if (!url || !/^https?:$/.test(url.protocol)) throw new Error(`"${address}" is not an https:// or http:// URL`);
   const checks = selectChecks(names);
   await ping({ url, token });
   await report({ url, token }, checks);
