@@ -83,7 +83,7 @@ async function groupPage(group, methods) {
   return `# Commands: ${group}
 
 These are the sync client's signatures. An async client returns a promise of the same reply.
-See [Arguments and replies](../cachelet/interfaces/Commands.md#arguments-and-replies) for types such as \`Arg\`.
+See [Arguments and replies](../cachelet/interfaces/Commands.md#arguments-and-replies) for units, and for types such as \`Arg\`.
 
 ${(await Promise.all(methods.map(methodSection))).join("\n\n")}
 `;
@@ -128,6 +128,10 @@ ${memberIndex("Commands", groups)}
 
 The signatures show bulk string replies as \`string\`. That is the default of \`B\` in \`Commands<B>\`, and the client from
 \`db.binary()\` returns a \`Uint8Array\` instead.
+
+A \`timeout\` is in seconds, except for \`wait()\`, \`waitaof()\`, \`clientPause()\` and \`migrate()\`, where it is in milliseconds.
+The stream options \`block\`, \`claim\` and \`idle\`, \`minIdleTime\`, and the \`ttl\` of \`restore()\` are in milliseconds too.
+A blocking command with a \`timeout\` or \`block\` of 0 waits forever.
 
 ${(await Promise.all(types)).join("\n\n")}
 `;
