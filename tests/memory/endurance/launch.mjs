@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 
 const FLAGS = ["--expose-gc", "--no-flush-bytecode", "--single-threaded-gc"];
 
-/** A short run would end while the optimizing compiler is still adding its data to the heap. */
-const SHORT_FLAGS = ["--no-opt"];
+/** A short run would end while V8's optimizing compilers are still adding their data to the heap. */
+const SHORT_FLAGS = ["--no-turbofan", "--no-maglev"];
 
 /** @param {"short" | "long"} length */
 export function launch(length) {
