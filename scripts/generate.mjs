@@ -84,8 +84,7 @@ const special = {
     options: "{ idle?: Integer }",
     signatures: [
       { params: ["key: Arg", "group: Arg"], reply: "[int bytes? bytes? [[bytes bytes]]?]" },
-      { params: ["key: Arg", "group: Arg", "start: Arg", "end: Arg", "count: Integer", "options: XpendingOptions"], reply: "[[bytes bytes int int]]" },
-      { params: ["key: Arg", "group: Arg", "start: Arg", "end: Arg", "count: Integer", "consumer?: Arg", "options?: XpendingOptions"], reply: "[[bytes bytes int int]]" },
+      { params: ["key: Arg", "group: Arg", "start: Arg", "end: Arg", "count: Integer", "consumerOrOptions?: Arg | XpendingOptions", "options?: XpendingOptions"], reply: "[[bytes bytes int int]]" },
     ],
   },
   "xinfo|stream": {

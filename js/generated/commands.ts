@@ -1679,8 +1679,7 @@ export interface Commands<B = string> {
    */
   xpending: [
     (key: Arg, group: Arg) => [number, B | null, B | null, [B, B][] | null],
-    (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, options: XpendingOptions) => [B, B, number, number][],
-    (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, consumer?: Arg, options?: XpendingOptions) => [B, B, number, number][],
+    (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, consumerOrOptions?: Arg | XpendingOptions, options?: XpendingOptions) => [B, B, number, number][],
   ];
   /**
    * Returns the stream entries between two IDs. O(N) for N entries returned. `XRANGE`
