@@ -30,9 +30,9 @@ const WRITES = {
 
 async function openFull(t, { hasStorage, hasReplica, config, ...options }) {
   const cache = await Cache.open(t, {
+    memoryLimit: LIMIT,
     ...options,
     ...(hasStorage && { storage: STORES.memory() }),
-    memoryLimit: LIMIT,
     config: { maxmemory: LIMIT / 2, ...config },
   });
   if (hasReplica) await cache.addReplica();
@@ -85,3 +85,14 @@ for (const setup of ["storage", "maxstorage"]) {
       assert.ok(cache.db.dbsize() > 0.9 * keys, `${cache.db.dbsize()} of ${keys} keys are left`);
     });
 }
+
+for (const setup of ["memory only", "storage"])
+  test(`a queued write that EXEC could never run keeps the floor: ${setup}`, async (t) => {
+    const cache = await openFull(t, { ...SETUPS[setup], memoryLimit: 6 * MB, config: { maxmemory: 3 * MB } });
+    const keys = cache.db.dbsize();
+    const fields = range(50_000, (at) => [`f${at}`, "vvvvvvvv"]).flat();
+    const replies = await cache.client.send([["MULTI"], ["HSET", "wide", ...fields], ["EXEC"]]);
+    assert.match(replies.at(-1).text, /^-EXECABORT/);
+    await cache.settle();
+    assert.ok(cache.db.dbsize() > 0.9 * keys, `${cache.db.dbsize()} of ${keys} keys are left`);
+  });

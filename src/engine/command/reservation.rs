@@ -5,16 +5,16 @@
 use super::table::{Command, Run};
 use crate::commands::spec::{Spec, flags, marks};
 use crate::commands::strings::{OldValue, use_of_old_value};
-use crate::commands::{Context, Pass};
+use crate::commands::{Context, Pass, Size};
 use crate::engine::memory::Cause;
 use crate::engine::memory::Supply;
-use crate::engine::memory::{LARGE, LISTED, is_large, loads_library, registers};
+use crate::engine::memory::{BEFORE_LARGEST, LARGE, LISTED, is_large, loads_library, registers};
 use crate::engine::residency::Eviction;
 use crate::engine::residency::refusal;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Class, Database, Entry, ValueRef};
 use crate::memory::{Need, RESERVE, UNCHECKED, Usage, after_probe, is_margin_waived, missed, promise, take_validated};
-use crate::resp::{Args, Fault, Reply, lost};
+use crate::resp::{Args, Fault, Reply, Span, lost};
 
 /// The length of a key's string, or 0 for another type.
 fn string_length(entry: &Entry) -> usize {
@@ -151,9 +151,9 @@ impl Engine {
         // for a list stay evicted if the write is then refused.
         let mut real_run = Need::default();
         command.spec.add_stored(&mut real_run, args, self.memory.has_long_forms);
-        let longest_list = real_run.large_pieces().sum::<usize>().max(UNCHECKED);
+        let max_listed = real_run.large_pieces().sum::<usize>().max(UNCHECKED);
         let mut need = Need::default();
-        need.piece((LISTED * args.len()).min(longest_list));
+        need.piece((LISTED * args.len()).min(max_listed));
         self.add_names(&mut need, id, command.spec, args, true);
         self.secure(&need, Eviction::sparing(command, args))
     }
@@ -233,9 +233,22 @@ impl Engine {
             return if need.is_lasting() { Ok(()) } else { self.make_room_for_state() };
         }
         // One large value may displace its size now. A longer queue may yet turn out too long to run.
-        let added = if is_first_large && !is_short { self.validated_size(id, command, args) } else { 0 };
+        let added = if is_first_large && !is_short { self.runnable_size(id, command, args) } else { 0 };
         let added = if is_short { need.stored } else { added };
         self.secure(&need, Eviction::TEMPORARY.adding(added))
+    }
+
+    /// Like [`Engine::validated_size`], but also 0 if no eviction that the rule allows would let EXEC run the write.
+    fn runnable_size(&mut self, id: SessionId, command: Command, args: Args) -> usize {
+        let added @ 1.. = self.validated_size(id, command, args) else { return 0 };
+        // This must be a lower bound of EXEC's need. By then, the queue has only a copy of the request, without framing.
+        let mut need = Need::default();
+        command.spec.add_stored(need.piece(BEFORE_LARGEST), args, false);
+        self.supply().add_logged(&mut need, command.spec.logged_sizes(args));
+        let queued = Size::of_args(args).with(size_of::<Span>());
+        let least = queued + self.supply().least_working_space(&need);
+        let cause = Cause::Write(added);
+        if least <= self.levels_for(cause).max_working_space(cause) { added } else { 0 }
     }
 
     /// Finds the memory for all commands of a transaction, so that it does not stop halfway.

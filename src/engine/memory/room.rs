@@ -19,6 +19,9 @@ const WIDE: usize = 32;
 /// The number of lists of its arguments that a large command may make if it stores nothing.
 const LISTS: usize = 3;
 
+/// Bytes that the commands of a transaction may allocate before its largest write.
+pub(in crate::engine) const BEFORE_LARGEST: usize = 4 * LARGE;
+
 /// A compact encoding, such as a listpack, counts as short up to this many bytes.
 const SHORT: usize = 1 << 20;
 
@@ -104,8 +107,7 @@ impl Memory {
         for (Command { spec, needs, .. }, args) in queue.queue.iter().map(|(command, args)| (command, args.args())) {
             let mut logged = if spec.has(flags::WRITE) { spec.logged_sizes(args) } else { Default::default() };
             if largest.take_if(|size| needs.keeps && *size == args.size()).is_some() {
-                // The commands before it allocate too.
-                spec.add_stored(need.piece(4 * LARGE), args, self.has_long_forms);
+                spec.add_stored(need.piece(BEFORE_LARGEST), args, self.has_long_forms);
                 need.stored += args.size();
                 copied = std::mem::take(&mut logged[0]);
             } else if spec.has(flags::DENYOOM) {

@@ -93,6 +93,11 @@ impl Levels {
         Allowance { bytes, max_key }
     }
 
+    /// The whole working space, used or free, after all the eviction that a cause allows.
+    pub(in crate::engine) fn max_working_space(&self, cause: Cause) -> usize {
+        self.capacity.saturating_sub(self.fixed + self.data).saturating_add(self.allowance(cause).bytes)
+    }
+
     /// How much eviction may free beyond a need, to make compaction fast.
     pub(in crate::engine) fn usual_extra(&self, cause: Cause) -> usize {
         match cause {

@@ -185,6 +185,13 @@ impl Supply<'_> {
         }
     }
 
+    /// The least working space in which a write runs, whatever room the log and the replication stream have by then.
+    pub(in crate::engine) fn least_working_space(&self, need: &Need) -> usize {
+        let buffers = usize::from(self.persist.log.is_on()) + usize::from(self.replication.writes());
+        let margin = self.memory.usage().map_or(0, |usage| self.memory.base_margin(usage) / 2);
+        need.total() + buffers * need.effect_bytes + margin
+    }
+
     /// A handler's need, with the memory that it must leave free.
     pub(in crate::engine) fn with_margins(&self, need: &Need) -> Need {
         let mut need = need.clone();
