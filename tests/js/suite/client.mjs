@@ -587,4 +587,13 @@ export default (test) => {
     }
     t.equal(replies[0], replies[1]);
   });
+
+  test("an optional value before the options may be undefined", async (t) => {
+    const db = await t.open({ now: () => 5000 });
+    db.xadd("jobs", "1-1", { f: "v" });
+    db.xgroupCreate("jobs", "workers", "0");
+    db.xreadgroup("workers", "ada", { jobs: ">" });
+    t.equal(db.xpending("jobs", "workers", "-", "+", 10, undefined, { idle: 0 }), [["1-1", "ada", 0, 1]]);
+    t.equal(db.xpending("jobs", "workers", "-", "+", 10, undefined, { idle: 1 }), []);
+  });
 };
