@@ -44,11 +44,12 @@ export function commandsPage(table, methods, slimFeatures) {
   const isInSlim = ({ feature }) => feature === "" || slimFeatures.includes(feature);
   /** @param {string} title */
   const inSection = (title) => commands.filter((command) => sectionOf(command) === title);
+  const slimSections = new Set(commands.filter(isInSlim).map(sectionOf));
 
   /** @param {Command} command */
   const row = (command) => {
     const origin = originOf(command);
-    const isSlimException = !isInSlim(command) && inSection(sectionOf(command)).some(isInSlim);
+    const isSlimException = !isInSlim(command) && slimSections.has(sectionOf(command));
     const typed = methods.get(command.name);
     const cells = [
       nameOf(command) + (origin ? ` (**${origin}**)` : "") + (isSlimException ? " (not in slim)" : ""),
@@ -63,7 +64,7 @@ export function commandsPage(table, methods, slimFeatures) {
   });
   const sections = titles.map(
     (title) => `## ${title}
-${inSection(title).some(isInSlim) ? "" : "\nThe slim build omits these commands.\n"}
+${slimSections.has(title) ? "" : "\nThe slim build omits these commands.\n"}
 | Command | Method | Description |
 | --- | --- | --- |
 ${inSection(title).map(row).join("\n")}`,
