@@ -1,4 +1,4 @@
-// State that the host sets up after loading a store must not divide the heap, because compaction cannot move it.
+// State that is set up after loading a store must not divide the heap with a block that compaction cannot move.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSync } from "../../dist/platform/node.js";
@@ -8,6 +8,8 @@ import { MB } from "./support/values.mjs";
 const STEPS = {
   "reading statistics": (instance) => instance.stats(),
   "storing settings": ({ door }) => door.rarely((engine) => engine.set_settings_store(() => {})),
+  "announcing a port": ({ door }) => door.rarely((engine) => engine.set_host_parameter("port\n6379")),
+  "changing a setting": (_, db) => db.configSet({ masterauth: "secret", save: "900 1" }),
 };
 
 for (const [name, step] of Object.entries(STEPS))
@@ -17,7 +19,7 @@ for (const [name, step] of Object.entries(STEPS))
     for (let index = 0; index < 7000; index++) db.set(`page:${index}`, "x".repeat(1000));
     // These take the small holes.
     for (let index = 0; index < 10_000; index++) db.set(`${index}`, "");
-    step(db.instance);
+    step(db.instance, db);
     db.flushall();
     assert.equal(db.setrange("large", 10 * MB - 1, "x"), 10 * MB);
   });

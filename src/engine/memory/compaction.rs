@@ -30,6 +30,7 @@ impl Engine {
             &mut self.replication,
             &mut self.sessions,
             &mut self.metrics,
+            &mut self.config,
             #[cfg(feature = "monitoring")]
             &mut self.hot_keys,
             &mut self.tracking,

@@ -57,7 +57,7 @@ const BLOCK_GAP: usize = 32;
 /// Bytes that the allocator adds to a request when it grows the heap for it.
 const GROWTH_OVERHEAD: usize = 4096;
 
-pub(in crate::engine) const OTHER_OWNERS: usize = 14 + cfg!(feature = "monitoring") as usize;
+pub(in crate::engine) const OTHER_OWNERS: usize = 15 + cfg!(feature = "monitoring") as usize;
 
 /// The parts of the engine whose allocations can move.
 pub(in crate::engine) struct Owners<'e> {

@@ -470,6 +470,8 @@ impl crate::memory::Relocate for Replication {
         if !IS_SUPPORTED {
             return;
         }
+        let Settings { user, password, announced, .. } = &mut self.settings;
+        [user, password, &mut announced.0].into_iter().for_each(|text| mover.vector(text));
         mover.vector(&mut self.followers);
         self.master.iter_mut().for_each(|master| mover.boxed(master));
         if let Some(replica::Stage::Snapshot(loading)) = self.master.as_mut().map(|master| &mut master.stage) {

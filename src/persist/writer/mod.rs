@@ -324,6 +324,7 @@ impl Persistence {
 
 impl Relocate for Persistence {
     fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.settings.save_points);
         self.queue.relocate(mover);
         self.log.relocate(mover);
         self.snapshots.relocate(mover);

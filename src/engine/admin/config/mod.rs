@@ -22,6 +22,7 @@ use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::engine::host::services::{Host, HostError, NoHost, Setting};
 use crate::engine::{Call, Engine, EngineHandler};
+use crate::memory::{Mover, Relocate};
 use crate::resp::{Fault, split_inline};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use kinds::Value;
@@ -98,6 +99,24 @@ pub struct Config {
     /// The parameters that were set, by index. Parsing all the defaults instead would slow down every start with a store.
     changed: Vec<(usize, Value)>,
     host_parameters: OrderedMap<String, Vec<u8>>,
+}
+
+// A host can set its parameters after the data has filled the heap, and so can CONFIG SET.
+impl Relocate for Config {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.changed);
+        for (_, value) in &mut self.changed {
+            match value {
+                Value::Text(text) => mover.vector(text),
+                Value::SavePoints(points) => mover.vector(points),
+                Value::Flag(_) | Value::Int(_) | Value::Choice(_) | Value::Events(_) | Value::OutputLimits(_) => {}
+            }
+        }
+        self.host_parameters.relocate_with(mover, |name, value, mover| {
+            mover.string(name);
+            mover.vector(value);
+        });
+    }
 }
 
 impl Config {
