@@ -109,7 +109,7 @@ export async function run() {
     workers: names.map((name) => ({
       name,
       routes: [`${name}.localhost/*`],
-      assets: { ...bundle.assets, workerName: name },
+      assets: bundle.assets,
       bindings: { SETUP: name },
       r2Buckets: ["R2"],
       d1Databases: ["D1"],

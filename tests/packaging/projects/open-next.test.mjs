@@ -146,7 +146,7 @@ async function start(bundle) {
     name,
     bindings: { ISOLATE: name },
     routes: [`${name}.localhost/*`],
-    assets: { ...bundle.assets, workerName: name },
+    assets: bundle.assets,
     serviceBindings: { WORKER_SELF_REFERENCE: name },
     durableObjects: { NEXT_CACHE: { className: "NextCacheObject", scriptName: "one" } },
   }));
