@@ -31,6 +31,13 @@ struct Fixture {
     last_id: u64,
 }
 
+/// Cached parts refer to the store that caches them, which Valgrind would report as a leak.
+impl Drop for Fixture {
+    fn drop(&mut self) {
+        self.store.drop_cached();
+    }
+}
+
 impl Fixture {
     fn new() -> Self {
         let blobs = Rc::new(Memory::default());
