@@ -136,9 +136,11 @@ export class Command {
     let end = args.length;
     while (end > this.#least && args[end - 1] === undefined) end--;
     let options: Record<string, unknown> | undefined;
-    if (this.#options && end > this.#least && isPlain(args[end - 1])) options = args[--end] as Record<string, unknown>;
-    // An optional value before the options may be undefined too.
-    while (end > this.#least && args[end - 1] === undefined) end--;
+    if (this.#options && end > this.#least && isPlain(args[end - 1])) {
+      options = args[--end] as Record<string, unknown>;
+      // An optional value before the options may be undefined too.
+      while (end > this.#least && args[end - 1] === undefined) end--;
+    }
     let at = 0;
     for (const { kind, names } of parts) {
       if (kind === Kind.Options) {
