@@ -8,7 +8,7 @@ use crate::commands::strings::{OldValue, use_of_old_value};
 use crate::commands::{Context, Pass, Size};
 use crate::engine::memory::Cause;
 use crate::engine::memory::Supply;
-use crate::engine::memory::{BEFORE_LARGEST, LARGE, LISTED, is_large, loads_library, registers};
+use crate::engine::memory::{LARGE, LISTED, add_largest_write, is_large, loads_library, registers};
 use crate::engine::residency::Eviction;
 use crate::engine::residency::refusal;
 use crate::engine::{Engine, SessionId};
@@ -243,7 +243,7 @@ impl Engine {
         let added @ 1.. = self.validated_size(id, command, args) else { return 0 };
         // This must be a lower bound of EXEC's need. By then, the queue has only a copy of the request, without framing.
         let mut need = Need::default();
-        command.spec.add_stored(need.piece(BEFORE_LARGEST), args, false);
+        add_largest_write(&mut need, command.spec, args, false);
         self.supply().add_logged(&mut need, command.spec.logged_sizes(args));
         let queued = Size::of_args(args).with(size_of::<Span>());
         let least = queued + self.supply().least_working_space(&need);

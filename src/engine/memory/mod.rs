@@ -29,7 +29,7 @@ pub(super) use eviction::{BULK_BYTES, Choice, MAX_BULK};
 pub(super) use figures::info;
 pub(super) use loaded_values::{MAX_MEMBERS, Member, WorkingSet};
 pub(super) use piece::{Effort, UNWIELDY, relies_on_reserve};
-pub(super) use room::{BEFORE_LARGEST, LARGE, LISTED, is_large, loads_library, registers, reply_bounds};
+pub(super) use room::{LARGE, LISTED, add_largest_write, is_large, loads_library, registers, reply_bounds};
 pub(super) use rule::Cause;
 pub use state::Memory;
 pub(super) use state::{GARBAGE_BATCH, MAX_SPILL, SHORT_REPLY};

@@ -20,7 +20,7 @@ const WIDE: usize = 32;
 const LISTS: usize = 3;
 
 /// Bytes that the commands of a transaction may allocate before its largest write.
-pub(in crate::engine) const BEFORE_LARGEST: usize = 4 * LARGE;
+const BEFORE_LARGEST: usize = 4 * LARGE;
 
 /// A compact encoding, such as a listpack, counts as short up to this many bytes.
 const SHORT: usize = 1 << 20;
@@ -86,6 +86,11 @@ fn add_records(space: &Keyspace, db: usize, need: &mut Need, spec: &Spec, args: 
     records.add_to(need);
 }
 
+/// Adds the working memory of the largest write in a transaction.
+pub(in crate::engine) fn add_largest_write(need: &mut Need, spec: &Spec, args: Args, has_long_forms: bool) {
+    spec.add_stored(need.piece(BEFORE_LARGEST), args, has_long_forms);
+}
+
 impl Memory {
     /// Records whether the settings allow long compact encodings. Values that were created that way outlive the setting.
     pub(in crate::engine) fn note_encoding_limits(&mut self, limits: &EncodingLimits) {
@@ -107,7 +112,7 @@ impl Memory {
         for (Command { spec, needs, .. }, args) in queue.queue.iter().map(|(command, args)| (command, args.args())) {
             let mut logged = if spec.has(flags::WRITE) { spec.logged_sizes(args) } else { Default::default() };
             if largest.take_if(|size| needs.keeps && *size == args.size()).is_some() {
-                spec.add_stored(need.piece(BEFORE_LARGEST), args, self.has_long_forms);
+                add_largest_write(&mut need, spec, args, self.has_long_forms);
                 need.stored += args.size();
                 copied = std::mem::take(&mut logged[0]);
             } else if spec.has(flags::DENYOOM) {
