@@ -26,6 +26,7 @@ pub use receive::Ends;
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::{Rng, SlotSet};
+use crate::memory::{Mover, Relocate};
 use failover::Election;
 use message::Kind;
 use std::collections::VecDeque;
@@ -106,6 +107,14 @@ impl Default for Settings {
             endpoint: 0,
             replica_ping: 10_000,
             send_limit: 0,
+        }
+    }
+}
+
+impl Relocate for Settings {
+    fn relocate(&mut self, mover: &mut Mover) {
+        for text in [&mut self.ip, &mut self.hostname, &mut self.human_name] {
+            mover.vector(text);
         }
     }
 }

@@ -72,8 +72,13 @@ pub(super) struct Handover {
 
 impl crate::memory::Relocate for ClusterNode {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        // Every build accepts the parameters.
+        self.settings.relocate(mover);
         if !cfg!(feature = "cluster") {
             return;
+        }
+        if let Some(cluster) = &mut self.state {
+            cluster.settings.relocate(mover);
         }
         let Handover { held, dropped, exports, imports, .. } = &mut self.handover;
         mover.vector(exports);
