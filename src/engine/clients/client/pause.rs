@@ -32,7 +32,9 @@ pub(crate) struct Pauses {
 impl Pauses {
     /// When the next pause times out.
     pub(crate) fn next_deadline(&self) -> Option<i64> {
-        self.deadlines.into_iter().flatten().filter(|&deadline| deadline != i64::MAX).min()
+        // With `flatten()`, LLVM compares the payload of a `None` and discards the result, which Valgrind reports.
+        let deadlines = self.deadlines.map(|deadline| deadline.unwrap_or(i64::MAX));
+        deadlines.into_iter().min().filter(|&deadline| deadline != i64::MAX)
     }
 
     /// Whether this server is waiting for its replicas in order to fail over or shut down.
