@@ -5,7 +5,7 @@
 //! millions. They are therefore stored in short sorted runs, and an insertion moves the items of only one run.
 
 use super::entry::Entry;
-use crate::memory::allocated;
+use crate::memory::{Mover, Relocate, allocated, relocate_unshared};
 use std::rc::Rc;
 
 /// The entries with one hash: usually one, or none if the key is new. Cuts share them.
@@ -73,6 +73,17 @@ impl OldEntries {
     /// The memory of the map itself, without the lists of copies.
     pub fn heap_bytes(&self) -> usize {
         self.bytes + allocated(self.runs.capacity() * size_of::<Run>())
+    }
+}
+
+// Copies are made in the holes between live entries, so if they stayed there, no part of the heap could be cleared.
+impl Relocate for OldEntries {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.runs);
+        for run in &mut self.runs {
+            mover.vector(run);
+            run.iter_mut().for_each(|(_, copies)| relocate_unshared(copies, mover));
+        }
     }
 }
 

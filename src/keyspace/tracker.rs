@@ -425,13 +425,21 @@ impl Tracker {
     }
 }
 
-/// The copies of entries stay where they are. See [`Keyspace::give_up_cuts`].
+/// A copy that several cuts share stays where it is. See [`Keyspace::give_up_cuts`].
 impl Relocate for Tracker {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.flags);
         self.readings.relocate(mover);
-        if super::STORES_VALUES {
-            self.kept.iter_mut().for_each(|kept| mover.vector(&mut kept.page_tables));
+        for kept in &mut self.kept {
+            kept.entries.relocate_with(mover, |_, old, mover| {
+                // A value gives up its empty tables.
+                let before = own_bytes(old);
+                old.relocate(mover);
+                self.held = (self.held + own_bytes(old)).saturating_sub(before);
+            });
+            if super::STORES_VALUES {
+                mover.vector(&mut kept.page_tables);
+            }
         }
         if cfg!(feature = "cluster") {
             mover.vector(&mut self.exports);

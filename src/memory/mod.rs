@@ -21,7 +21,7 @@ pub use command::{
     waive_margin,
 };
 pub use compaction::{Block, CompactableHeap, Map, Mover, Relocate, Stretch};
-pub use forwarding::Forwarding;
+pub use forwarding::{Forwarding, relocate_unshared};
 pub use large_blocks::bytes_in_blocks_from;
 pub use largest::{
     NAME_COPIES, largest_element, largest_stored, longest_name, lower_largest_stored, note_element, note_name,

@@ -1,7 +1,8 @@
-// State that is set up after loading a store must not divide the heap with a block that compaction cannot move.
+// State that is created in a full heap must not divide the heap with a block that compaction cannot move.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSync } from "../../dist/platform/node.js";
+import { setTimeout } from "node:timers/promises";
+import { open, openSync } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
 import { MB } from "./support/values.mjs";
 
@@ -42,3 +43,29 @@ for (const [name, step] of Object.entries(STEPS))
     db.flushall();
     assert.equal(db.setrange("large", 10 * MB - 1, "x"), 10 * MB);
   });
+
+const KEYS = 7000;
+const hashOf = (index, version) => ({ version, page: `${index} `.repeat(500).slice(0, 1000) });
+
+test("the copies of a running snapshot move aside, and the snapshot stays intact", async () => {
+  const options = { memoryLimit: 16 * MB, storage: memory(), config: { appendonly: "no", save: "" }, seed: 1 };
+  const db = await open(options);
+  const stat = (name) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(db.call("INFO", "everything"))[1]);
+  for (let index = 0; index < KEYS; index++) {
+    db.hset(`hash:${index}`, hashOf(index, "old"));
+    db.set(`hole:${index}`, "x".repeat(index % 10 === 0 ? 1200 : 700));
+  }
+  for (let index = 0; index < KEYS; index++) db.del(`hole:${index}`);
+  db.call("BGSAVE");
+  // Their copies fit only in the larger holes, which lie all over the heap.
+  for (let index = 0; index < KEYS; index += 10) db.hset(`hash:${index}`, { version: "new" });
+  assert.equal(db.setrange("large", 3 * MB - 1, "x"), 3 * MB);
+  assert.equal(stat("active_defrag_misses"), 0);
+
+  while (stat("rdb_bgsave_in_progress")) await setTimeout(5);
+  await db.close();
+  await using saved = await open(options);
+  assert.equal(saved.dbsize(), KEYS);
+  for (let index = 0; index < KEYS; index++)
+    assert.deepEqual({ ...saved.hgetall(`hash:${index}`) }, hashOf(index, "old"));
+});

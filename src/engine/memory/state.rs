@@ -21,7 +21,7 @@ pub(in crate::engine) const SHORT_REPLY: usize = 256;
 pub(in crate::engine) struct UrgentAttempt {
     pub(in crate::engine) bytes: usize,
     pub(in crate::engine) free: usize,
-    /// A snapshot holds copies, which cannot move.
+    /// A snapshot holds copies, which cannot move if another one shares them.
     pub(super) has_copies: bool,
 }
 

@@ -218,7 +218,7 @@ impl Engine {
         }
     }
 
-    /// Restarts the snapshots if their copies, which cannot move, are in the way of a need. Returns whether it did.
+    /// Restarts the snapshots if a need lacks the memory of their copies. Returns whether it did.
     fn restart_snapshots_for(&mut self, need: &Need, eviction: Eviction) -> bool {
         let held = self.keyspace.tracker.held();
         let is_required = eviction.cause.is_some() || need.stored > 0 || need.effect_bytes > 0;
