@@ -17,6 +17,7 @@ const test = sampledTest(
   /continues where/,
   /copy of its backlog/,
   /applied once/,
+  /fragmented heap/,
   /no key as missing/,
   /reopen .* 60000 bytes/,
 );
@@ -321,6 +322,30 @@ test("a burst of writes to a full master does not disconnect its replica", async
   assert.match(master.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:0\r/);
   assert.equal(replica.dbsize(), master.dbsize());
 });
+
+for (const stage of ["online", "synchronizing"])
+  test(`a fragmented heap does not disconnect a replica that is ${stage}`, async (t) => {
+    const simulation = new Simulation(t);
+    const master = await simulation.open({ memoryLimit: 32 * MB, config: { "repl-diskless-sync-delay": 0 } });
+    const replica = await simulation.open({});
+    const write = (/** @type {number} */ at, fill = "x") => master.set(`page:${at}`, fill.repeat(1000));
+    assert.throws(() => times(40_000, (at) => write(at)), /OOM/);
+    times(40_000, (at) => at % 10 < 3 && master.del(`page:${at}`));
+    const deliver = connectReplica(replica, master);
+    const isCurrent = () =>
+      field(replica, "master_link_status") === "up" &&
+      field(replica, "master_repl_offset") === field(master, "master_repl_offset");
+    const isSending = () => field(master, "slave0")?.includes("send_bulk");
+    await simulation.until(`the replica is ${stage}`, stage === "online" ? isCurrent : isSending, deliver);
+    for (let round = 0; round < 20; round++) {
+      times(100, (at) => write(10 * (100 * round + at) + 5, "y"));
+      // INFO passes the stream on to the replica's buffer.
+      assert.equal(field(master, "connected_slaves"), "1");
+    }
+    await simulation.until("the replica is current", isCurrent, deliver);
+    assert.deepEqual([field(master, "sync_full"), field(master, "sync_partial_ok")], ["1", "0"]);
+    assert.equal(replica.get("page:19995"), "y".repeat(1000));
+  });
 
 /** Opens a copy of a store as a master, and returns its digest. */
 function digestOfStore(objects, memoryLimit) {

@@ -205,6 +205,7 @@ impl Engine {
             }
             // A transaction that fails may have selected another database.
             self.replication.database = self.sessions.get(id).map_or(0, |session| session.db);
+            self.compact_for_followers(at - done);
             self.pass_on(&pending[done..at]);
             done = at;
         }

@@ -6,8 +6,24 @@
 
 use super::{Backlog, IS_SUPPORTED, Replication};
 use crate::engine::Engine;
-use crate::engine::clients::session::FollowerStage as Stage;
+use crate::engine::clients::session::{FollowerStage as Stage, Session};
 use crate::memory::{Need, RESERVE, leaving};
+
+/// The buffer that receives a connected replica's copy of the stream, and whether that replica is online.
+fn stream_buffer(session: &mut Session) -> Option<(&mut Vec<u8>, bool)> {
+    let follower = session.follower.as_mut().filter(|_| !session.killed)?;
+    let is_online = follower.stage == Stage::Online;
+    Some((if is_online { &mut session.out } else { &mut follower.waiting }, is_online))
+}
+
+/// Makes room for `bytes` more in such a buffer. Returns false if there is no memory.
+fn reserve(buffer: &mut Vec<u8>, bytes: usize) -> bool {
+    if buffer.capacity() - buffer.len() >= bytes {
+        return true;
+    }
+    let size = buffer.len() + bytes;
+    leaving(size, || buffer.try_reserve(bytes).or_else(|_| buffer.try_reserve_exact(bytes)).ok()).is_some()
+}
 
 impl Replication {
     /// Creates the backlog and, on a master, the writer of the stream. Returns whether this server writes the stream.
@@ -51,20 +67,27 @@ impl Engine {
             self.disconnect_followers();
             return self.refresh_listeners();
         }
-        // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
-        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.complete_len());
-        if whole > RESERVE {
-            let mut need = Need::default();
-            for session in self.replication.followers.iter().filter_map(|&id| self.sessions.get(id)) {
-                need.piece(whole + session.out.len() + RESERVE / 2);
-            }
-            self.compact_for(&need);
-        }
+        self.compact_for_followers(self.replication.writer.as_ref().map_or(0, |writer| writer.complete_len()));
         let Some(mut writer) = self.replication.writer.take() else { return };
         writer.take_complete(|bytes| self.pass_on(bytes));
         self.replication.writer = Some(writer);
         // Disconnecting a replica has just turned recording off if it found no other reader of effects than this writer.
         self.keyspace.changes.record_effects = true;
+    }
+
+    /// Compacts the heap if a replica's buffer cannot grow by `bytes`, because it would have to synchronize again.
+    pub(super) fn compact_for_followers(&mut self, bytes: usize) {
+        let mut need = Need::default();
+        for &id in &self.replication.followers {
+            if let Some((buffer, _)) = self.sessions.get_mut(id).and_then(stream_buffer)
+                && !reserve(buffer, bytes)
+            {
+                need.piece(buffer.len() + bytes + RESERVE / 2);
+            }
+        }
+        if need.total() > 0 {
+            self.compact_for(&need);
+        }
     }
 
     /// Sends stream bytes to all replicas, and appends them to the backlog.
@@ -73,16 +96,8 @@ impl Engine {
         for at in 0..self.replication.followers.len() {
             let id = self.replication.followers[at];
             let Some(session) = self.sessions.get_mut(id) else { continue };
-            let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
-            let is_online = follower.stage == Stage::Online;
-            let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
-            let fits = buffer.capacity() - buffer.len() >= bytes.len();
-            if !fits
-                && leaving(buffer.len() + bytes.len(), || {
-                    buffer.try_reserve(bytes.len()).or_else(|_| buffer.try_reserve_exact(bytes.len())).ok()
-                })
-                .is_none()
-            {
+            let Some((buffer, is_online)) = stream_buffer(session) else { continue };
+            if !reserve(buffer, bytes.len()) {
                 self.config.notice("Disconnecting a replica: out of memory for its output buffer");
                 self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
                 self.kill(id);
