@@ -1,9 +1,10 @@
 // State that is created in a full heap must not divide the heap with a block that compaction cannot move.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { open, openSync } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
+import { until } from "../support/wait.mjs";
+import { info } from "./support/state.mjs";
 import { MB } from "./support/values.mjs";
 
 /** Modules keep their own copies of settings. An empty string would allocate nothing, so each gets a value. */
@@ -50,7 +51,6 @@ const hashOf = (index, version) => ({ version, page: `${index} `.repeat(500).sli
 test("the copies of a running snapshot move aside, and the snapshot stays intact", async () => {
   const options = { memoryLimit: 16 * MB, storage: memory(), config: { appendonly: "no", save: "" }, seed: 1 };
   const db = await open(options);
-  const stat = (name) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(db.call("INFO", "everything"))[1]);
   for (let index = 0; index < KEYS; index++) {
     db.hset(`hash:${index}`, hashOf(index, "old"));
     db.set(`hole:${index}`, "x".repeat(index % 10 === 0 ? 1200 : 700));
@@ -60,9 +60,9 @@ test("the copies of a running snapshot move aside, and the snapshot stays intact
   // Their copies fit only in the larger holes, which lie all over the heap.
   for (let index = 0; index < KEYS; index += 10) db.hset(`hash:${index}`, { version: "new" });
   assert.equal(db.setrange("large", 3 * MB - 1, "x"), 3 * MB);
-  assert.equal(stat("active_defrag_misses"), 0);
+  assert.equal(Number(info(db, "stats").active_defrag_misses), 0);
 
-  while (stat("rdb_bgsave_in_progress")) await setTimeout(5);
+  await until("the snapshot is saved", () => Number(info(db, "persistence").rdb_bgsave_in_progress) === 0);
   await db.close();
   await using saved = await open(options);
   assert.equal(saved.dbsize(), KEYS);

@@ -78,6 +78,11 @@ function start(t, options = {}) {
 const field = (db, name) =>
   new RegExp(`^${name}:(.*)`, "m").exec(db.call("INFO", "stats", "replication", "memory"))?.[1];
 
+/** @type {(replica: any, master: any) => boolean} */
+const hasCaughtUp = (replica, master) =>
+  field(replica, "master_link_status") === "up" &&
+  field(replica, "master_repl_offset") === field(master, "master_repl_offset");
+
 /** @type {(...commands: Command[]) => Command[]} */
 const transaction = (...commands) => [["MULTI"], ...commands, ["EXEC"]];
 
@@ -256,9 +261,7 @@ async function openFullPair(t) {
     master.set(`page:${at}`, "x".repeat((at * 7919) % 20_000), { ex: 9999 });
   master.set("permanent", "yes");
   times(4000, addPage);
-  const isCurrent = () =>
-    field(replica, "master_link_status") === "up" &&
-    field(replica, "master_repl_offset") === field(master, "master_repl_offset");
+  const isCurrent = () => hasCaughtUp(replica, master);
   return { simulation, master, replica, isCurrent };
 }
 
@@ -332,9 +335,7 @@ for (const stage of ["online", "synchronizing"])
     assert.throws(() => times(40_000, (at) => write(at)), /OOM/);
     times(40_000, (at) => at % 10 < 3 && master.del(`page:${at}`));
     const deliver = connectReplica(replica, master);
-    const isCurrent = () =>
-      field(replica, "master_link_status") === "up" &&
-      field(replica, "master_repl_offset") === field(master, "master_repl_offset");
+    const isCurrent = () => hasCaughtUp(replica, master);
     const isSending = () => field(master, "slave0")?.includes("send_bulk");
     await simulation.until(`the replica is ${stage}`, stage === "online" ? isCurrent : isSending, deliver);
     for (let round = 0; round < 20; round++) {
