@@ -75,6 +75,15 @@ test("a peak inside synchronous code fails dispose() if the test bypasses dispat
   }
 });
 
+test("Miniflare's own requests for a binding leave a violation to the test", async (t) => {
+  const worker = launch();
+  t.after(() => worker.dispose());
+  const bucket = await worker.getR2Bucket("R2");
+  await fetch(await worker.ready, post("peak"));
+  await bucket.put("key", "value");
+  await assert.rejects(worker.dispatchFetch("http://worker/", post("clock")), OVER_MEMORY);
+});
+
 test("every kind of subrequest counts once per invocation, even if the Worker catches the error", async (t) => {
   const run = start(t, { plan: "free" });
   const kinds = ["rpc", "object", "service", "kv", "r2", "cache", "fetch"];

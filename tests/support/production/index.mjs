@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { join, posix } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { buildSync } from "esbuild";
-import { convertV4MiniflareOptions, Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, CoreHeaders, Miniflare } from "miniflare";
 
 /**
  * @typedef {object} ProductionOptions
@@ -127,6 +127,8 @@ export function startInProduction(options, { plan = "paid", regionLatencyMs = 0,
   }
   const { dispatchFetch, dispose } = miniflare;
   miniflare.dispatchFetch = async (...args) => {
+    // Miniflare's proxies of bindings call this too, even during garbage collection, where they ignore errors.
+    if (CoreHeaders.OP in (args[1]?.headers ?? {})) return dispatchFetch(...args);
     let reader;
     try {
       const response = await dispatchFetch(...args);
