@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
 import { Readable } from "node:stream";
 import { spec } from "node:test/reporters";
+import { inspect } from "node:util";
 import { onCi, root } from "./shell.mjs";
 
 const TOTALS = /^(?:test result: \w+\. )?(\d+) passed[,;] (\d+) failed[,;] (\d+) (?:skipped$|ignored)/gm;
@@ -23,6 +24,8 @@ class FileResult {
   failed = 0;
   /** @type {string[]} */
   skips = [];
+  /** The name and the error of the first test that node:test reported as failed. */
+  firstFailure = "";
 
   /** Adds the results that the file printed. Node counted such a file as a single test. */
   addPrintedResults() {
@@ -36,9 +39,9 @@ class FileResult {
     this.skips.push(...names);
   }
 
-  /** @returns {string} the output from the first failure on, or else the last lines */
+  /** @returns {string} the first failure, or else the last lines of the output */
   excerpt() {
-    const lines = this.output.split("\n").filter((line) => line.trim());
+    const lines = (this.firstFailure || this.output).split("\n").filter((line) => line.trim());
     const first = lines.findIndex((line) => /^\s*(?:FAIL |thread .* panicked)/.test(line));
     const chosen = first < 0 ? lines.slice(-EXCERPT_LINES) : lines.slice(first, first + EXCERPT_LINES);
     return chosen.map((line) => `  ${line.slice(0, 300)}\n`).join("");
@@ -59,6 +62,11 @@ async function* record(events, results) {
     const path = relative(root, file).replaceAll(sep, "/");
     const result = results.get(path) ?? new FileResult();
     results.set(path, result);
+    // If the file as a whole fails, only its output has the reason.
+    if (type === "test:fail" && !data.todo && resolve(data.name) !== resolve(data.file)) {
+      const { error } = data.details;
+      result.firstFailure ||= `FAIL ${data.name}\n${inspect(error.cause ?? error)}`;
+    }
     if (type === "test:stdout" || type === "test:stderr") {
       result.output += data.message;
     } else if (type === "test:complete" && resolve(data.name) === resolve(data.file)) {

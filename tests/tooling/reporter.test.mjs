@@ -10,13 +10,18 @@ import { root } from "../../scripts/shell.mjs";
 const directory = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-reporter-")));
 after(() => rmSync(directory, { recursive: true }));
 
-/** Runs a test file with this source, and returns the exit code and the line of totals. */
-function report(source, CI = "true") {
+/** Runs a test file with this source. */
+function runSource(source, CI = "true") {
   const file = join(directory, "case.mjs");
   writeFileSync(file, source);
   const args = ["scripts/run-files.mjs", "60000", file];
   const env = { ...process.env, CI, NODE_TEST_CONTEXT: undefined };
-  const { status, stdout } = spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
+  return spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
+}
+
+/** The same, but returns only the exit code and the line of totals. */
+function report(source, CI) {
+  const { status, stdout } = runSource(source, CI);
   return [status, stdout.trim().split("\n").at(-1)];
 }
 
@@ -46,4 +51,17 @@ test("a crash after the totals fails the run", () => {
 
 test("a suite that throws fails the run", () => {
   assert.equal(report(nodeTest('describe("a", () => { throw new Error("no"); });'))[0], 1);
+});
+
+const summaryOf = (source) => runSource(source).stdout.split("\nFailed: ")[1];
+
+test("the summary names a failed test and its error, rather than unrelated output", () => {
+  const failing = 'describe("suite", () => test("breaks", () => { throw new Error("the reason"); }));';
+  const summary = summaryOf(nodeTest(prints("an expected warning") + failing));
+  assert.match(summary, /FAIL breaks\n +Error: the reason\n/);
+  assert.doesNotMatch(summary, /an expected warning/);
+});
+
+test("the summary of a file without node:test has its output", () => {
+  assert.match(summaryOf(`${prints("the reason")} process.exit(1);`), /the reason/);
 });
