@@ -348,6 +348,33 @@ for (const stage of ["online", "synchronizing"])
     assert.equal(replica.get("page:19995"), "y".repeat(1000));
   });
 
+test("a replica with a fragmented heap does not disconnect its own replica", async (t) => {
+  const simulation = new Simulation(t);
+  const config = { "repl-diskless-sync-delay": 0 };
+  const master = await simulation.open({ config });
+  const middle = await simulation.open({ memoryLimit: 32 * MB, config });
+  const last = await simulation.open({});
+  const deliverToMiddle = connectReplica(middle, master);
+  const updateMiddle = () => simulation.until("it is current", () => hasCaughtUp(middle, master), deliverToMiddle);
+  /** @param {number} count @param {(at: number) => unknown} write */
+  const replicate = async (count, write) => {
+    for (let first = 0; first < count; first += 100) {
+      times(100, (at) => write(first + at));
+      await updateMiddle();
+    }
+  };
+  await updateMiddle();
+  await replicate(29_000, (at) => master.set(`page:${at}`, "x".repeat(1000)));
+  await replicate(29_000, (at) => at % 10 < 3 && master.del(`page:${at}`));
+  const deliverToLast = connectReplica(last, middle);
+  const updateLast = () => simulation.until("the last is current", () => hasCaughtUp(last, middle), deliverToLast);
+  await updateLast();
+  await replicate(2000, (at) => master.set(`page:${10 * at + 5}`, "y".repeat(1000)));
+  await updateLast();
+  assert.deepEqual([field(middle, "sync_full"), field(middle, "sync_partial_ok")], ["1", "0"]);
+  assert.equal(last.get("page:19995"), "y".repeat(1000));
+});
+
 /** Opens a copy of a store as a master, and returns its digest. */
 function digestOfStore(objects, memoryLimit) {
   const storage = memory(new Map([...objects].map(([name, bytes]) => [name, bytes.slice()])));
