@@ -126,8 +126,8 @@ export class ReplicationWaiter {
       if (hasData) return;
       const { lastError } = this;
       throw new Error(
-        `the master at ${host}:${port} sent no data within ${FIRST_SYNC_TIMEOUT_MS / 1000} seconds. Check the replicaOf address and credentials` +
-          (lastError ? `. Last error: ${lastError}` : ""),
+        `the synchronization with the master at ${host}:${port} did not finish within ${FIRST_SYNC_TIMEOUT_MS / 1000} seconds. ` +
+          (lastError ? `Last error: ${lastError}` : "Check the replicaOf address and the master's log"),
         { cause: error },
       );
     });

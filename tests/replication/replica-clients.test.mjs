@@ -78,6 +78,19 @@ test("replicaOf rejects an invalid URL, and is not supported by openSync()", asy
   assert.throws(() => openSync({ replicaOf: "redis://127.0.0.1:1" }), TypeError);
 });
 
+test("open() reports why the first synchronization did not finish", async () => {
+  const [guarded, slow] = await Promise.all([redis(), redis()]);
+  await guarded.call("CONFIG", "SET", "requirepass", "secret");
+  await slow.call("CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", "600");
+  await Promise.all([
+    assert.rejects(
+      open({ replicaOf: `redis://:wrong@127.0.0.1:${guarded.port}` }),
+      /seconds\. Last error: .*WRONGPASS/,
+    ),
+    assert.rejects(open({ replicaOf: `redis://127.0.0.1:${slow.port}` }), /did not finish within 10 seconds\. Check/),
+  ]);
+});
+
 test("replicaOf works in Deno", async () => {
   const master = await redis();
   const program = `import { open } from "${import.meta.resolve("../../dist/platform/deno.js")}";
