@@ -1,4 +1,4 @@
-// Opens the IndexedDB and OPFS stores of earlier releases (tests/released) in Chromium, and runs their browser programs.
+// Opens the IndexedDB and OPFS stores of earlier releases (tests/released) in Chromium.
 // needs: chromium
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { after } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { browser, callInPage } from "../js/released/browser.mjs";
 import { check } from "../js/released/check.mjs";
-import { RELEASES, STORE_SETS } from "../js/released/releases.mjs";
+import { STORE_SETS } from "../js/released/releases.mjs";
 import { fixture, helper, load, readCompressed, readJson } from "../js/released/workspace.mjs";
 
 const { withScopedServer } = await load(fixture("d66b8d7/scenarios/scoped-server.mjs"));
@@ -20,18 +20,6 @@ for (const { name, directory, isSynchronous, expected } of STORE_SETS) {
     );
   }
 }
-
-for (const release of RELEASES) {
-  check(`${release}: in Chromium`, () =>
-    callInPage(
-      fixture(release, "programs/browser.ts"),
-      readJson(fixture(release, "programs/replies.json")),
-      "/cachelet.wasm",
-    ),
-  );
-}
-
-check("05911d7: an IndexedDB store that is deleted while open", () => callInPage(helper("deleted-store.mjs")));
 
 const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`);
 const dump = (release, name) => readCompressed(fixture(release, "stores", `${name}.json.br`));

@@ -1,17 +1,13 @@
 // Runs files of the workspace in Chromium. Importing this module starts the browser, which the importer must close.
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { join } from "node:path";
 import { launch } from "../chromium.mjs";
 import { bundle, wasm } from "./runtimes.mjs";
-import { packageDirectory } from "./workspace.mjs";
 
 const HTML =
   '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><script type="module" src="/page.js"></script>';
 
 const script = async (entry) => ["text/javascript", await bundle(entry, { conditions: ["browser"] })];
-// Unlike Vite and webpack, esbuild does not follow `new Worker(new URL(...))`.
-const clusterWorker = await script(join(packageDirectory, "dist/threads/browser-worker.js"));
 
 export const browser = await launch();
 
@@ -19,7 +15,6 @@ export const browser = await launch();
 export async function callInPage(entry, ...args) {
   const routes = {
     "/page.js": await script(entry),
-    "/browser-worker.js": clusterWorker,
     "/cachelet.wasm": ["application/wasm", wasm],
   };
   const tab = await browser.newPage();

@@ -2,9 +2,6 @@
 import { replies } from "../../released/371eb1d/scenarios/data.mjs";
 import { fixture, readJson } from "./workspace.mjs";
 
-/** Releases with declarations and programs. */
-export const RELEASES = ["653a8b7", "05911d7", "371eb1d", "d66b8d7", "ac7ca0e9"];
-
 const contents = readJson(fixture("05911d7/contents.json"));
 const functions = { in_snapshot: "snapshot", replaced: "new", added: "added" };
 

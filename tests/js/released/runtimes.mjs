@@ -50,23 +50,22 @@ if (result?.length > 0) process.exit();
 }
 
 /**
- * Starts a Worker, calls `use(request)` and stops it. `request(path, body, headers)` sends and returns JSON.
+ * Starts a Worker, calls `use(request)` and stops it. `request(path, body)` sends and returns JSON.
  * Each exported class is a Durable Object, bound under its name in upper case. `state` is a directory that persists storage.
  */
-export async function withWorker(entry, { state, bindings }, use) {
+export async function withWorker(entry, { state }, use) {
   const path = JSON.stringify(entry);
   const source = `export * from ${path}; export { default } from ${path};`;
   const worker = await bundleWorker(source, { directory: project, wasm });
   const classes = readFileSync(entry, "utf8").match(/(?<=^export class )\w+/gm);
   const miniflare = startWorker(worker, {
-    bindings,
     durableObjects: Object.fromEntries(classes.map((name) => [name.toUpperCase(), name])),
     kvNamespaces: ["KV"],
     ...(state && { resourcePersistencePath: state }),
   });
   try {
-    return await use(async (path, body, headers) => {
-      const init = { method: body === undefined ? "GET" : "POST", body: JSON.stringify(body), headers };
+    return await use(async (path, body) => {
+      const init = { method: body === undefined ? "GET" : "POST", body: JSON.stringify(body) };
       const response = await miniflare.dispatchFetch(`http://worker${path}`, init);
       if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`);
       return response.json();

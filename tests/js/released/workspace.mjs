@@ -40,7 +40,6 @@ export const load = (path) => import(pathToFileURL(path));
 export const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 export const readCompressed = (path) => JSON.parse(brotliDecompressSync(readFileSync(path)).toString());
 
-// Outside the workspace, whose path is too long for Unix sockets.
 const scratch = temporary(tmpdir());
 export const emptyDirectory = () => mkdtempSync(join(scratch, "d"));
 

@@ -1,6 +1,6 @@
 // The storage directory of `cachelet serve --workers 3`, with each worker's nodes.conf.
 import { Cluster } from "ioredis";
-import { withProcesses } from "../programs/processes.mjs";
+import { withProcesses } from "../../../js/released/processes.mjs";
 import { comparison, fillCluster, LIBRARY, until, verifyCluster } from "./shared.mjs";
 
 const withCluster = (directory, command, port, use) =>

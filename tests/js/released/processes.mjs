@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as connectTo } from "cachelet/remote";
-import { until } from "../scenarios/shared.mjs";
+import { until } from "../../support/wait.mjs";
 
 /** Calls `use({ start, connect })`, then closes the clients and stops the processes in reverse order. */
 export async function withProcesses([program, ...prefix], cwd, use) {
@@ -25,7 +25,7 @@ export async function withProcesses([program, ...prefix], cwd, use) {
     await until(async () => {
       const failed = children.find(({ child, isServer }) => isServer && child.exitCode);
       if (failed) throw new Error(`The server exited: ${failed.output}`);
-      client ??= await connectTo(`redis://${credentials}127.0.0.1:${port}`, { kept: 0 }).catch(() => undefined);
+      client ??= await connectTo(`redis://${credentials}127.0.0.1:${port}`, { cacheSize: 0 }).catch(() => undefined);
       return client?.ping().catch(() => false);
     });
     clients.push(client);

@@ -1,2 +1,0 @@
-export const LIBRARY: string;
-export function until(condition: () => unknown): Promise<void>;

@@ -1,4 +1,0 @@
-import { Portable } from "cachelet";
-import { type ClusterOptions } from "./index.js";
-export type { ClusterOptions } from "./index.js";
-export declare function openCluster(options: ClusterOptions): Promise<Portable>;

@@ -1,2 +1,0 @@
-import type { Storage } from "./adapter.js";
-export declare function opfs(directory: string): Storage;

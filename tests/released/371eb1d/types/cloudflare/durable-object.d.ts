@@ -1,4 +1,0 @@
-export * from "./durable-object-client.js";
-export { CacheletObject } from "./object/cachelet-object.js";
-export type { ObjectContext } from "./object/context.js";
-export type { RpcReply } from "./object/replies.js";

@@ -1,2 +1,0 @@
-export type { Connection, Peer, Transport } from "./connection.js";
-export { Instance } from "cachelet";

@@ -1,5 +1,0 @@
-export type { Duration } from "../cache/duration.js";
-export { cache, type ResponseCacheOptions } from "./hono/cache.js";
-export type { Database } from "./hono/context.js";
-export { session, type SessionEnv, type SessionOptions } from "./hono/session-middleware.js";
-export type { Session } from "./hono/session.js";

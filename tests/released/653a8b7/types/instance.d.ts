@@ -1,1 +1,0 @@
-export type { Connection, Instance, Peer, Transport } from "cachelet";

@@ -1,3 +1,0 @@
-export declare class ImportError extends Error {
-    readonly name = "ImportError";
-}

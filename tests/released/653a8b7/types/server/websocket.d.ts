@@ -1,9 +1,0 @@
-import type { Cachelet } from "../client.js";
-export interface UpgradeOptions {
-    token?: string;
-    anyOrigin?: boolean;
-}
-export declare const SUBPROTOCOL = "resp";
-export declare function refusedUpgrade(header: (name: string) => string | null, url: URL, options: UpgradeOptions): number;
-export declare function upgradeWebSocket(request: Request, db: Cachelet, options?: UpgradeOptions): Response;
-export declare function upgradeTracked(request: Request, db: Cachelet, options: UpgradeOptions, open: Set<() => void>): Response;

@@ -1,2 +1,0 @@
-import type { InstantStorage } from "./adapter.js";
-export declare function files(directory: string | URL): InstantStorage;

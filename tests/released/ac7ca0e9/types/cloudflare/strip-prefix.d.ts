@@ -1,1 +1,0 @@
-export declare function stripPrefix(prefix: string, request: Request): Request | undefined;

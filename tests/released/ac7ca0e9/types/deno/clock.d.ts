@@ -1,6 +1,0 @@
-export declare class SharedClock {
-    constructor(read?: () => number);
-    readonly now: () => number;
-    elapsed(): number;
-    observe(time: number): void;
-}

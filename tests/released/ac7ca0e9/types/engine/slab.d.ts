@@ -1,3 +1,0 @@
-export declare class Slab {
-    copy(source: Uint8Array, at: number, length: number): Uint8Array;
-}

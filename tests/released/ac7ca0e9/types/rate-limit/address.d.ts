@@ -1,1 +1,0 @@
-export declare function ipKey(address: string | null | undefined, ipv6Prefix?: number): string;

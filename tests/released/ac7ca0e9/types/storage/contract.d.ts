@@ -1,6 +1,0 @@
-export { 
-after, 
-check, 
-closed, 
-isName, 
-Owners, } from "./internal/contract.js";

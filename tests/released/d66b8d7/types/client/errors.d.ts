@@ -1,2 +1,0 @@
-export * from "../errors/index.js";
-export { LaggedError } from "./subscription.js";

@@ -1,9 +1,0 @@
-export { cacheletClient, type CacheletStub, type ObjectClientOptions } from "./client.js";
-export { cluster, type Cluster, type ClusterCost, type ClusterOptions, type ClusterStatus } from "./cluster/client.js";
-export type { Region } from "./cluster/regions.js";
-export { openNextCache } from "./open-next/overrides.js";
-export type { OpenNextCache, OpenNextCacheOptions } from "./open-next/types.js";
-export type { ReadCacheOptions } from "./read-cache/options.js";
-export { type SyncedClient, withSyncToken } from "./synced-client.js";
-export * from "../client/errors.js";
-export type { Duration } from "../errors/duration.js";

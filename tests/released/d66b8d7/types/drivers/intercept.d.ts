@@ -1,1 +1,0 @@
-export { type LocalServer, serverAt } from "./server.js";

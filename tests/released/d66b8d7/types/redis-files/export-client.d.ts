@@ -1,7 +1,0 @@
-export interface ExportOptions {
-    onProgress?: (progress: ExportProgress) => void;
-}
-export interface ExportProgress {
-    bytes: number;
-    keys?: number;
-}

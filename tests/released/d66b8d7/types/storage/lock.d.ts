@@ -1,2 +1,0 @@
-export { 
-Lock, } from "./internal/lock.js";
