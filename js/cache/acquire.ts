@@ -2,6 +2,7 @@
 import { doublingDelay } from "../timing/backoff.js";
 import { timeoutException } from "../timing/timeouts.js";
 import { sleep } from "../timing/timers.js";
+import type { Encoded } from "./codec.js";
 import { decodeOutcome, type Outcome } from "./outcome.js";
 import type { CacheRecord, Stamps } from "./record.js";
 import type { Contents, Extras, Hints, Lease, Store, Tagging } from "./store.js";
@@ -16,6 +17,7 @@ const MAX_POLL_INTERVAL_MS = 100;
 export interface Hit {
   readonly kind: "hit";
   readonly value: unknown;
+  readonly encoded: Encoded;
   readonly isFresh: boolean;
   readonly text: string;
   /** Whether the caller had to wait for another's load. */

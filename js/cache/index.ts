@@ -6,12 +6,12 @@ import { hookOf, traced, type TraceHook } from "../client/trace.js";
 import { border } from "../database/requests.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
-import { deserialize, serialize } from "../serializer/index.js";
 import { timeoutException, withTimeout } from "../timing/timeouts.js";
 import { MAX_TIMER_MS } from "../timing/timers.js";
 import { acquire, type Acquired, type Hit } from "./acquire.js";
 import { asyncClientOf, scopeOf } from "./below.js";
 import { timeoutOf, wasSkipped } from "./breaker.js";
+import { decodeValue, type Encoded, encodeValue } from "./codec.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
 import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
 import { Keys, VERSION_TTL_MS } from "./keys.js";
@@ -47,8 +47,20 @@ export interface CacheStats {
   errors: number;
 }
 
+/** A value for one caller. Others restore their own copies from `encoded`. */
+interface Copy {
+  readonly value: unknown;
+  /** Absent if the value is undefined or cannot be serialized. */
+  readonly encoded?: Encoded;
+}
+
+/** The result of a loader. A `ttl` function receives the `original`. */
+interface Loaded extends Copy {
+  readonly original: unknown;
+}
+
 /** `isUncached` means that no attempt was made to store the value, or that the attempt failed with an error. */
-type Result = [value: unknown, kind: "hits" | "stale" | "misses", isUncached?: boolean];
+type Result = [copy: Copy, kind: "hits" | "stale" | "misses", isUncached?: boolean];
 
 const OUTCOMES = { hits: "hit", stale: "stale", misses: "miss" } as const;
 
@@ -105,8 +117,9 @@ export class Cache {
 
   /**
    * Returns the cached value, or calls `load` and caches its result. Concurrent callers share one load, also across
-   * processes that use the same database. Errors and `undefined` are shared but not cached. If the database fails,
-   * `load` is called and nothing is cached.
+   * processes that use the same database, and each gets its own restored copy of the result. Errors and `undefined` are
+   * shared but not cached. If the database fails, `load` is called and nothing is cached. A result that cannot be
+   * serialized is returned as it is, and is neither cached nor shared.
    */
   wrap<T>(key: string, load: () => T | Promise<T>, options: EntryOptions<T> | Duration = {}): Promise<T> {
     const hook = hookOf(this.#client);
@@ -131,11 +144,12 @@ export class Cache {
   /** Caches a value. A load that is running for the key is not cached. */
   async set<T>(key: string, value: T, options: EntryOptions<T> | Duration = {}): Promise<void> {
     const given = resolveTtl(this.#merge("set", key, options as EntryOptions | Duration), value);
+    const encoded = encodeValue(value, this.#options);
     const tagging = this.#tagging(given);
-    if (this.#startup.isActive) return this.#startup.write(key, this.#toEntry(value, given, {}), tagging);
+    if (this.#startup.isActive) return this.#startup.write(key, this.#toEntry(encoded, given, {}), tagging);
     const stamps = tagging.tags.length > 0 ? await this.#store.stamp(tagging, true) : {};
     this.#startup.announceWrite(key);
-    await this.#store.write(key, this.#toEntry(value, given, stamps));
+    await this.#store.write(key, this.#toEntry(encoded, given, stamps));
     this.#calls.delete(key);
   }
 
@@ -151,7 +165,7 @@ export class Cache {
       this.#startup.announceWrite(key);
       await this.#store.write(
         key,
-        this.#toEntry(value, known, stamps),
+        this.#toEntry(encodeValue(value, this.#options), known, stamps),
         known === given ? undefined : this.#tagging(known),
       );
       this.#calls.delete(key);
@@ -226,23 +240,31 @@ export class Cache {
   ): Promise<unknown> {
     let call = this.#calls.get(key);
     const clears = this.#clears?.count;
-    if (!call?.isHere() || call.clears !== clears) {
+    const joins = call?.isHere() && call.clears === clears;
+    if (!joins) {
       const own: Call = { result: this.#wrap(key, load, this.#merge("wrap", key, options)), isHere: border(), clears };
       const end = () => void (this.#calls.get(key) === own && this.#calls.delete(key));
       own.result.then(end, end);
       this.#calls.set(key, (call = own));
     }
     try {
-      const result = await call.result;
+      const result = await call!.result;
+      const { value } = joins ? await this.#copyOf(result[0], key, load) : result[0];
       this.#scope?.throwIfAborted();
       this.#stats[result[1]]++;
       onCounted?.(result);
-      return result[0];
+      return value;
     } catch (error) {
       this.#stats.misses++;
-      onCounted?.([undefined, "misses", true]);
+      onCounted?.([{ value: undefined }, "misses", true]);
       throw error;
     }
+  }
+
+  /** The value for a caller that has joined another's call. It loads its own if the result cannot be copied. */
+  #copyOf(shared: Copy, key: string, load: () => unknown): Copy | Promise<Copy> {
+    if (shared.encoded) return { value: decodeValue(shared.encoded, this.#options) };
+    return shared.value === undefined ? shared : this.#load(key, load);
   }
 
   #joinTraced(hook: TraceHook, key: string, load: () => unknown, options: EntryOptions | Duration): Promise<unknown> {
@@ -293,15 +315,15 @@ export class Cache {
     }
     switch (found?.kind) {
       case "hit":
-        if (found.hasWaited) return [found.value, "misses"];
+        if (found.hasWaited) return [found, "misses"];
         if (!found.isFresh) this.#inBackground(this.#refresh(this.#newLease(key, found.text), load, options));
-        return [found.value, found.isFresh ? "hits" : "stale"];
+        return [found, found.isFresh ? "hits" : "stale"];
       case "locked":
         return this.#loadAndStore(lease!, load, options, found.stamps);
       case "failed":
         throw found.error;
       case "undefined":
-        return [undefined, "misses", true];
+        return [{ value: undefined }, "misses", true];
       default:
         return [await this.#load(key, load), "misses", true];
     }
@@ -312,13 +334,13 @@ export class Cache {
     const startup = this.#startup;
     const pending = startup.find(key);
     const hit = pending && this.#toHit(key, pending);
-    if (hit) return [hit.value, "hits"];
+    if (hit) return [hit, "hits"];
     const { isCold } = startup;
     const report = (error: unknown) => void this.#report(error, key);
     const finish = startup.begin(this.#newLease(key), this.#tagging(options), report);
-    let value: unknown;
+    let loaded: Loaded;
     try {
-      value = await this.#load(key, load);
+      loaded = await this.#load(key, load);
     } catch (error) {
       void finish().catch(report);
       // An earlier visit may have stored the value.
@@ -326,18 +348,18 @@ export class Cache {
       const stored = contents && this.#toHit(key, contents);
       if (!stored) throw error;
       report(error);
-      return [stored.value, "misses"];
+      return [stored, "misses"];
     }
     try {
-      const known = resolveTtl(options, value);
-      const entry = this.#toEntry(value, known, {});
+      const known = resolveTtl(options, loaded.original);
+      const entry = this.#toEntry(loaded.encoded, known, {});
       const storing = finish(entry, this.#tagging(known)).catch(report);
       if (!startup.isActive) await storing;
-      return [value, "misses", !entry];
+      return [loaded, "misses", !entry];
     } catch (error) {
       void finish().catch(report);
       report(error);
-      return [value, "misses", true];
+      return [loaded, "misses", true];
     }
   }
 
@@ -373,34 +395,42 @@ export class Cache {
       this.#store
         .release(lease, encodeOutcome(outcome, lease.id, stamps))
         .catch((error: unknown) => this.#report(error, lease.key));
-    let value: unknown;
+    let loaded: Loaded;
     try {
       const stopHolding = this.#store.hold(lease);
-      value = await this.#load(lease.key, load).finally(stopHolding);
+      loaded = await this.#load(lease.key, load).finally(stopHolding);
     } catch (error) {
       await release({ kind: "failed", error });
       throw error;
     }
-    const outcome: Outcome = { kind: value === undefined ? "undefined" : "uncacheable" };
+    const outcome: Outcome = { kind: loaded.value === undefined ? "undefined" : "uncacheable" };
     try {
-      const known = resolveTtl(options, value);
-      const entry = this.#toEntry(value, known, stamps);
+      const known = resolveTtl(options, loaded.original);
+      const entry = this.#toEntry(loaded.encoded, known, stamps);
       // A stale value is deleted if nothing replaces it.
       if (!entry && lease.stale === undefined) await release(outcome);
       else await this.#store.commit(lease, entry, entry && known !== options ? this.#tagging(known) : undefined);
-      return [value, "misses", !entry];
+      return [loaded, "misses", !entry];
     } catch (error) {
       await this.#giveUp(lease, error, encodeOutcome(outcome, lease.id, stamps));
-      return [value, "misses", true];
+      return [loaded, "misses", true];
     }
   }
 
-  async #load(key: string, load: () => unknown): Promise<unknown> {
+  /** Runs the loader, and restores its result as a hit would. Rejects only with the loader's error. */
+  async #load(key: string, load: () => unknown): Promise<Loaded> {
     this.#scope?.throwIfAborted();
     this.#stats.loads++;
-    return withTimeout(Promise.resolve(load()), this.#loadTimeout, () =>
+    const original = await withTimeout(Promise.resolve(load()), this.#loadTimeout, () =>
       timeoutException(`loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`),
     );
+    try {
+      const encoded = encodeValue(original, this.#options);
+      if (encoded) return { original, encoded, value: decodeValue(encoded, this.#options) };
+    } catch (error) {
+      this.#report(error, key);
+    }
+    return { original, value: original };
   }
 
   /**
@@ -425,10 +455,8 @@ export class Cache {
     try {
       if (corruption) throw corruption;
       if (!record || record.kind === "lock" || record.kind === "outcome") return undefined;
-      const { kind, body } = record;
-      const custom = kind === "devalue" ? undefined : this.#options.deserialize;
-      const value = custom ? custom(body) : deserialize(kind === "plain" ? "json" : kind, body);
-      return { kind: "hit", value, isFresh: isFresh!, text: text! };
+      const encoded = record as Encoded;
+      return { kind: "hit", value: decodeValue(encoded, this.#options), encoded, isFresh: isFresh!, text: text! };
     } catch (error) {
       this.#report(error, key);
       return undefined;
@@ -436,19 +464,14 @@ export class Cache {
   }
 
   /** Returns undefined for a value that is not to be cached. */
-  #toEntry(value: unknown, { ttl, stale = 0, jitter = 0 }: Resolved, stamps: Stamps): Entry | undefined {
+  #toEntry(encoded: Encoded | undefined, { ttl, stale = 0, jitter = 0 }: Resolved, stamps: Stamps): Entry | undefined {
     const fresh = this.#freshMs(ttl);
-    if (value === undefined || fresh === 0) return undefined;
-    const custom = this.#options.serialize ?? (this.#options.deserialize && JSON.stringify);
-    const serialized = custom
-      ? { format: "plain" as const, text: custom(value) as string | undefined }
-      : serialize(value);
-    if (serialized?.text === undefined) return undefined;
+    if (!encoded || fresh === 0) return undefined;
     const extra = fresh === Infinity ? 0 : milliseconds(stale, "stale");
     // A refresh replaces the entry only if it is unchanged, so an equal value that was set meanwhile must differ.
     const id = extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined;
     return {
-      text: encode({ kind: serialized.format, body: serialized.text, stale: extra, stamps, id }),
+      text: encode({ ...encoded, stale: extra, stamps, id }),
       px: finite(Math.max(Math.round(fresh * (1 - jitter * Math.random())), 1) + extra),
     };
   }

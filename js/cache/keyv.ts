@@ -38,9 +38,7 @@ function encode(value: unknown): string | Uint8Array {
   if (isBytes(value)) return value;
   if (typeof value === "number" || typeof value === "bigint") return String(value);
   if (typeof value === "string" && !isMarked(value)) return value;
-  const serialized = serialize(value);
-  if (!serialized) throw new TypeError(`Cannot store a value of type ${typeof value}`);
-  return toMarked(serialized);
+  return toMarked(serialize(value));
 }
 
 function decode<Value>(stored: string | null): Value | undefined {

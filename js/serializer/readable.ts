@@ -19,8 +19,7 @@ const isLargeInteger = (text: string): boolean => /^-?\d{16,21}$/.test(text) && 
 export function encodeValue(value: unknown): string {
   if (typeof value === "string")
     return MAY_BE_JSON.test(value) || isMarked(value) || LONE_SURROGATE.test(value) ? JSON.stringify(value) : value;
-  const serialized = serialize(value, true);
-  if (!serialized) throw new TypeError(`${value === undefined ? value : `a ${typeof value}`} cannot be serialized`);
+  const serialized = serialize(value);
   return serialized.format === "json" && !isLargeInteger(serialized.text) ? serialized.text : toMarked(serialized);
 }
 

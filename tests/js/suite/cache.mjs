@@ -413,7 +413,7 @@ export default (test) => {
       new User(),
       { toJSON: () => ({ amount: "1.50" }) },
       { key: { toJSON: (key) => key } },
-      [() => {}, Symbol("a"), new Error("lost"), Promise.resolve()],
+      [() => {}, Symbol("a")],
       { [Symbol("a")]: 1, constructor: 2, symbol: Symbol("b") },
       JSON.parse('{"__proto__":{"isAdmin":true}}'),
       Object.assign(Object.create(null), { a: 1 }),
@@ -424,8 +424,10 @@ export default (test) => {
         t.equal([JSON.stringify(found), found.isAdmin, rest], [JSON.stringify(value), undefined, extra]);
       }
     }
-    await cache.set("a", () => {});
-    t.equal(await cache.get("a"), undefined);
+    await t.rejects(
+      cache.set("a", () => {}),
+      { name: "TypeError", message: /because it is a function/ },
+    );
   });
 
   test("custom serializers store what they did in 05911d7, and other entries carry a header that it rejects", async (t) => {

@@ -111,7 +111,7 @@ export default (test) => {
   onBoth("a value that would lose its contents is refused, and nothing is written", async (t, db) => {
     const values = typed(db);
     const refused = [undefined, () => {}, Symbol("s"), Promise.resolve(1), { file: new Blob(["a"]) }, [new Error("e")]];
-    const expected = { name: "TypeError", message: /^cannot write .*"bad".*cannot be serialized$/ };
+    const expected = { name: "TypeError", message: /^cannot write .*"bad".*cannot be serialized, because/ };
     for (const bad of refused) {
       await t.rejects((async () => values.set("bad", bad))(), expected);
       await t.rejects((async () => values.mset({ good: 1, bad }))(), expected);
